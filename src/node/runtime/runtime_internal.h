@@ -79,6 +79,10 @@ struct probe_state {
     struct deadline timer;    /* Starts the next probe. */
     struct action_run *round; /* The probe in flight, or NULL. */
     struct probe_count count;
+    bool wants_retries; /* A startup or readiness probe that has never succeeded. */
+    /* In event loop time: the first attempt, the last attempt, and the next periodic attempt. An
+     * attempt before `due_ms` is a retry, whose failure is ignored. */
+    uint64_t first_ms, began_ms, due_ms;
     bool was_frozen;  /* The pod was frozen during the probe in flight. */
     bool was_excused; /* The last failure was ignored for that reason. */
 };

@@ -252,6 +252,54 @@ START_TEST(readiness_follows_the_probe)
 }
 END_TEST
 
+#define LONGER_THAN_ANY_TEST_MS 3600000
+
+/* Returns a probe that fails only its first three attempts. Its second period never begins. */
+static struct runtime_probe late_probe(void)
+{
+    static const char *const check[] = {
+        "/bin/sh", "-c", "echo >> /tmp/attempts; test $(wc -l < /tmp/attempts) -gt 3"};
+    return (struct runtime_probe){
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+        .period_ms = LONGER_THAN_ANY_TEST_MS,
+        .timeout_ms = RIG_WAIT_MS,
+        .failure_threshold = 2};
+}
+
+START_TEST(retries_do_not_count_as_failures)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "exec sleep 600");
+    *(_i == 0 ? &spec.containers[0].readiness_probe : &spec.containers[0].startup_probe) =
+        late_probe();
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    ck_assert(!rig_pod(&rig, 1)->containers[0].has_terminated);
+}
+END_TEST
+
+/* Pods 2 and 3 show what does not happen while pod 1 makes its four attempts. */
+START_TEST(retries_respect_the_initial_delay_and_the_success_threshold)
+{
+    static const char *const passing[] = {"/bin/sh", "-c", "echo passed > /proc/1/fd/1"};
+    for (unsigned number = 3; number > 0; number--) {
+        struct rig_spec spec;
+        struct runtime_probe *probe = &spec.containers[0].readiness_probe;
+        rig_script(&rig, &spec, number, "exec sleep 600");
+        *probe = late_probe();
+        if (number > 1)
+            probe->action.argv = passing;
+        probe->initial_delay_ms = number == 2 ? LONGER_THAN_ANY_TEST_MS : 0;
+        probe->success_threshold = number == 3 ? 2 : 1;
+        rig_start(&rig, &spec);
+    }
+    rig_wait_log(&rig, 3, "passed");
+    wait_ready(1);
+    ck_assert(!rig_pod(&rig, 2)->was_ready);
+    ck_assert(!rig_pod(&rig, 3)->was_ready);
+}
+END_TEST
+
 /* Probes resume without repeating their initial delays. */
 START_TEST(an_adopted_pod_keeps_its_readiness)
 {
@@ -578,6 +626,8 @@ static Suite *suite(void)
     tcase_add_test(c, the_pod_ip_expands_inside_strings);
     tcase_add_test(c, any_user_may_bind_a_low_port);
     tcase_add_test(c, readiness_follows_the_probe);
+    tcase_add_loop_test(c, retries_do_not_count_as_failures, 0, 2);
+    tcase_add_test(c, retries_respect_the_initial_delay_and_the_success_threshold);
     tcase_add_test(c, an_adopted_pod_keeps_its_readiness);
     tcase_add_test(c, a_failed_liveness_probe_restarts);
     tcase_add_loop_test(c, a_failed_probe_has_its_own_grace_period, 0, 2);

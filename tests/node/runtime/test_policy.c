@@ -440,6 +440,20 @@ START_TEST(probe_results_are_counted)
 }
 END_TEST
 
+/* Follows a probe that fails until the delay reaches the default period. */
+START_TEST(probe_retries_are_prompt_and_few)
+{
+    bool is_exec = _i == 1;
+    unsigned count = 0;
+    for (uint64_t waited_ms = 0, delay_ms = 0; delay_ms < 10000; waited_ms += delay_ms, count++) {
+        delay_ms = probe_retry_delay_ms(is_exec, waited_ms, 0);
+        ck_assert_uint_le(delay_ms, is_exec ? 100 + waited_ms / 4 : 20 + waited_ms / 32);
+        ck_assert_uint_le(count, is_exec ? 30 : 250);
+    }
+    ck_assert_uint_eq(probe_retry_delay_ms(is_exec, 0, 1000), is_exec ? 4000 : 20);
+}
+END_TEST
+
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
 /* ---- name servers */
@@ -681,6 +695,7 @@ int main(void)
     tcase_add_loop_test(tcase, timestamps_survive_a_round_trip, 0, COUNT(stamps));
     tcase_add_test(tcase, records_survive_a_round_trip);
     tcase_add_loop_test(tcase, probe_results_are_counted, 0, COUNT(probes));
+    tcase_add_loop_test(tcase, probe_retries_are_prompt_and_few, 0, 2);
     tcase_add_test(tcase, usage_is_metered);
     tcase_add_loop_test(tcase, id_ranges_in_use_are_skipped, 0, COUNT(accounts));
     tcase_add_test(tcase, id_ranges_are_limited);

@@ -29,6 +29,11 @@ static struct deadlines *deadlines_of(const struct managed_container *container)
     return &container->pod->runtime->deadlines;
 }
 
+static uint64_t now_ms_of(const struct probe_state *probe)
+{
+    return uv_now(probe->container->pod->runtime->loop);
+}
+
 static void stop_after_failure(struct managed_container *container, uint32_t grace_ms,
                                const char *what, const char *message)
 {
@@ -41,9 +46,22 @@ static void stop_after_failure(struct managed_container *container, uint32_t gra
  * starts as passing and without the initial delay. */
 static void begin_probe(struct probe_state *probe, bool passed)
 {
+    uint32_t delay_ms = passed ? 0 : spec_of(probe)->initial_delay_ms;
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
+    probe->wants_retries = !passed && probe->kind != PROBE_LIVENESS;
+    probe->first_ms = probe->due_ms = now_ms_of(probe) + delay_ms;
+    deadline_set(deadlines_of(probe->container), &probe->timer, delay_ms);
+}
+
+/* Schedules the next periodic attempt, or a retry if that comes first. */
+static void schedule(struct probe_state *probe)
+{
+    uint64_t now_ms = now_ms_of(probe);
+    uint64_t delay_ms = probe->due_ms > now_ms ? probe->due_ms - now_ms : 0;
+    uint64_t retry_ms = probe_retry_delay_ms(spec_of(probe)->action.kind == RUNTIME_ACTION_EXEC,
+                                             now_ms - probe->first_ms, now_ms - probe->began_ms);
     deadline_set(deadlines_of(probe->container), &probe->timer,
-                 passed ? 0 : spec_of(probe)->initial_delay_ms);
+                 probe->wants_retries && retry_ms < delay_ms ? retry_ms : delay_ms);
 }
 
 /* Saves a probe result, so that an agent restart does not remove the pod from its Services. */
@@ -95,6 +113,12 @@ static void on_round_done(void *user, const struct action_result *result)
     struct managed_container *container = probe->container;
     const struct runtime_probe *spec = spec_of(probe);
     probe->round = NULL;
+    if (result->success) {
+        probe->wants_retries = false;
+    } else if (probe->began_ms < probe->due_ms) {
+        schedule(probe);
+        return;
+    }
     /* Excuse only every other failure, so that frequent freezes cannot hide a real problem. */
     probe->was_excused = !result->success && probe->was_frozen && !probe->was_excused;
     if (probe->was_excused) {
@@ -124,8 +148,8 @@ static void on_round_done(void *user, const struct action_result *result)
             probe->kind == PROBE_STARTUP ? "startup probe" : "liveness probe", result->message);
         return;
     }
-    deadline_set(deadlines_of(container), &probe->timer,
-                 spec->period_ms ? spec->period_ms : PERIOD_MS_DEFAULT);
+    probe->due_ms = now_ms_of(probe) + (spec->period_ms ? spec->period_ms : PERIOD_MS_DEFAULT);
+    schedule(probe);
 }
 
 static void on_round(void *user)
@@ -140,6 +164,7 @@ static void on_round(void *user)
         deadline_set(deadlines_of(probe->container), &probe->timer, FROZEN_RETRY_MS);
         return;
     }
+    probe->began_ms = now_ms_of(probe);
     probe->round = action_start(probe->container, names[probe->kind], &spec->action,
                                 spec->timeout_ms ? spec->timeout_ms : TIMEOUT_MS_DEFAULT,
                                 on_round_done, probe);

@@ -1,4 +1,5 @@
-/* Turns consecutive probe successes or failures into a verdict, as Kubernetes does. */
+/* Turns consecutive probe successes or failures into a verdict, as Kubernetes does, and paces
+ * the retries before the first success. */
 #ifndef SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
 #define SHOAL_RUNTIME_POLICY_PROBE_COUNT_H
 
@@ -18,5 +19,9 @@ struct probe_count {
  * threshold of 0 counts as 1. */
 enum probe_verdict probe_count_add(struct probe_count *count, bool success,
                                    uint32_t success_threshold, uint32_t failure_threshold);
+
+/* Returns the delay before a probe that has never succeeded is retried (ADR 0123). `waited_ms` is
+ * the time since its first attempt, and `took_ms` the duration of its last one. */
+uint64_t probe_retry_delay_ms(bool is_exec, uint64_t waited_ms, uint64_t took_ms);
 
 #endif
