@@ -52,6 +52,32 @@ static struct buf sample(size_t size_bytes)
     return data;
 }
 
+/* The stream is long enough for its thread to start and to fill the ring. */
+START_TEST(a_long_stream_reports_its_end_and_can_be_abandoned)
+{
+    struct buf data = sample(4 << 20);
+    struct buf in = packed(&data, _i == 0 ? PACK_GZIP : PACK_ZSTD);
+    struct buf out = BUF_INIT;
+    ck_assert_int_eq(read_stream(&in, &roomy, &out), 0);
+    ck_assert_uint_eq(out.size_bytes, data.size_bytes);
+    ck_assert_int_eq(memcmp(out.data, data.data, data.size_bytes), 0);
+    in.size_bytes -= 10;
+    expect_error(read_stream(&in, &roomy, &out), ERROR_CORRUPT, "truncated");
+
+    struct stream *stream = NULL;
+    const uint8_t *piece = NULL;
+    int fd = descriptor_of(&in);
+    ck_assert_int_eq(stream_new(fd, &roomy, &stream, &fixture_error), 0);
+    for (size_t read_bytes = 0, size_bytes = 0; read_bytes < 3 << 19; read_bytes += size_bytes)
+        ck_assert_int_eq(stream_next(stream, &piece, &size_bytes, &fixture_error), 0);
+    stream_free(stream);
+    (void)close(fd);
+    buf_fini(&out);
+    buf_fini(&in);
+    buf_fini(&data);
+}
+END_TEST
+
 START_TEST(all_formats_give_the_same_bytes)
 {
     struct buf data = sample(1 << 20);
@@ -282,6 +308,7 @@ int main(void)
 {
     TCase *cases = tcase_create("decompress");
     tcase_add_test(cases, all_formats_give_the_same_bytes);
+    tcase_add_loop_test(cases, a_long_stream_reports_its_end_and_can_be_abandoned, 0, 2);
     tcase_add_test(cases, several_members_and_trailing_zeros);
     tcase_add_test(cases, every_truncation_of_compressed_data_is_detected);
     tcase_add_test(cases, corruption_is_detected);

@@ -11,14 +11,16 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "os/file.h"
+#include "ring.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)
-#define OUTPUT_BYTES ((size_t)256 << 10)
+#define OUTPUT_BYTES RING_CHUNK_BYTES_MAX
 #define MAGIC_BYTES  6
 /* Maximum zstd window (128 MiB). Enough for `zstd -1` to `-19` and all image builders. */
 #define ZSTD_WINDOW_LOG_MAX 27
 #define XZ_MEMORY_BYTES_MAX ((uint64_t)128 << 20) /* `xz -9` needs 65 MiB. */
 
+/* Once `ring` is set, `thread` owns all fields from `fd` to `failure` until it closes the ring. */
 struct stream {
     int fd;
     enum stream_format format;
@@ -30,13 +32,16 @@ struct stream {
     bool input_ended;
     bool frame_open; /* Inside a gzip member or zstd frame. */
     bool ended;
-    uint8_t *output;
+    uint8_t *output; /* `buffer`, or a chunk of `ring`. */
     z_stream gzip;
     bool gzip_ready;
     ZSTD_DStream *zstd;
     lzma_stream xz;
     bz_stream bzip2;
     struct error failure; /* The first error. Later calls fail with it too. */
+    uint8_t *buffer;
+    struct ring *ring;
+    pthread_t thread;
 };
 
 static int refill(struct stream *stream)
@@ -111,7 +116,7 @@ static int prepare(struct stream *stream)
 {
     if (stream->format == STREAM_PLAIN)
         return 0;
-    stream->output = mem_alloc(OUTPUT_BYTES, 1);
+    stream->output = stream->buffer = mem_alloc(OUTPUT_BYTES, 1);
     if (stream->format == STREAM_GZIP) {
         /* Adding 16 selects the gzip header and CRC. */
         ASSERT(inflateInit2(&stream->gzip, 15 + 16) == Z_OK);
@@ -162,13 +167,18 @@ void stream_free(struct stream *stream)
 {
     if (stream == NULL)
         return;
+    if (stream->ring != NULL) {
+        ring_close(stream->ring);
+        ASSERT(pthread_join(stream->thread, NULL) == 0);
+        ring_free(stream->ring);
+    }
     if (stream->gzip_ready)
         (void)inflateEnd(&stream->gzip);
     ZSTD_freeDStream(stream->zstd);
     lzma_end(&stream->xz);
     (void)BZ2_bzDecompressEnd(&stream->bzip2);
     mem_free(stream->input);
-    mem_free(stream->output);
+    mem_free(stream->buffer);
     mem_free(stream);
 }
 
@@ -323,13 +333,54 @@ static int next_compressed(struct stream *stream, const uint8_t **ret_data, size
     return 0;
 }
 
+static void *decompress_ahead(void *context)
+{
+    struct stream *stream = context;
+    const uint8_t *data = NULL;
+    size_t size_bytes = 0;
+    while ((stream->output = ring_reserve(stream->ring)) != NULL &&
+           next_compressed(stream, &data, &size_bytes) == 0 && size_bytes > 0)
+        ring_submit(stream->ring, size_bytes);
+    ring_close(stream->ring);
+    return NULL;
+}
+
+/* Decompression is the slowest step of unpacking a layer and cannot be divided, so it gets a thread
+ * that does nothing else. If that cannot be started, the caller continues to decompress. */
+static void start_thread(struct stream *stream)
+{
+    struct error ignored = ERROR_INIT;
+    stream->ring = ring_new();
+    if (image_thread_start(&stream->thread, decompress_ahead, stream, &ignored) == 0)
+        return;
+    ring_free(stream->ring);
+    stream->ring = NULL;
+}
+
+static int next(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
+{
+    if (stream->ring != NULL) {
+        *ret_data = stream->buffer;
+        *ret_size_bytes = 0;
+        bool has_chunk = ring_take(stream->ring, ret_data, ret_size_bytes);
+        return has_chunk || stream->failure.code == ERROR_NONE ? 0 : -1;
+    }
+    if (stream->failure.code != ERROR_NONE)
+        return -1;
+    if (stream->format == STREAM_PLAIN)
+        return next_plain(stream, ret_data, ret_size_bytes);
+    bool was_small = stream->output_bytes <= RING_WORTHWHILE_BYTES;
+    if (next_compressed(stream, ret_data, ret_size_bytes) < 0)
+        return -1;
+    if (was_small && stream->output_bytes > RING_WORTHWHILE_BYTES)
+        start_thread(stream);
+    return 0;
+}
+
 int stream_next(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes,
                 struct error *error)
 {
-    int result = -1;
-    if (stream->failure.code == ERROR_NONE)
-        result = stream->format == STREAM_PLAIN ? next_plain(stream, ret_data, ret_size_bytes)
-                                                : next_compressed(stream, ret_data, ret_size_bytes);
+    int result = next(stream, ret_data, ret_size_bytes);
     if (result < 0)
         *error = stream->failure;
     return result;

@@ -1,6 +1,6 @@
 /* Reads a file, pipe or socket in chunks, decompressing gzip or zstd. The output is limited to
  * `output_bytes_max`. Above STREAM_RATIO_FLOOR_BYTES, it is also limited to `ratio_max` times the
- * input. */
+ * input. A thread decompresses large streams ahead of the caller. */
 #ifndef SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 #define SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 
@@ -37,7 +37,8 @@ int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_s
 /* Like stream_new(), but also accepts xz and bzip2, which image layers cannot use. */
 int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                            struct error *error);
-void stream_free(struct stream *stream); /* Accepts NULL. */
+/* Accepts NULL. Before EOF, it may wait for one more read from the descriptor. */
+void stream_free(struct stream *stream);
 enum stream_format stream_format_of(const struct stream *stream);
 
 /* Gets the next chunk, which is valid until the next call and empty at EOF. Fails with

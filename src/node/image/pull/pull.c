@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -19,6 +18,7 @@
 #include "format/platform.h"
 #include "image/digest.h"
 #include "image/namespace.h"
+#include "ring.h"
 #include "store/layer_fixup.h"
 #include "string_list.h"
 
@@ -26,19 +26,6 @@
 #define THREADS_MAX 3
 /* Maximum nesting of image indexes. One level is usual, but registries may add more. */
 #define INDEX_DEPTH_MAX 4
-
-int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
-                      struct error *error)
-{
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all); /* Block all signals. The new thread inherits the signal mask. */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int errnum = pthread_create(thread, NULL, run, context);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return errnum == 0 ? 0
-                       : error_set_errno(error, errnum, "cannot start a thread for the image pull");
-}
 
 /* ---- Documents */
 
@@ -291,7 +278,7 @@ static int get_all_layers(struct pull *pull, struct error *error)
     struct error ignored = ERROR_INIT;
     while (pull->options.prefetch.bytes_max == 0 && count < THREADS_MAX - 1 &&
            count + 1 < pull->layers_count &&
-           pull_thread_start(&threads[count], get_layers, pull, &ignored) == 0)
+           image_thread_start(&threads[count], get_layers, pull, &ignored) == 0)
         count++;
     (void)get_layers(pull);
     for (size_t i = 0; i < count; i++)

@@ -57,10 +57,6 @@ bool pull_try_other_origin(const struct pull *pull, const char *digest, const st
 int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t offset_bytes,
                   const struct image_sink *sink, struct error *error);
 
-/* Starts a thread with all signals blocked. */
-int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
-                      struct error *error);
-
 /* Returns true if the store has the complete blob. */
 bool pull_has_blob(const struct image_store *store, const struct descriptor *blob);
 

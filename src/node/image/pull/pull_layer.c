@@ -16,6 +16,7 @@
 #include "image/digest.h"
 #include "os/file.h"
 #include "pull.h"
+#include "ring.h"
 #include "store/unpacked.h"
 
 #define READ_BYTES ((size_t)128 << 10)
@@ -81,7 +82,7 @@ static int start_unpacking(struct fetch *fetch, struct error *error)
         return error_set_errno(error, errno, "cannot create a socket pair");
     fetch->to_fd = fds[0];
     fetch->from_fd = fds[1];
-    return pull_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
+    return image_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
 }
 
 /* ---- Downloading */
