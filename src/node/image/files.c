@@ -10,6 +10,9 @@
 #include "base/memory.h"
 #include "os/file.h"
 
+/* Large enough for efficient disk requests, and small enough to cover most of an image's bytes. */
+#define WRITEBACK_BYTES ((uint64_t)2 << 20)
+
 int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
 {
     struct open_how how = {
@@ -78,6 +81,17 @@ int files_create(int dir_fd, const char *name, const void *data, size_t size_byt
         (void)unlinkat(dir_fd, name, 0);
         return error_set_errno(error, errnum, "cannot write %s", name);
     }
+    return 0;
+}
+
+int files_write_behind(int fd, const void *data, size_t size_bytes, uint64_t offset_bytes)
+{
+    if (fd_write_all_at(fd, data, size_bytes, offset_bytes) < 0)
+        return -1;
+    uint64_t end_bytes = (offset_bytes + size_bytes) / WRITEBACK_BYTES * WRITEBACK_BYTES;
+    /* This only starts the writeback. The later sync reports its errors. */
+    if (end_bytes > offset_bytes)
+        (void)sync_file_range(fd, 0, (off_t)end_bytes, SYNC_FILE_RANGE_WRITE);
     return 0;
 }
 

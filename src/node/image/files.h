@@ -24,6 +24,10 @@ int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *
 int files_create(int dir_fd, const char *name, const void *data, size_t size_bytes,
                  struct error *error);
 
+/* Like fd_write_all_at(), for a file that will be synced later. Starts the writeback of a large
+ * file as it grows, so that the sync has little left to do. */
+int files_write_behind(int fd, const void *data, size_t size_bytes, uint64_t offset_bytes);
+
 /* Opens a directory below `dir_fd`, creating it if necessary. */
 int files_open_dir(int dir_fd, const char *name, mode_t mode);
 

@@ -345,6 +345,27 @@ START_TEST(partial_pulls_are_kept_and_can_be_cleaned)
 }
 END_TEST
 
+/* A power failure can damage the layers of an unfinished pull, because they are not yet synced. */
+START_TEST(the_layers_of_an_unfinished_pull_are_unpacked_again_after_a_restart)
+{
+    struct image_store *store = fixture_store();
+    publish(PACK_GZIP);
+    set_fault(FAULT_REJECTS, registry.made.layer_blob, 1);
+    expect_error(pull(store, NAME), ERROR_NOT_FOUND, "");
+    expect_objects(2, 2);
+    image_store_close(store);
+    store = fixture_store();
+    expect_objects(2, 0);
+    registry.requests_count = 0;
+    ck_assert_int_eq(pull(store, NAME), 0);
+    ck_assert_int_eq(registry.requests_count, 2); /* The configuration and the last layer. */
+    image_store_close(store);
+    store = fixture_store();
+    expect_objects(5, 3);
+    image_store_close(store);
+}
+END_TEST
+
 struct puller {
     struct image_store *store;
     char name[64];
@@ -540,6 +561,7 @@ int main(void)
     tcase_add_test(cases, an_interrupted_download_resumes);
     tcase_add_loop_test(cases, a_retry_succeeds_after_corrupt_data, 0, COUNT(lies));
     tcase_add_test(cases, partial_pulls_are_kept_and_can_be_cleaned);
+    tcase_add_test(cases, the_layers_of_an_unfinished_pull_are_unpacked_again_after_a_restart);
     tcase_add_test(cases, concurrent_pulls_share_downloads);
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);

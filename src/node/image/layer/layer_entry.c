@@ -35,6 +35,7 @@ static int remove_earlier(int dir_fd, const char *name, struct error *error)
 
 static int write_contents(struct unpack *unpack, int fd, uint64_t file_bytes, struct error *error)
 {
+    uint64_t end_bytes = 0;
     while (true) {
         const void *data = NULL;
         size_t size_bytes = 0;
@@ -46,11 +47,12 @@ static int write_contents(struct unpack *unpack, int fd, uint64_t file_bytes, st
         if (offset_bytes > file_bytes || size_bytes > file_bytes - offset_bytes)
             return error_set(error, ERROR_CORRUPT,
                              "the layer entry's contents exceed the size in its header");
-        if (fd_write_all_at(fd, data, size_bytes, offset_bytes) < 0)
+        if (files_write_behind(fd, data, size_bytes, offset_bytes) < 0)
             return error_set_errno(error, errno, "cannot write the file");
+        end_bytes = offset_bytes + size_bytes;
     }
     /* A sparse file may end in a hole. */
-    if (ftruncate(fd, (off_t)file_bytes) < 0)
+    if (end_bytes < file_bytes && ftruncate(fd, (off_t)file_bytes) < 0)
         return error_set_errno(error, errno, "cannot set the size of the extracted file");
     return 0;
 }

@@ -43,7 +43,7 @@ static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, 
     if (bundle->bytes > bundle->bytes_max)
         return error_set(error, ERROR_LIMIT, "the archive's contents exceed %llu bytes",
                          (unsigned long long)bundle->bytes_max);
-    if (fd_write_all(copy->fd, data, size_bytes) < 0)
+    if (files_write_behind(copy->fd, data, size_bytes, copy->size_bytes) < 0)
         return error_set_errno(error, errno,
                                "cannot write a temporary file of the image being loaded");
     digest_add(copy->digest, data, size_bytes);

@@ -148,9 +148,7 @@ static int prepare(struct commit *commit, struct error *error)
         if (write_manifest(commit, image, error) < 0)
             return -1;
     }
-    if (syncfs(commit->store->tmp_fd) < 0)
-        return error_set_errno(error, errno, "cannot sync the image store");
-    return 0;
+    return store_sync(commit->store, error);
 }
 
 /* Moves a verified blob into the store. Replaces an existing copy, which may be corrupt. */

@@ -353,13 +353,24 @@ static int announce(const struct pull *pull, struct error *error)
     return pull->options.before_add(pull->options.context, id, error);
 }
 
+/* Syncs the layers, unless they are all known to be on disk. */
+static int sync_layers(const struct pull *pull, struct error *error)
+{
+    for (size_t i = 0; pull->store->has_unsynced_layers && i < pull->layers_count; i++)
+        if (!store_is_indexed(pull->store, pull->layers[i].diff_id))
+            return store_sync(pull->store, error);
+    return 0;
+}
+
 static int add_to_index(struct pull *pull, struct error *error)
 {
     struct index index;
     struct index_image entry;
     struct image_store *store = pull->store;
     pthread_mutex_lock(&store->slow);
-    int result = announce(pull, error);
+    int result = sync_layers(pull, error);
+    if (result == 0)
+        result = announce(pull, error);
     /* Store the multi-platform index too, because peers with another architecture need it. */
     if (result == 0 && pull->index_digest[0] != '\0')
         result = write_blob(pull, &pull->index_text, pull->index_digest, error);

@@ -106,7 +106,7 @@ static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_byte
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
     struct fetch *fetch = context;
-    if (fd_write_all(fetch->part_fd, data, size_bytes) < 0)
+    if (files_write_behind(fetch->part_fd, data, size_bytes, fetch->have_bytes) < 0)
         return error_set_errno(error, errno, "cannot write to the image store");
     digest_add(fetch->digest, data, size_bytes);
     if (feed_unpacker(fetch, data, size_bytes, error) < 0)
@@ -202,14 +202,19 @@ static int publish_layer(struct fetch *fetch, struct error *error)
     /* Keep an existing layer: a concurrent load may have added it, and a pod may be using it. */
     if (store_layer_info(store, diff_id, &info, &ignored) == 0)
         return 0;
+    /* If an image has lost this layer, the index refers to it as soon as it is published. */
+    if (store_is_indexed(store, diff_id) && store_sync(store, error) < 0)
+        return -1;
+    store->has_unsynced_layers = true;
     return unpacked_publish(store, store->tmp_fd, fetch->dir_name, diff_id, error);
 }
 
+/* Syncs only the blob. The pull syncs all of its layers at once, before it changes the index. */
 static int publish(struct fetch *fetch, bool has_part, struct error *error)
 {
     struct image_store *store = fetch->pull->store;
     int result = 0;
-    if (syncfs(store->tmp_fd) < 0)
+    if (has_part && fdatasync(fetch->part_fd) < 0)
         return error_set_errno(error, errno, "cannot sync the image store");
     pthread_mutex_lock(&store->slow);
     if (has_part && renameat(store->tmp_fd, fetch->part_name, store->blobs_fd,
@@ -217,8 +222,6 @@ static int publish(struct fetch *fetch, bool has_part, struct error *error)
         result = error_set_errno(error, errno, "cannot store the blob");
     if (result == 0 && fetch->layer != NULL)
         result = publish_layer(fetch, error);
-    if (result == 0 && (fsync(store->blobs_fd) < 0 || fsync(store->layers_fd) < 0))
-        result = error_set_errno(error, errno, "cannot sync the image store");
     pthread_mutex_unlock(&store->slow);
     return result;
 }

@@ -103,8 +103,12 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
     return 0;
 }
 
-static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, struct error *error)
+enum sweep { SWEEP_BLOBS, SWEEP_LAYERS, SWEEP_LAYERS_EVEN_IF_HELD };
+
+static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_bytes,
+                 struct error *error)
 {
+    bool layers = what != SWEEP_BLOBS;
     struct image_strings marked = {.items = NULL};
     int dir_fd = layers ? store->layers_fd : store->blobs_fd;
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
@@ -119,7 +123,8 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
         const char *name = entry->d_name;
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || is_marked(&marked, name) ||
-            holds_has(&store->holds, name) || (layers && strcmp(name, LAYER_EMPTY) == 0))
+            (what != SWEEP_LAYERS_EVEN_IF_HELD && holds_has(&store->holds, name)) ||
+            (layers && strcmp(name, LAYER_EMPTY) == 0))
             continue;
         result = layers ? sweep_layer(store, name, freed_bytes, error)
                         : sweep_blob(store, name, freed_bytes, error);
@@ -160,9 +165,15 @@ int image_store_clean(struct image_store *store, struct error *error)
 
 int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error)
 {
-    if (sweep_parts(store, error) < 0 || sweep(store, false, freed_bytes, error) < 0)
+    if (sweep_parts(store, error) < 0 || sweep(store, SWEEP_BLOBS, freed_bytes, error) < 0)
         return -1;
-    return sweep(store, true, freed_bytes, error);
+    return sweep(store, SWEEP_LAYERS, freed_bytes, error);
+}
+
+int store_sweep_unsynced(struct image_store *store, struct error *error)
+{
+    uint64_t freed_bytes = 0;
+    return sweep(store, SWEEP_LAYERS_EVEN_IF_HELD, &freed_bytes, error);
 }
 
 /* Selects the prefetched image with this manifest digest or, if it is NULL, all images without a

@@ -64,8 +64,8 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
                                  &info, &warnings, error);
     image_strings_fini(&warnings);
     fd_close(source.fd);
-    if (result == 0 && syncfs(store->tmp_fd) < 0)
-        result = error_set_errno(error, errno, "cannot sync the image store");
+    if (result == 0)
+        result = store_sync(store, error);
     if (result == 0)
         result = unpacked_publish(store, store->tmp_fd, tmp_name, name, error);
     if (result == 0 && fsync(store->layers_fd) < 0)

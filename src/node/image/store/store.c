@@ -183,6 +183,8 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
         return -1;
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
         return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
+    if (store_sweep_unsynced(store, error) < 0)
+        return -1;
     store_keep_reserve(store);
     return 0;
 }
@@ -252,6 +254,27 @@ void image_store_close(struct image_store *store)
     mem_free(store->layers_path);
     mem_free(store->root_path);
     mem_free(store);
+}
+
+bool store_is_indexed(const struct image_store *store, const char *diff_id)
+{
+    for (size_t i = 0; i < store->index.count; i++)
+        for (size_t j = 0; j < store->index.items[i].layers_count; j++)
+            if (strcmp(store->index.items[i].layers[j].digest, diff_id) == 0)
+                return true;
+    return false;
+}
+
+int store_sync(struct image_store *store, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    if (syncfs(store->tmp_fd) == 0) {
+        store->has_unsynced_layers = false;
+        return 0;
+    }
+    (void)error_set_errno(error, errno, "cannot sync the image store");
+    (void)store_sweep_unsynced(store, &ignored);
+    return -1;
 }
 
 void store_keep_reserve(const struct image_store *store)

@@ -32,7 +32,8 @@ struct image_store {
     int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd;
     pthread_mutex_t slow, fast;
     struct index index;
-    struct pin *pins; /* Sorted by name. */
+    bool has_unsynced_layers; /* Protected by `slow`. */
+    struct pin *pins;         /* Sorted by name. */
     size_t pins_count, pins_capacity;
     struct holds holds;              /* Has its own lock. Take that lock after `slow` and `fast`. */
     atomic_uint_fast64_t tmp_number; /* Counter for names in tmp/, which is emptied on open. */
@@ -50,6 +51,12 @@ bool store_is_pinned(const struct image_store *store, const char *image_id);
  * index is in place but may not be durable. */
 int store_replace_index(struct image_store *store, struct index *index, bool *ret_installed,
                         struct error *error);
+
+/* Returns true if the index references the layer, which is then on disk. Requires `slow`. */
+bool store_is_indexed(const struct image_store *store, const char *diff_id);
+/* Writes the store's file system to disk. After a failure, the layers that may be damaged are
+ * deleted, because the next sync would succeed without writing them. Requires `slow`. */
+int store_sync(struct image_store *store, struct error *error);
 
 /* Reserves disk space for a second copy of index.json, so that images can be removed even when the
  * disk is full. */
@@ -71,5 +78,8 @@ int store_layer_info(const struct image_store *store, const char *diff_id,
 
 /* gc.c: deletes blobs and layers that the index does not reference. Requires `slow`. */
 int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error);
+/* gc.c: deletes the layers that the index does not reference, even those of running pulls. Only
+ * these layers can be missing from the disk. Requires `slow`. */
+int store_sweep_unsynced(struct image_store *store, struct error *error);
 
 #endif

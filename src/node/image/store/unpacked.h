@@ -25,7 +25,8 @@ int unpacked_check_diff_id(const char *wanted, const char *found, struct error *
  * result than unpacking it alone. */
 bool unpacked_needs_below(const struct image_store *store, const char *diff_id,
                           const int *below_fds, size_t below_count);
-/* Moves the layer into layers/. The caller must have synced it. Requires `slow`. */
+/* Moves the layer into layers/. It must be synced before the index refers to it. Requires `slow`.
+ */
 int unpacked_publish(struct image_store *store, int parent_fd, const char *name, const char *layer,
                      struct error *error);
 

@@ -8,10 +8,10 @@
  *   pins/<name> -> <image id>  images used by running pods, as dangling symbolic links
  *   tmp/                       unfinished work; emptied on open
  *
- * Everything outside tmp/ is complete, synced and verified by its digest, and index.json refers
- * only to objects that were complete before it was written. A crash therefore leaves the old or the
- * new state, plus unreferenced objects that image_store_gc() removes. Image contents are never used
- * as paths outside the layer being unpacked.
+ * Everything outside tmp/ is complete and verified by its digest. Blobs are synced before they are
+ * moved there, and layers before index.json refers to them; other layers are deleted on open. A
+ * crash therefore leaves the old or the new state, plus unreferenced blobs that image_store_gc()
+ * removes. Image contents are never used as paths outside the layer being unpacked.
  *
  * All functions are thread-safe. Those marked SLOW do file I/O (seconds for a large image) and run
  * one at a time, so call them from a worker and queue at most one. The others take microseconds and
