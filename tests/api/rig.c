@@ -263,13 +263,13 @@ static int image_begin(void *context, const char *namespace_name, void **ret_loa
     return 0;
 }
 
-static int image_write(void *context, void *load, struct bytes data, struct error *error)
+/* A piece that starts with '~' fills the queue. */
+static bool image_write(void *context, void *load, struct bytes data,
+                        void (*on_writable)(void *user), void *user)
 {
-    (void)context;
+    (void)context, (void)on_writable, (void)user;
     buf_append(&((struct rig_load *)load)->data, data.data, data.size_bytes);
-    if (data.size_bytes > 0 && data.data[0] == '!')
-        return error_set(error, ERROR_INVALID, "this is no image archive");
-    return 0;
+    return data.data[0] != '~';
 }
 
 static void image_abort(void *context, void *load)
@@ -700,7 +700,9 @@ static void tell_load(struct rig *rig)
     if (load == NULL)
         return;
     rig->load = NULL;
-    load->done(load->user, "web:1\nweb:latest", NULL);
+    struct error error = ERROR_INIT;
+    (void)error_set(&error, ERROR_INVALID, "this is no image archive");
+    load->done(load->user, "web:1\nweb:latest", buf_text(&load->data)[0] == '!' ? &error : NULL);
     image_abort(rig, load);
 }
 

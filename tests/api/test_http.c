@@ -264,7 +264,10 @@ START_TEST(an_image_upload_is_streamed)
 {
     put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 10\r\n\r\nabcde");
     rig_turn(&rig, 1);
-    put("fghij");
+    put("~gh");
+    ck_assert(connection.paused);
+    put("~j"); /* It was read before the pause. */
+    ck_assert(!connection.paused);
     rig_turn(&rig, 1);
     take_response(&connection, &response);
     ck_assert_int_eq(response.status, 201);
@@ -275,6 +278,7 @@ END_TEST
 START_TEST(a_rejected_image_is_reported_after_the_upload)
 {
     put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 4\r\n\r\n!abc");
+    rig_turn(&rig, 1);
     take_response(&connection, &response);
     ck_assert_int_eq(response.status, 422);
     ck_assert_str_eq(at(&response, "message"), "this is no image archive");

@@ -17,6 +17,8 @@
 
 /* Concurrent loads of one namespace on one node. Each may hold an archive of 32 GiB. */
 #define NAMESPACE_UPLOADS_MAX 2
+/* The client is paused while this much of its archive waits to be extracted. */
+#define QUEUED_BYTES_MAX ((size_t)1 << 20)
 
 struct upload {
     LIST_ENTRY(upload) entry;
@@ -24,12 +26,21 @@ struct upload {
     struct agent *agent;
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX]; /* "" for the whole cluster. */
     struct image_load *load;
+    uv_pipe_t pipe; /* Leads to the thread that extracts the archive. */
+    uv_shutdown_t shutdown;
+    void (*on_writable)(void *user); /* Set while the client is paused. */
     struct image_load_result result;
     struct buf references; /* The names of the loaded images, one per line. */
     struct error error;
     bool failed;
+    /* NULL unless the client has sent the whole archive. */
     void (*done)(void *user, const char *references, const struct error *error);
     void *user;
+};
+
+struct piece {
+    uv_write_t request;
+    uint8_t data[];
 };
 
 static void upload_free(struct upload *upload)
@@ -68,25 +79,59 @@ static int host_image_begin(void *context, const char *namespace_name, void **re
                        namespace_name);
         options.namespace_name = upload->namespace_name;
     }
-    if (image_load_begin(agent->image_store, &options, &upload->load, error) < 0) {
+    int fd = -1;
+    if (image_load_begin(agent->image_store, &options, &upload->load, &fd, error) < 0) {
         upload_free(upload);
         return -1;
     }
+    ASSERT(uv_pipe_init(agent->loop, &upload->pipe, 0) == 0);
+    ASSERT(uv_pipe_open(&upload->pipe, fd) == 0);
+    upload->pipe.data = upload->work.data = upload;
     *ret_load = upload;
     return 0;
 }
 
-static int host_image_write(void *context, void *load, struct bytes data, struct error *error)
+static bool is_full(const struct upload *upload)
+{
+    return uv_stream_get_write_queue_size((const uv_stream_t *)&upload->pipe) >= QUEUED_BYTES_MAX;
+}
+
+/* Ignores a failed write: the archive was rejected, and image_load_finish() reports why. */
+static void on_written(uv_write_t *request, int status)
+{
+    struct upload *upload = request->handle->data;
+    void (*on_writable)(void *user) = upload->on_writable;
+    (void)status;
+    mem_free(request->data);
+    if (on_writable == NULL || is_full(upload))
+        return;
+    upload->on_writable = NULL;
+    on_writable(upload->user);
+}
+
+static bool host_image_write(void *context, void *load, struct bytes data,
+                             void (*on_writable)(void *user), void *user)
 {
     struct upload *upload = load;
+    struct piece *piece = mem_realloc(NULL, 1, sizeof(*piece) + data.size_bytes);
+    const uv_buf_t buffer = uv_buf_init((char *)piece->data, (unsigned)data.size_bytes);
     (void)context;
-    return image_load_write(upload->load, data.data, data.size_bytes, error);
+    memcpy(piece->data, data.data, data.size_bytes);
+    piece->request.data = piece;
+    if (uv_write(&piece->request, (uv_stream_t *)&upload->pipe, &buffer, 1, on_written) < 0)
+        mem_free(piece);
+    upload->on_writable = is_full(upload) ? on_writable : NULL;
+    upload->user = user;
+    return upload->on_writable == NULL;
 }
 
 static void finish_in_worker(uv_work_t *work)
 {
     struct upload *upload = work->data;
-    upload->failed = image_load_finish(upload->load, &upload->result, &upload->error) < 0;
+    if (upload->done == NULL)
+        image_load_abort(upload->load);
+    else
+        upload->failed = image_load_finish(upload->load, &upload->result, &upload->error) < 0;
 }
 
 /* Completes a load once the image is stored and announced to the cluster. */
@@ -120,7 +165,9 @@ static void finish_done(uv_work_t *work, int status)
         const char *name = upload->result.references.items[i];
         buf_printf(&upload->references, "%.*s\n", (int)strcspn(name, "@"), name);
     }
-    if (agent->closing)
+    if (upload->done == NULL)
+        upload_free(upload);
+    else if (agent->closing)
         load_done(upload, upload->failed ? &upload->error : NULL);
     else if (upload->failed || announce(upload, &upload->error) < 0)
         load_done(upload, &upload->error);
@@ -128,25 +175,38 @@ static void finish_done(uv_work_t *work, int status)
         pods_try_waiting(agent);
 }
 
+static void on_pipe_closed(uv_handle_t *pipe)
+{
+    struct upload *upload = pipe->data;
+    ASSERT(uv_queue_work(pipe->loop, &upload->work, finish_in_worker, finish_done) == 0);
+}
+
+static void on_flushed(uv_shutdown_t *request, int status)
+{
+    (void)status;
+    uv_close((uv_handle_t *)request->handle, on_pipe_closed);
+}
+
 static void host_image_finish(void *context, void *load,
                               void (*done)(void *user, const char *references,
                                            const struct error *error),
                               void *user)
 {
-    struct agent *agent = context;
     struct upload *upload = load;
+    (void)context;
+    upload->on_writable = NULL;
     upload->done = done;
     upload->user = user;
-    upload->work.data = upload;
-    ASSERT(uv_queue_work(agent->loop, &upload->work, finish_in_worker, finish_done) == 0);
+    if (uv_shutdown(&upload->shutdown, (uv_stream_t *)&upload->pipe, on_flushed) < 0)
+        uv_close((uv_handle_t *)&upload->pipe, on_pipe_closed);
 }
 
 static void host_image_abort(void *context, void *load)
 {
     struct upload *upload = load;
     (void)context;
-    image_load_abort(upload->load);
-    upload_free(upload);
+    upload->on_writable = NULL;
+    uv_close((uv_handle_t *)&upload->pipe, on_pipe_closed);
 }
 
 static void host_image_each(void *context, void (*each)(void *user, const struct api_image *image),

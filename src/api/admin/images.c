@@ -48,9 +48,9 @@ void images_list_namespace(struct api_connection *connection)
 
 struct load {
     struct api_connection *connection; /* NULL if the client has disconnected. */
-    void *handle;                      /* NULL after an error. */
+    void *handle;                      /* NULL if the load did not begin. */
     struct error error;
-    bool finishing;
+    bool finishing, is_paused;
 };
 
 static void load_cancel(void *state)
@@ -66,16 +66,21 @@ static void load_cancel(void *state)
     mem_free(load);
 }
 
+static void load_resume(void *state)
+{
+    struct load *load = state;
+    connection_pause_input(load->connection, &load->is_paused, false);
+}
+
 static void load_body(void *state, struct bytes data)
 {
     struct load *load = state;
     struct api *api = load->connection->api;
     if (load->handle == NULL)
         return;
-    if (api->host.images->load_write(api->host.context, load->handle, data, &load->error) < 0) {
-        api->host.images->load_abort(api->host.context, load->handle);
-        load->handle = NULL;
-    }
+    bool has_room =
+        api->host.images->load_write(api->host.context, load->handle, data, load_resume, load);
+    connection_pause_input(load->connection, &load->is_paused, !has_room);
 }
 
 /* Returns the lines of `text` as a JSON array. */
@@ -119,6 +124,7 @@ static void load_end(void *state)
         respond_error(connection, error.code, error.message);
         return;
     }
+    load_resume(load);
     load->finishing = true;
     connection->pending.body = NULL;
     connection->pending.body_end = NULL;

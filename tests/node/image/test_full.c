@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mount.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "image/source.h"
@@ -168,19 +169,25 @@ START_TEST(a_full_disk_keeps_existing_images)
     struct image_load *load = NULL;
     must_load(store, make_image(50000, "web:1"));
     struct buf big = make_image(300000, "big:1");
+    struct buf huge = make_image(900000, "huge:1");
     for (int attempt = 0; attempt < 3; attempt++) {
         expect_error(load_bytes(store, &big, NULL, &result), ERROR_NO_SPACE, "No space left");
         expect_objects(3, 1);
         image_free(must_find(store, "web:1"));
-        ck_assert_int_eq(image_load_begin(store, NULL, &load, &fixture_error), 0);
-        ck_assert_int_eq(image_load_write(load, big.data, big.size_bytes, &fixture_error), 0);
-        expect_error(image_load_write(load, big.data, big.size_bytes, &fixture_error),
-                     ERROR_NO_SPACE, "No space left");
-        image_load_abort(load);
+        int fd = -1;
+        ck_assert_int_eq(image_load_begin(store, NULL, &load, &fd, &fixture_error), 0);
+        while (send(fd, huge.data, huge.size_bytes, MSG_NOSIGNAL) > 0)
+            ;
+        /* The space is free again before the upload ends. */
+        must_load(store, make_image(50000, "web:1"));
+        (void)close(fd);
+        expect_error(image_load_finish(load, &result, &fixture_error), ERROR_NO_SPACE,
+                     "No space left");
     }
     must_load(store, make_image(10000, "small:1")); /* The space is free again. */
     image_free(must_find(store, "small:1"));
     image_store_close(store);
+    buf_fini(&huge);
     buf_fini(&big);
     unmount_disk();
 }

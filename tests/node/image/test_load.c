@@ -1,9 +1,11 @@
 /* Tests loading every common archive format into the store. */
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/architecture.h"
 #include "image/namespace.h"
 #include "image_fixture.h"
+#include "os/file.h"
 
 static struct buf layers[2];
 
@@ -524,35 +526,37 @@ START_TEST(an_upload_is_streamed)
     recipe.ref_name = "1";
     struct made made = oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
-    char name[] = "shoal.example/up";
-    struct image_load_options options = {.name = name};
-    ck_assert_int_eq(image_load_begin(store, &options, &load, &fixture_error), 0);
-    ck_assert_int_eq(image_load_begin(store, NULL, &other, &fixture_error), 0);
-    memset(name, '?', sizeof(name) - 1); /* The options were copied. */
+    struct image_load_options options = {.name = "shoal.example/up"};
+    int fd = -1, other_fd = -1;
+    ck_assert_int_eq(image_load_begin(store, &options, &load, &fd, &fixture_error), 0);
+    ck_assert_int_eq(image_load_begin(store, NULL, &other, &other_fd, &fixture_error), 0);
     for (size_t i = 0; i < tar.size_bytes; i += 777) {
         size_t size = tar.size_bytes - i < 777 ? tar.size_bytes - i : 777;
-        ck_assert_int_eq(image_load_write(load, tar.data + i, size, &fixture_error), 0);
-        ck_assert_int_eq(image_load_write(other, tar.data + i, size / 2, &fixture_error), 0);
+        ck_assert_int_eq(fd_write_all(fd, tar.data + i, size), 0);
+        ck_assert_int_eq(fd_write_all(other_fd, tar.data + i, size), 0);
     }
-    /* A crash would leave nothing behind. */
-    ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
+    (void)close(other_fd);
+    image_load_abort(other); /* Its archive is complete, but is not loaded. */
+    ck_assert_int_eq(count_entries(fixture_path("store/blobs/sha256")), 0);
+    (void)close(fd);
     ck_assert_msg(image_load_finish(load, &result, &fixture_error) == 0, "%s",
                   fixture_error.message);
     ck_assert_str_eq(result.references.items[0], "shoal.example/up:1");
     image_load_result_fini(&result);
     expect_usual_image(store, "shoal.example/up:1", &made);
-    image_load_abort(other);
-    image_load_abort(NULL);
-    /* An upload over the size limit. */
+    /* An upload over the size limit is cut off. */
     options = (struct image_load_options){.limits = {.archive_bytes_max = 1000}};
-    ck_assert_int_eq(image_load_begin(store, &options, &load, &fixture_error), 0);
-    ck_assert_int_eq(image_load_write(load, tar.data, 1000, &fixture_error), 0);
-    expect_error(image_load_write(load, tar.data, 1, &fixture_error), ERROR_LIMIT, "1000 bytes");
-    image_load_abort(load);
+    ck_assert_int_eq(image_load_begin(store, &options, &load, &fd, &fixture_error), 0);
+    while (send(fd, tar.data, tar.size_bytes, MSG_NOSIGNAL) > 0)
+        ;
+    (void)close(fd);
+    expect_error(image_load_finish(load, &result, &fixture_error), ERROR_LIMIT, "1000 bytes");
     /* A truncated upload. */
-    ck_assert_int_eq(image_load_begin(store, NULL, &load, &fixture_error), 0);
-    ck_assert_int_eq(image_load_write(load, tar.data, tar.size_bytes / 2, &fixture_error), 0);
+    ck_assert_int_eq(image_load_begin(store, NULL, &load, &fd, &fixture_error), 0);
+    ck_assert_int_eq(fd_write_all(fd, tar.data, tar.size_bytes / 2), 0);
+    (void)close(fd);
     expect_error(image_load_finish(load, &result, &fixture_error), ERROR_CORRUPT, "truncated");
+    ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
     image_store_close(store);
     parcel_fini(&parcel);
     buf_fini(&tar);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "image_fixture.h"
+#include "os/file.h"
 
 static void write_text(const char *path, const char *text)
 {
@@ -334,8 +335,9 @@ static void *load_often(void *context)
     for (int i = 0; i < 8; i++) {
         struct image_load *load = NULL;
         struct image_load_result result;
-        if (image_load_begin(worker->store, NULL, &load, &error) < 0 ||
-            image_load_write(load, worker->tar->data, worker->tar->size_bytes, &error) < 0 ||
+        int fd = -1;
+        if (image_load_begin(worker->store, NULL, &load, &fd, &error) < 0 ||
+            fd_write_all(fd, worker->tar->data, worker->tar->size_bytes) < 0 || close(fd) < 0 ||
             image_load_finish(load, &result, &error) < 0) {
             worker->failures++;
             continue;

@@ -1,12 +1,15 @@
-/* Loads image archives from a descriptor or an incremental upload. */
+/* Loads image archives from a descriptor or an upload. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "os/file.h"
+#include "ring.h"
 #include "store/store_internal.h"
 
 void image_load_result_fini(struct image_load_result *result)
@@ -27,115 +30,141 @@ static void report(const struct plan *plan, struct image_strings *references)
     image_strings_sort(references);
 }
 
-static int load_into(struct image_store *store, int fd, int dir_fd,
-                     const struct image_load_options *options, struct image_load_result *result,
-                     struct error *error)
-{
-    struct bundle bundle;
-    struct plan plan = {.items = NULL};
-    bundle_init(&bundle, dir_fd, &options->limits);
-    int verdict = bundle_add_archive(&bundle, fd, &options->limits, error);
-    if (verdict == 0)
-        verdict = plan_create(&bundle, options, &plan, &result->warnings, error);
-    if (verdict == 0 && options->namespace_name != NULL)
-        verdict = plan_assign_namespace(&bundle, &plan, options, &result->references, error);
-    if (verdict == 0) {
-        pthread_mutex_lock(&store->slow);
-        verdict = store_commit(store, dir_fd, &bundle, &plan, options, &result->warnings, error);
-        pthread_mutex_unlock(&store->slow);
-    }
-    if (verdict == 0 && options->namespace_name == NULL)
-        report(&plan, &result->references);
-    plan_fini(&plan);
-    bundle_fini(&bundle);
-    return verdict;
-}
-
-int image_store_load_fd(struct image_store *store, int fd, const struct image_load_options *given,
-                        struct image_load_result *ret_result, struct error *error)
-{
-    char name[48];
-    struct image_load_options options = store_options(given);
-    struct image_load_result result = {.references = {.items = NULL}};
-    store_tmp_name(store, "load", name);
-    int dir_fd = files_open_dir(store->tmp_fd, name, 0700);
-    if (dir_fd < 0)
-        return error_set_errno(error, errno, "cannot create a directory in %s/tmp",
-                               store->root_path);
-    int verdict = load_into(store, fd, dir_fd, &options, &result, error);
-    fd_close(dir_fd);
-    /* Any leftovers are removed when the store is next opened. */
-    (void)dirtree_remove(store->tmp_fd, name);
-    if (verdict < 0) {
-        image_load_result_fini(&result);
-        return -1;
-    }
-    *ret_result = result;
-    return 0;
-}
-
-/* An upload in progress. `size_bytes` have been written to `fd`, at most `archive_bytes_max`. */
+/* The archive is extracted into `bundle`, in the directory `dir_name` in tmp/. */
 struct image_load {
     struct image_store *store;
     struct image_load_options options;
-    char *architecture, *name; /* Owned copies that `options` points to. */
-    int fd;                    /* An unlinked file. */
-    uint64_t size_bytes;
+    char dir_name[48];
+    struct bundle bundle;
+    int extract_result;
+    struct error extract_error;
+    /* For an upload: the thread that extracts, and its end of the socket. Otherwise `fd` is -1. */
+    pthread_t thread;
+    int fd;
 };
 
-int image_load_begin(struct image_store *store, const struct image_load_options *options,
-                     struct image_load **ret_load, struct error *error)
+static struct image_load *load_new(struct image_store *store,
+                                   const struct image_load_options *options, struct error *error)
 {
-    char name[48];
-    store_tmp_name(store, "upload", name);
-    int fd = files_open_beneath(store->tmp_fd, name, O_RDWR | O_CREAT | O_EXCL, 0600);
-    if (fd < 0)
-        return error_set_errno(error, errno, "cannot create a file in %s/tmp", store->root_path);
-    (void)unlinkat(store->tmp_fd, name, 0);
     struct image_load *load = MEM_NEW(struct image_load);
-    load->store = store;
-    load->fd = fd;
-    load->options = store_options(options);
-    if (load->options.architecture != NULL)
-        load->options.architecture = load->architecture = mem_strdup(load->options.architecture);
-    if (load->options.name != NULL)
-        load->options.name = load->name = mem_strdup(load->options.name);
-    *ret_load = load;
-    return 0;
+    *load = (struct image_load){.store = store, .options = store_options(options), .fd = -1};
+    store_tmp_name(store, "load", load->dir_name);
+    int dir_fd = files_open_dir(store->tmp_fd, load->dir_name, 0700);
+    if (dir_fd < 0) {
+        (void)error_set_errno(error, errno, "cannot create a directory in %s/tmp",
+                              store->root_path);
+        mem_free(load);
+        return NULL;
+    }
+    bundle_init(&load->bundle, dir_fd, &load->options.limits);
+    return load;
 }
 
-int image_load_write(struct image_load *load, const void *data, size_t size_bytes,
-                     struct error *error)
+static void load_free(struct image_load *load)
 {
-    uint64_t max_bytes = load->options.limits.archive_bytes_max;
-    if (size_bytes > max_bytes - load->size_bytes)
-        return error_set(error, ERROR_LIMIT, "the image archive is larger than %llu bytes",
-                         (unsigned long long)max_bytes);
-    if (fd_write_all(load->fd, data, size_bytes) < 0)
-        return error_set_errno(error, errno, "image archive: cannot write to %s/tmp",
-                               load->store->root_path);
-    load->size_bytes += size_bytes;
+    fd_close(load->fd);
+    fd_close(load->bundle.dir_fd);
+    bundle_fini(&load->bundle);
+    /* Any leftovers are removed when the store is next opened. */
+    (void)dirtree_remove(load->store->tmp_fd, load->dir_name);
+    mem_free(load);
+}
+
+static void extract(struct image_load *load, int fd)
+{
+    load->extract_result =
+        bundle_add_archive(&load->bundle, fd, &load->options.limits, &load->extract_error);
+}
+
+static int add_images(struct image_load *load, struct image_load_result *ret_result,
+                      struct error *error)
+{
+    const struct image_load_options *options = &load->options;
+    struct bundle *bundle = &load->bundle;
+    struct image_load_result result = {.references = {.items = NULL}};
+    struct plan plan = {.items = NULL};
+    if (load->extract_result < 0) {
+        *error = load->extract_error;
+        return -1;
+    }
+    int verdict = plan_create(bundle, options, &plan, &result.warnings, error);
+    if (verdict == 0 && options->namespace_name != NULL)
+        verdict = plan_assign_namespace(bundle, &plan, options, &result.references, error);
+    if (verdict == 0) {
+        pthread_mutex_lock(&load->store->slow);
+        verdict = store_commit(load->store, bundle->dir_fd, bundle, &plan, options,
+                               &result.warnings, error);
+        pthread_mutex_unlock(&load->store->slow);
+    }
+    if (verdict == 0 && options->namespace_name == NULL)
+        report(&plan, &result.references);
+    plan_fini(&plan);
+    if (verdict == 0)
+        *ret_result = result;
+    else
+        image_load_result_fini(&result);
+    return verdict;
+}
+
+int image_store_load_fd(struct image_store *store, int fd, const struct image_load_options *options,
+                        struct image_load_result *ret_result, struct error *error)
+{
+    struct image_load *load = load_new(store, options, error);
+    if (load == NULL)
+        return -1;
+    extract(load, fd);
+    int result = add_images(load, ret_result, error);
+    load_free(load);
+    return result;
+}
+
+/* ---- Uploads */
+
+static void *extract_upload(void *context)
+{
+    struct image_load *load = context;
+    extract(load, load->fd);
+    /* The disk may be full, and the client may continue to send for a long time. */
+    if (load->extract_result < 0)
+        (void)dirtree_remove_contents(load->bundle.dir_fd, 0);
+    /* Unlike shutdown(), this also wakes a writer that waits for space. */
+    fd_close(load->fd);
+    load->fd = -1;
+    return NULL;
+}
+
+int image_load_begin(struct image_store *store, const struct image_load_options *options,
+                     struct image_load **ret_load, int *ret_fd, struct error *error)
+{
+    int fds[2] = {-1, -1};
+    struct image_load *load = load_new(store, options, error);
+    if (load == NULL)
+        return -1;
+    int result = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0
+                     ? error_set_errno(error, errno, "cannot create a socket pair")
+                     : 0;
+    load->fd = fds[1];
+    if (result < 0 || image_thread_start(&load->thread, extract_upload, load, error) < 0) {
+        fd_close(fds[0]);
+        load_free(load);
+        return -1;
+    }
+    *ret_load = load;
+    *ret_fd = fds[0];
     return 0;
 }
 
 int image_load_finish(struct image_load *load, struct image_load_result *ret_result,
                       struct error *error)
 {
-    int result = 0;
-    if (lseek(load->fd, 0, SEEK_SET) < 0)
-        result = error_set_errno(error, errno, "image archive: cannot rewind the temporary file");
-    else
-        result = image_store_load_fd(load->store, load->fd, &load->options, ret_result, error);
-    image_load_abort(load);
+    ASSERT(pthread_join(load->thread, NULL) == 0);
+    int result = add_images(load, ret_result, error);
+    load_free(load);
     return result;
 }
 
 void image_load_abort(struct image_load *load)
 {
-    if (load == NULL)
-        return;
-    fd_close(load->fd);
-    mem_free(load->architecture);
-    mem_free(load->name);
-    mem_free(load);
+    ASSERT(pthread_join(load->thread, NULL) == 0);
+    load_free(load);
 }

@@ -48,12 +48,14 @@ struct api_pull {
 struct api_host_images {
     /* Runs API_EXEC_BUILD in a local pod (model/pod/build_pod.h). Has no `add_container`. */
     const struct api_host_exec *builds;
-    /* Loads an image archive in pieces. If `load_write` returns -1, the load is over. After
+    /* Loads an image archive in pieces. `load_write` always takes the data. If it returns false,
+     * the caller should pause until `on_writable`, which the next call cancels. After
      * `load_finish`, `done` is called exactly once, from the event loop, with one reference per
      * line and a NULL `error` on success. */
     int (*load_begin)(void *context, const char *namespace_name, void **ret_load,
                       struct error *error);
-    int (*load_write)(void *context, void *load, struct bytes data, struct error *error);
+    bool (*load_write)(void *context, void *load, struct bytes data,
+                       void (*on_writable)(void *user), void *user);
     void (*load_finish)(void *context, void *load,
                         void (*done)(void *user, const char *references, const struct error *error),
                         void *user);

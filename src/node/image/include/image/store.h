@@ -99,20 +99,19 @@ int image_store_open_readonly(const char *root_dir, struct image_store **ret_sto
 int image_store_load_fd(struct image_store *store, int fd, const struct image_load_options *options,
                         struct image_load_result *ret_result, struct error *error);
 
-/* An incremental load, for uploads. image_load_begin() and image_load_write() are fast and write to
- * an unlinked file, so a crash leaves nothing behind. image_load_finish() is SLOW and does all
- * validation. Loads may run concurrently, each used by one thread at a time. */
+/* A load whose archive is extracted by a thread while it arrives. Loads may run concurrently, each
+ * used by one thread at a time. */
 struct image_load;
+/* Write the archive to the socket `ret_fd` and close it, then call one of the functions below. A
+ * write fails if the archive was already rejected. The strings in `options` must outlive the load.
+ */
 int image_load_begin(struct image_store *store, const struct image_load_options *options,
-                     struct image_load **ret_load, struct error *error);
-/* Fails with ERROR_LIMIT if the archive exceeds `archive_bytes_max`, or with ERROR_NO_SPACE. After
- * a failure, call image_load_abort(). */
-int image_load_write(struct image_load *load, const void *data, size_t size_bytes,
-                     struct error *error);
-/* Always frees `load`. */
+                     struct image_load **ret_load, int *ret_fd, struct error *error);
+/* Adds the images and fails like image_store_load_fd(). Always frees `load`. SLOW. */
 int image_load_finish(struct image_load *load, struct image_load_result *ret_result,
                       struct error *error);
-void image_load_abort(struct image_load *load); /* Accepts NULL. */
+/* Frees `load` without adding its images. SLOW. */
+void image_load_abort(struct image_load *load);
 
 /* Finds an image by reference (short or full), by "name@sha256:...", or by the digest of its
  * manifest, index or configuration. Reads and verifies the configuration, which takes about 100 us.
