@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -316,12 +317,24 @@ static bool is_shut_down(struct rig *rig, void *user)
     return rig->shut_down;
 }
 
+static bool is_trash_empty(struct rig *rig, void *user)
+{
+    char pattern[512];
+    glob_t found;
+    (void)user;
+    snprintf(pattern, sizeof(pattern), "%s/trash/*", rig->data_dir);
+    bool is_empty = glob(pattern, 0, NULL, &found) == GLOB_NOMATCH;
+    globfree(&found);
+    return is_empty;
+}
+
 void rig_fini(struct rig *rig)
 {
     if (rig->runtime == NULL)
         rig_open(rig);
     runtime_shutdown(rig->runtime, 0, on_shut_down, rig);
     rig_wait(rig, is_shut_down, NULL, "shut-down");
+    rig_wait(rig, is_trash_empty, NULL, "an empty trash"); /* Closing does not wait for it. */
     rig_close(rig);
     check_no_cgroups(rig);
     check_empty(rig->data_dir, "pods");
