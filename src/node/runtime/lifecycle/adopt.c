@@ -103,6 +103,7 @@ static void load_one(void *user, const char *pod_id)
     pod->stored = true;
     pod->adopting = true;
     /* Without a readable record, the pod starts from scratch. */
+    pod->record.started_wall_ms = wall_now_ms();
     if (read_record(pod, &error) < 0 && error.code != ERROR_NOT_FOUND)
         runtime_problem(runtime, pod_id, &error);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {

@@ -22,8 +22,8 @@ struct prepare_pod_job {
     struct worker_job job;
     struct managed_pod *pod;
     uint32_t epoch;
-    struct buf encoded_spec; /* Empty if the spec is already stored. */
-    struct buf record;
+    bool is_new;
+    struct buf contents; /* The spec of a new pod, or else the record. */
     struct volume_job *volume_job;
     struct error error;
     bool failed;
@@ -52,27 +52,32 @@ static int create_directories(const struct managed_pod *pod, struct error *error
     return 0;
 }
 
+/* A new pod gets its record when its first container starts (ADR 0125). */
 static int write_intent(const struct prepare_pod_job *job, struct error *error)
 {
     const char *data_dir = job->pod->runtime->data_dir;
     const char *id = job->pod->spec.id;
-    if (job->encoded_spec.size_bytes > 0 &&
-        pod_store_write(data_dir, id, "pod", &job->encoded_spec, error) < 0)
-        return -1;
-    return pod_store_write(data_dir, id, "record", &job->record, error);
+    return job->is_new ? pod_store_create(data_dir, id, &job->contents, error)
+                       : pod_store_write(data_dir, id, "record", &job->contents, error);
+}
+
+/* Writes the pod's /etc files, unless run_attach() will do so once it knows the address. */
+static int write_etc_if_unattached(const struct managed_pod *pod, struct error *error)
+{
+    const struct address none = {.port = 0};
+    if (pod->spec.host_network)
+        return volumes_write_etc(pod, &pod->runtime->host_address, error);
+    return pod->runtime->network.attach == NULL ? volumes_write_etc(pod, &none, error) : 0;
 }
 
 static void run_prepare_pod(struct worker_job *worker_job)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
     struct managed_pod *pod = job->pod;
-    struct address none = {.port = 0};
-    job->failed =
-        create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
-        log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
-        volumes_write_etc(pod, pod->spec.host_network ? &pod->runtime->host_address : &none,
-                          &job->error) < 0 ||
-        groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
+    job->failed = create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
+                  log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
+                  write_etc_if_unattached(pod, &job->error) < 0 ||
+                  groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
     if (!job->failed)
         job->volume_job = volume_job_new(pod);
 }
@@ -87,8 +92,7 @@ static void done_prepare_pod(struct worker_job *worker_job, bool closing)
         if (!closing)
             managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
     }
-    buf_fini(&job->encoded_spec);
-    buf_fini(&job->record);
+    buf_fini(&job->contents);
     mem_free(job);
 }
 
@@ -115,9 +119,11 @@ void job_prepare_pod(struct managed_pod *pod)
     job->job = (struct worker_job){.run = run_prepare_pod, .done = done_prepare_pod};
     job->pod = pod;
     job->epoch = pod->epoch;
-    if (!pod->stored)
-        encode_spec(pod, &job->encoded_spec);
-    pod_record_encode(&pod->record, &job->record);
+    job->is_new = !pod->stored;
+    if (job->is_new)
+        encode_spec(pod, &job->contents);
+    else
+        pod_record_encode(&pod->record, &job->contents);
     worker_post(&pod->runtime->worker, &job->job);
 }
 

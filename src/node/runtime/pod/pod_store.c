@@ -54,8 +54,8 @@ static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
     return result;
 }
 
-int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
-                    const struct buf *contents, struct error *error)
+static int replace(const char *data_dir, const char *pod_id, const char *name,
+                   const struct buf *contents, bool syncs_name, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
     char temporary[64];
@@ -69,12 +69,24 @@ int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
         return error_set_errno(error, errno, "%s", path);
     int result = 0;
     if (write_fresh(dir_fd, temporary, contents) < 0 ||
-        renameat(dir_fd, temporary, dir_fd, name) < 0 || fsync(dir_fd) < 0) {
+        renameat(dir_fd, temporary, dir_fd, name) < 0 || (syncs_name && fsync(dir_fd) < 0)) {
         result = error_set_errno(error, errno, "cannot write %s/%s", path, name);
         (void)unlinkat(dir_fd, temporary, 0);
     }
     close(dir_fd);
     return result;
+}
+
+int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
+                    const struct buf *contents, struct error *error)
+{
+    return replace(data_dir, pod_id, name, contents, true, error);
+}
+
+int pod_store_create(const char *data_dir, const char *pod_id, const struct buf *spec,
+                     struct error *error)
+{
+    return replace(data_dir, pod_id, "pod", spec, false, error);
 }
 
 int pod_store_read(const char *data_dir, const char *pod_id, const char *name,

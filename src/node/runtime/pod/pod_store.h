@@ -16,6 +16,10 @@ void pod_store_path(char *path, size_t size_bytes, const char *data_dir, const c
 /* Replaces a file durably. Fails with ERROR_NO_SPACE or ERROR_IO. */
 int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
                     const struct buf *contents, struct error *error);
+/* Writes the `pod` file of a new pod. After a power failure the file is complete or missing, until
+ * the next pod_store_write() for this pod makes it durable. Fails like that function. */
+int pod_store_create(const char *data_dir, const char *pod_id, const struct buf *spec,
+                     struct error *error);
 /* Fails with ERROR_NOT_FOUND, ERROR_CORRUPT or ERROR_IO. */
 int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
                    struct buf *ret_contents, struct error *error);
