@@ -12,6 +12,7 @@ import time
 import urllib.parse
 
 THREADS = 10
+SECONDS_MIN = 2  # Tests expect a minimum number of requests, however fast the change that they observe.
 
 
 class Client(threading.Thread):
@@ -63,6 +64,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: ending.set())
     for client in clients:
         client.start()
+    time.sleep(SECONDS_MIN)
     while not ending.wait(0.1):
         pass
     for client in clients:
