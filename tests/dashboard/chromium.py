@@ -52,6 +52,10 @@ def text(browser):
     return browser.execute_script("return document.body?.innerText ?? ''")
 
 
+def texts(browser, selector):
+    return browser.execute_script("return [...document.querySelectorAll(arguments[0])].map((item) => item.innerText.trim())", selector)
+
+
 def await_text(browser, word):
     await_true(repr(word), lambda: word in text(browser))
 
@@ -122,6 +126,9 @@ def views(cluster_wide):
         "images": ("images", "shoal.example/busybox:1"),
         "configuration": ("configuration", "settings"),
         "yaml": ("object/ConfigMap/shop/settings", "+   CURRENCY: USD"),
+        "custom-kinds": ("custom", "example.com/v1"),
+        "custom-list": ("custom/backups.example.com", "s3://shop/orders"),
+        "custom-object": ("object/Backup.example.com/shop/orders", "Cipher"),
         "events": ("events", "Scheduled"),
     }
     return namespaced if not cluster_wide else namespaced | {

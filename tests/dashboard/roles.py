@@ -6,7 +6,7 @@ import sys
 from selenium.webdriver.support.select import Select
 
 from chromium import (PAGE, await_loaded, await_text, check, click, console_errors, log_in, login_link, open_browser, screenshot, shoal, text,
-                      views, visit)
+                      texts, views, visit)
 
 SHOP = "/api/v1/namespaces/shop"
 STOREFRONT = "/apis/apps/v1/namespaces/shop/deployments/storefront"
@@ -33,10 +33,6 @@ metadata: {{name: ci, namespace: {}}}
 subjects: [{{kind: ServiceAccount, name: ci, namespace: default}}]
 roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {}}}
 """
-
-
-def texts(browser, selector):
-    return browser.execute_script("return [...document.querySelectorAll(arguments[0])].map((item) => item.innerText.trim())", selector)
 
 
 def status_on(node, token):

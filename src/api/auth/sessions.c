@@ -319,6 +319,16 @@ void session_delete(struct api_connection *connection)
     buf_fini(&storage);
 }
 
+/* Discovery does not say which resources are custom. They are those of all other groups. */
+static json_t *built_in_groups(void)
+{
+    json_t *groups = json_object();
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
+        (void)json_object_set_new(groups, model_kind_info((enum model_kind)kind)->group,
+                                  json_true());
+    return groups;
+}
+
 void session_get(struct api_connection *connection)
 {
     struct api *api = connection->api;
@@ -327,6 +337,7 @@ void session_get(struct api_connection *connection)
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:s}", "kind", "Session", "user", user->name, "role",
                   access_role_name(user->role), "namespace", user->namespace_name, "namespaces",
                   rbac_namespaces(api, user), "node", api->host.node_name);
+    (void)json_object_set_new(session, "builtInGroups", built_in_groups());
     field_set_time(session, "expires", user->ends_wall_ms);
     respond_json(connection, 200, session);
 }

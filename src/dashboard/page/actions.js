@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { request } from './api.js';
 import { html } from './known.js';
-import { objectPath, resourceOf, resourcePath } from './resources.js';
+import { kindOf, objectPath, resourceOf, resourcePath } from './resources.js';
 import { can } from './session.js';
 import { pollNow } from './store.js';
 
@@ -30,7 +30,7 @@ export function ActionResult() {
 export const Action = ({ allowed, title, confirmation, run, danger, children }) => allowed && html`<button type="button" class=${danger ? 'action danger' : 'action'}
   title=${title} onClick=${() => { if (!confirmation || confirm(confirmation)) perform(title, run); }}>${children}</button>`;
 
-export const canChange = (verb, { kind, metadata }, subresource) => can(verb, [resourceOf(kind), subresource].filter(Boolean).join('/'), metadata.namespace);
+export const canChange = (verb, object, subresource) => can(verb, [resourceOf(kindOf(object)), subresource].filter(Boolean).join('/'), object.metadata.namespace);
 
 export const FIELD_MANAGER = 'fieldManager=shoal';
 // An array is a JSON patch, and an object is a merge patch.

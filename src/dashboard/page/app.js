@@ -4,12 +4,14 @@ import { effect, signal } from '@preact/signals';
 import { ActionResult } from './actions.js';
 import { logOut, token } from './api.js';
 import { Logo } from './components.js';
+import { listableCustomResources } from './discovery.js';
 import { html, orElse } from './known.js';
 import { can, canCall, chooseNamespace, connected, keepSession, scope, session } from './session.js';
 import { all, changeView } from './store.js';
 import { Apply, canApply } from './views/apply.js';
 import { Configuration } from './views/configuration.js';
 import { CREDENTIALS_PATH, Credentials } from './views/credentials.js';
+import { Custom } from './views/custom.js';
 import { Events } from './views/events.js';
 import { GOSSIP_PATH, Gossip } from './views/gossip.js';
 import { Images } from './views/images.js';
@@ -37,6 +39,7 @@ const VIEWS = new Map(Object.entries({
   volumes: { view: Volumes, title: 'Volumes', shown: lists('persistentvolumeclaims') },
   images: { view: Images, title: 'Images', shown: lists('pods') },
   configuration: { view: Configuration, title: 'Configuration', shown: lists('configmaps', 'secrets') },
+  custom: { view: Custom, parameters: ['name'], title: 'Custom resources', shown: () => orElse(listableCustomResources, []).length > 0 },
   events: { view: Events, title: 'Events', shown: lists('events') },
   gossip: { view: Gossip, title: 'Gossip', shown: () => canCall('get', GOSSIP_PATH) },
   credentials: { view: Credentials, title: 'Credentials', shown: () => canCall('get', CREDENTIALS_PATH) },

@@ -1,8 +1,9 @@
 // Components shared by all pages.
 import { signal } from '@preact/signals';
+import { customResources } from './discovery.js';
 import { html, known, orElse } from './known.js';
 import { duration } from './model.js';
-import { linkTo, resourceOf, yamlLink } from './resources.js';
+import { kindOf, linkTo, resourceOf, yamlLink } from './resources.js';
 import { can } from './session.js';
 
 // The current time. Components that read it update every second.
@@ -21,17 +22,21 @@ export const NotFound = ({ subject }) => html`<${Empty}>${subject} was not found
 export const commas = (items) => items.flatMap((item, index) => (index ? [', ', item] : [item]));
 
 // The name of an object, as a link if it has a page that the user may open.
-export function Link({ kind, namespace, name, children = name }) {
-  const href = linkTo({ kind, metadata: { namespace, name } });
+export function Link({ kind, apiVersion, namespace, name, children = name }) {
+  if (kindOf({ kind, apiVersion }) !== kind) orElse(customResources);
+  const href = linkTo({ kind, apiVersion, metadata: { namespace, name } });
   return href && (kind !== 'Node' || can('list', 'nodes')) ? html`<a href=${href}>${children}</a>` : children;
 }
-export const link = ({ kind, metadata: { namespace, name } }) => html`<${Link} kind=${kind} namespace=${namespace} name=${name} />`;
+export const link = ({ kind, apiVersion, metadata: { namespace, name } }) => html`<${Link} kind=${kind} apiVersion=${apiVersion} namespace=${namespace} name=${name} />`;
 export const nodeLink = (name) => name && html`<${Link} kind="Node" name=${name} />`;
+
+const Owners = ({ metadata: { namespace, ownerReferences = [] } }) => ownerReferences.length > 0 &&
+  html`, owned by ${commas(ownerReferences.map((owner) => html`<${Link} ...${owner} namespace=${namespace} />`))}`;
 
 // The heading of an object's page.
 export const Title = ({ object, about, actions, children }) => html`<header class="title"><div><h1>${object.metadata.name}</h1>
-    <small>${object.kind}${object.metadata.namespace && ` in ${object.metadata.namespace}`}${about}</small></div>${children}
-  <div class="actions">${actions}${location.hash !== yamlLink(object) && can('get', resourceOf(object.kind), object.metadata.namespace) &&
+    <small>${object.kind}${object.metadata.namespace && ` in ${object.metadata.namespace}`}<${Owners} metadata=${object.metadata} />${about}</small></div>${children}
+  <div class="actions">${actions}${location.hash !== yamlLink(object) && can('get', resourceOf(kindOf(object)), object.metadata.namespace) &&
     html`<a class="button" href=${yamlLink(object)}>YAML</a>`}</div></header>`;
 
 // A meter. `read` returns { used, capacity }, and `requested` is an optional fraction that is drawn behind it. If

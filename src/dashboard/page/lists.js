@@ -2,6 +2,7 @@
 import { Age, Link, Status, link, nodeLink, now } from './components.js';
 import { html, known } from './known.js';
 import { bytes, cores, duration, podMessage, podState } from './model.js';
+import { kindOf } from './resources.js';
 import { can } from './session.js';
 import { around } from './store.js';
 import { List, ageColumn } from './table.js';
@@ -43,13 +44,14 @@ function Timeline({ events }) {
 export const EventList = ({ read, columns = [], ...list }) => html`<${List} title="Events" read=${() => latestFirst(read())} empty="No recent events."
   textOf=${(event) => `${event.reason} ${subjectOf(event)} ${event.message}`} ...${list} columns=${[
     ['Reason', 2.2, (event) => html`<${Status} tone=${toneOf(event)}>${event.reason}<//>`], ...columns,
-    ['Object', 3.3, (event) => html`<${Link} kind=${event.involvedObject?.kind} namespace=${event.involvedObject?.namespace} name=${event.involvedObject?.name}>${subjectOf(event)}<//>`],
+    ['Object', 3.3, (event) => html`<${Link} ...${event.involvedObject}>${subjectOf(event)}<//>`],
     ['Message', 6, ({ message }) => html`<span title=${message}>${message}</span>`], ['>Age', 1, (event) => html`<${Age} time=${timeOf(event)} />`]]} />`;
 
 // The latest events about an object. Those about a node include the events that it has reported.
-export function RelatedEvents({ object: { kind, metadata: { namespace = '', name } } }) {
+export function RelatedEvents({ object }) {
+  const kind = kindOf(object), { namespace = '', name } = object.metadata;
   const isRelated = ({ involvedObject, related, source }) => (kind === 'Node' && source?.host === name) ||
-    [involvedObject, related].some((other) => other?.kind === kind && other.name === name && (other.namespace ?? '') === namespace);
+    [involvedObject, related].some((other) => other && kindOf(other) === kind && other.name === name && (other.namespace ?? '') === namespace);
   const read = () => latestFirst(around('events', namespace).filter(isRelated)).slice(0, RELATED_EVENTS_MAX);
   return can('list', 'events', namespace) && html`<${EventList} title="Latest events" read=${read} actions=${html`<a href="#/events">View all</a>`}>
     <div class="quiet">${known(() => html`<${Timeline} events=${read()} />`)}</div><//>`;

@@ -9,7 +9,7 @@ const HEARTBEAT_MS = 3000;
 const TIMEOUT_MS = 8000;
 const REVIEW_MS = 60000; // How long the result of an access review is reused.
 
-// { user, role, namespace, namespaces, node, expires, clusterWide }, or null until the first response.
+// { user, role, namespace, namespaces, node, expires, builtInGroups, clusterWide }, or null until the first response.
 export const session = signal(null);
 export const connected = signal(true);
 
@@ -67,8 +67,8 @@ function reviewed(spec) {
 
 // Returns whether the role allows an action on a resource such as 'pods' or 'pods/log'. Throws until that is known.
 export function allows(verb, target, namespace = scope.value) {
-  const [resource, subresource] = target.split('/');
-  const { group, namespaced } = RESOURCES.get(resource);
+  const [name, subresource] = target.split('/');
+  const { plural: resource, group, namespaced } = RESOURCES.get(name);
   return reviewed({ resourceAttributes: { verb, group, resource, subresource, namespace: namespaced ? namespace : '' } });
 }
 

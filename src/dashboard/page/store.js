@@ -67,9 +67,10 @@ function read(key, run, isPoll) {
 
 // ---- polls
 
-// Returns the response to a GET request, or null for 404. `reduce` may combine it with the previous result.
-export const poll = (path, intervalMs, { reduce = (body) => body, accept } = {}) => read(path, async (state, abort) => {
-  const body = await request(path, { signal: abort, accept }).catch((error) => { if (error.status === 404) return null; throw error; });
+// Returns the response to a GET request, or null for 404. `reduce` may combine it with the previous result. With `post`, the request
+// is a POST with that body.
+export const poll = (path, intervalMs, { reduce = (body) => body, accept, post } = {}) => read(JSON.stringify([path, post]), async (state, abort) => {
+  const body = await request(path, { signal: abort, accept, method: post && 'POST', body: post }).catch((error) => { if (error.status === 404) return null; throw error; });
   state.value = reduce(body, state.peek() instanceof Unknown ? undefined : state.peek());
   await sleep(intervalMs, abort);
 }, true);
@@ -81,6 +82,13 @@ export const pollNow = () => sources.forEach((source) => { if (source.isPoll) so
 // These are watched as the tables that kubectl prints, and each object gets the `cells` of its row. Pods then show the same status as
 // in the CLI, and the data of ConfigMaps and Secrets is not transferred.
 const TABLES = { pods: 'Object', configmaps: 'Metadata', secrets: 'Metadata' };
+export const AS_TABLE = 'application/json;as=Table;v=v1;g=meta.k8s.io';
+// Custom resources are tables too. Their cells can be ages, which become outdated without an event, so their watches restart.
+const CUSTOM_WATCH_S = 60;
+
+// Returns the object of a table's row, with its `cells` by name and its `columns`.
+export const objectOfRow = ({ object, cells }, columns) => ({ ...object, columns, cells: Object.fromEntries(columns.map(({ name }, index) => [name, cells[index]])) });
+
 const EVENTS_MAX = 2000; // A watch does not report expired events, so the oldest ones are dropped.
 const RENDER_MS = 100; // Changes are batched, because a thousand pods may change at once.
 const YIELD_MS = 8; // The page stays responsive during a large sync.
@@ -98,9 +106,9 @@ async function* eventsOf(response) {
 }
 
 async function watch(resource, namespace, state, abort) {
-  const { kind } = RESOURCES.get(resource), table = TABLES[resource];
-  const response = await send(`${resourcePath(resource, namespace)}?watch=1&sendInitialEvents=true${table ? `&includeObject=${table}` : ''}`,
-    { signal: abort, accept: table && 'application/json;as=Table;v=v1;g=meta.k8s.io' });
+  const { kind, apiVersion, custom } = RESOURCES.get(resource), table = custom ? 'Metadata' : TABLES[resource];
+  const options = `${table ? `&includeObject=${table}` : ''}${custom ? `&timeoutSeconds=${CUSTOM_WATCH_S}` : ''}`;
+  const response = await send(`${resourcePath(resource, namespace)}?watch=1&sendInitialEvents=true${options}`, { signal: abort, accept: table && AS_TABLE });
   const objects = new Map();
   let columns, timer, complete = false, published = 0;
   const publish = () => {
@@ -115,8 +123,7 @@ async function watch(resource, namespace, state, abort) {
         complete = true;
       } else {
         columns ??= object.columnDefinitions;
-        const row = object.rows?.[0];
-        const item = row ? { ...row.object, kind, cells: Object.fromEntries(columns.map(({ name }, index) => [name, row.cells[index]])) } : { ...object, kind };
+        const item = { ...(table ? objectOfRow(object.rows[0], columns) : object), kind, apiVersion };
         if (type === 'DELETED') objects.delete(keyOf(item));
         else objects.set(keyOf(item), item);
       }

@@ -2,12 +2,14 @@
 import { useState } from 'preact/hooks';
 import { Delete } from '../actions.js';
 import { Empty, NotFound, Panel, Title } from '../components.js';
+import { customResources } from '../discovery.js';
 import { html, unavailable } from '../known.js';
 import { RelatedEvents } from '../lists.js';
 import { objectPath, resourceOf } from '../resources.js';
 import { can } from '../session.js';
 import { find, poll } from '../store.js';
 import { Revisions, Yaml, manifestOf, tidy } from '../yaml.js';
+import { CustomSummary } from './custom.js';
 
 const POLL_MS = 3000;
 const WITHOUT_HISTORY = ['Node', 'Pod', 'Secret', 'Event'];
@@ -47,9 +49,12 @@ function History({ object }) {
 
 export function ObjectDetails({ kind, namespace, name }) {
   if (kind === 'Secret') return html`<${Secret} namespace=${namespace} name=${name} />`;
+  const isCustom = kind.includes('.');
+  if (isCustom) customResources();
   const object = resourceOf(kind) && name && poll(objectPath({ kind, metadata: { namespace, name } }), POLL_MS);
   if (!object) return html`<${NotFound} subject=${`${kind} ${name}`} />`;
   return html`<${Title} object=${object} actions=${DELETABLE.includes(kind) && html`<${Delete} object=${object} />`} />
+    ${isCustom && html`<${CustomSummary} object=${object} />`}
     <${Panel} title="YAML"><${Yaml} value=${tidy(object)} /><//>
     ${!WITHOUT_HISTORY.includes(kind) && can('get', `${resourceOf(kind)}/history`, namespace) && html`<${History} object=${object} />`}
     <${RelatedEvents} object=${object} />`;

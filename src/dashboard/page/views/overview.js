@@ -4,7 +4,7 @@ import { Health } from '../health.js';
 import { html, known, orElse, together, unavailable } from '../known.js';
 import { podStatus } from '../lists.js';
 import { byName, bytes, cores, counted, devicesOf, images, nodeState, podState, workloadState } from '../model.js';
-import { RESOURCES, linkTo } from '../resources.js';
+import { RESOURCES, kindOf, linkTo } from '../resources.js';
 import { allows, can, scope, session } from '../session.js';
 import { all, allOf, podsOf } from '../store.js';
 import { List, ageColumn, namespaceColumn } from '../table.js';
@@ -50,10 +50,13 @@ function forbidden() {
   return LISTED.filter((_, index) => !allowed[index]);
 }
 
+// The pods and Jobs of a built-in owner are on its page. Those of a custom object are not.
+const hasBuiltInOwner = ({ metadata }) => metadata.ownerReferences?.some((owner) => kindOf(owner) === owner.kind);
+
 function workloads() {
   const hidden = forbidden();
   const resources = hidden.length === LISTED.length ? CONTROLLERS.slice(0, 1) : LISTED.filter((resource) => !hidden.includes(resource));
-  return byName(allOf(resources).flatMap((items, index) => items.filter(({ metadata }) => CONTROLLERS.includes(resources[index]) || !metadata.ownerReferences?.length)));
+  return byName(allOf(resources).flatMap((items, index) => items.filter((item) => CONTROLLERS.includes(resources[index]) || !hasBuiltInOwner(item))));
 }
 
 // A workload's pod count per node, such as "m1 ×2".

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { Delete, canChange } from '../actions.js';
 import { Usage } from '../chart.js';
-import { Link, NotFound, Panel, Status, Title, nodeLink } from '../components.js';
+import { NotFound, Panel, Status, Title, nodeLink } from '../components.js';
 import { html } from '../known.js';
 import { RelatedEvents, podStatus } from '../lists.js';
 import { Logs } from '../logs.js';
@@ -28,8 +28,7 @@ export function Pod({ namespace, name }) {
   if (!pod) return html`<${NotFound} subject=${`Pod ${name}`} />`;
   const openShell = async (container) => setShell({ container, Shell: (await import('../shell.js')).Shell });
   const owner = pod.metadata.ownerReferences?.[0];
-  const about = html`${owner && html`, owned by <${Link} kind=${owner.kind} namespace=${namespace} name=${owner.name} />`}
-    ${pod.spec?.nodeName && html`, on ${nodeLink(pod.spec.nodeName)}`}${pod.status?.podIP && `, ${pod.status.podIP}`}`;
+  const about = html`${pod.spec?.nodeName && html`, on ${nodeLink(pod.spec.nodeName)}`}${pod.status?.podIP && `, ${pod.status.podIP}`}`;
   return html`<${Title} object=${pod} about=${about} actions=${html`<${Delete} object=${pod} confirmation=${owner && `Delete ${name}? Its controller will create a replacement.`} />`}>
       ${podStatus(pod)}<span class="message">${podMessage(pod)}</span><//>
     <${Containers} pod=${pod} onShell=${openShell} />
