@@ -75,7 +75,8 @@ int groups_discover(struct groups *groups, struct error *error)
 {
     int code = cgroup_init();
     if (code != 0 && code != ECGROUPNOTMOUNTED)
-        return groups_library_error(error, code, "set-up");
+        return error_set(error, ERROR_IO, "cannot find the cgroup hierarchies: %s",
+                         cgroup_strerror(code));
     void *handle = NULL;
     struct cgroup_mount_point info;
     memset(&info, 0, sizeof(info));
