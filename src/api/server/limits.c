@@ -130,19 +130,12 @@ static struct bytes tenant_of(const struct access_user *user)
     return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
 }
 
-static uint64_t tenant_id(struct bytes name)
-{
-    return hash64(name.data, name.size_bytes, 0) | 1;
-}
-
 uint64_t limits_tenant(const struct api_connection *connection)
 {
-    return is_tenant(connection) ? tenant_id(tenant_of(&connection->user)) : 0;
-}
-
-uint64_t limits_namespace_tenant(const char *namespace_name)
-{
-    return tenant_id(bytes_of_string(namespace_name));
+    if (!is_tenant(connection))
+        return 0;
+    const struct bytes name = tenant_of(&connection->user);
+    return hash64(name.data, name.size_bytes, 0) | 1;
 }
 
 bool limits_admit(const struct api_connection *connection)

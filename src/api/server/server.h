@@ -194,10 +194,9 @@ bool limits_admit(const struct api_connection *connection);
 /* Routes a complete request. That of a tenant waits while other work does, or while this iteration
  * of the event loop has no time left, because a handler can take 100 ms to run CEL rules. */
 void limits_route(struct api_connection *connection);
-/* Return the nonzero ID of the tenant that a connection's requests count against, or 0 for a
- * cluster administrator, and the ID of a namespace. */
+/* Returns the nonzero ID of the tenant that a connection's requests count against, or 0 for a
+ * cluster administrator. */
 uint64_t limits_tenant(const struct api_connection *connection);
-uint64_t limits_namespace_tenant(const char *namespace_name);
 /* Estimates the memory of a parsed value, which may be NULL. */
 size_t limits_json_bytes(json_t *value);
 
