@@ -436,10 +436,13 @@ static void put(const struct object_writer *writer, const char *key, struct byte
         .key = key, .body = body, .creator_key = model_key_format(&writer->key, creator_key)};
     object_derive_uid(writer->uid, key,
                       never_again ? 0 : store_last_deletion(ctx->view->store, key), write.uid);
+    /* Only its creation is admitted, so a Job is never replaced. That would undo a mutation, and a
+     * user could create a harmless Job for the controller to overwrite. */
     if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
         object_report(writer, "cannot create a dependent: a user's object has the same name");
-    else if (current != NULL || (!store_has_tombstone(ctx->view->store, key, write.uid) &&
-                                 hooks_admit(writer, &write) && quotas_admit(writer, &write)))
+    else if (current != NULL ? !model_key_kind(key)->runs_to_completion
+                             : !store_has_tombstone(ctx->view->store, key, write.uid) &&
+                                   hooks_admit(writer, &write) && quotas_admit(writer, &write))
         object_submit(writer, &write);
 }
 
