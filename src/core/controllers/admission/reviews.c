@@ -14,6 +14,8 @@
 #define RESULT_MS      30000
 #define BACKOFF_MS_MIN 1000
 #define BACKOFF_MS_MAX 60000
+/* The unanswered requests of one namespace, so that its slow webhooks do not delay others. */
+#define REQUESTS_PER_NAMESPACE_MAX (REVIEWS_MAX / 4)
 
 /* The service account in kube-system as which the controller of a kind acts. */
 static const char *const accounts[MODEL_KINDS_COUNT] = {
@@ -45,6 +47,21 @@ void reviews_fini(struct reviews *reviews)
     mem_free(reviews->items);
 }
 
+/* Both keys have the form "RESOURCE/NAMESPACE/NAME". */
+static bool is_same_namespace(const char *key, const char *other)
+{
+    const char *name = strchr(key, '/') + 1;
+    return strncmp(name, strchr(other, '/') + 1, strcspn(name, "/") + 1) == 0;
+}
+
+static bool may_send(const struct reviews *reviews, const char *key)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < reviews->count; i++)
+        count += reviews->items[i]->ticket != 0 && is_same_namespace(key, reviews->items[i]->key);
+    return count < REQUESTS_PER_NAMESPACE_MAX;
+}
+
 struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
                            const uint8_t owner_uid[static 16])
 {
@@ -52,7 +69,7 @@ struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
     for (size_t i = reviews->count; i > 0; i--)
         if (reviews->items[i - 1]->expires_boot_ms <= ctx->view->now.boot_ms)
             reviews_remove(reviews, reviews->items[i - 1]);
-    if (reviews->count >= REVIEWS_MAX)
+    if (reviews->count >= REVIEWS_MAX || !may_send(reviews, key))
         return NULL;
     struct review *review = MEM_NEW(struct review);
     (void)snprintf(review->key, sizeof(review->key), "%s", key);
@@ -95,6 +112,27 @@ static bool is_matched(const struct reconcile_context *ctx, const struct control
     return matches;
 }
 
+/* Lets a namespace with few reviews displace an answered one of another namespace, which can keep
+ * its denied reviews forever. Returns false if it may not. */
+static bool displace(struct reviews *reviews, const char *key)
+{
+    struct review *idle = NULL;
+    size_t own_count = 0;
+    for (size_t i = 0; i < reviews->count; i++) {
+        struct review *review = reviews->items[i];
+        if (review->pod != NULL)
+            continue;
+        if (is_same_namespace(key, review->key))
+            own_count++;
+        else if (review->ticket == 0 && (idle == NULL || idle->is_allowed))
+            idle = review;
+    }
+    if (idle == NULL || own_count >= OBJECTS_PER_OWNER_MAX)
+        return false;
+    reviews_remove(reviews, idle);
+    return true;
+}
+
 /* Finds or adds the review of an object. Returns NULL if a limit is reached. */
 static struct review *review_of(const struct reconcile_context *ctx,
                                 const uint8_t owner_uid[static 16], const char *key,
@@ -119,7 +157,8 @@ static struct review *review_of(const struct reconcile_context *ctx,
         }
     }
     /* Pods keep half of the capacity, because these reviews stay during their backoff. */
-    return own_count < OBJECTS_PER_OWNER_MAX && all_count < REVIEWS_MAX / 2
+    return own_count < OBJECTS_PER_OWNER_MAX &&
+                   (all_count < REVIEWS_MAX / 2 || displace(reviews, key))
                ? reviews_add(ctx, key, owner_uid)
                : NULL;
 }
@@ -140,9 +179,13 @@ bool reviews_allow_object(const struct reconcile_context *ctx, struct control_wr
     if (review == NULL || review->ticket != 0)
         return false;
     review->body_hash = hash;
-    if (!review->is_allowed && ctx->view->now.boot_ms >= review->retry_boot_ms)
+    if (!review->is_allowed && ctx->view->now.boot_ms >= review->retry_boot_ms &&
+        may_send(&ctx->control->reviews, write->key)) {
+        /* A user can make the hash collide, so only the body that was reviewed is ever written. */
+        buf_append(&review->mutated, write->body.data, write->body.size_bytes);
         reviews_send(ctx, review, owner_kind, write->body);
-    if (review->mutated.size_bytes > 0)
+    }
+    if (review->is_allowed)
         write->body = bytes_of_buf(&review->mutated);
     return review->is_allowed;
 }
@@ -152,9 +195,13 @@ static void take_object(const struct reconcile_context *ctx, struct review *revi
 {
     const struct store_object *owner = store_object_by_uid(ctx->view->store, review->owner_uid);
     const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    review->is_allowed = owner != NULL && response->message == NULL;
+    if (!review->is_allowed || response->object.size_bytes > 0) {
+        buf_fini(&review->mutated);
+        review->mutated = (struct buf)BUF_INIT;
+    }
     if (owner == NULL)
         return;
-    review->is_allowed = response->message == NULL;
     if (review->is_allowed) {
         buf_append(&review->mutated, response->object.data, response->object.size_bytes);
         review->expires_boot_ms = now_boot_ms + RESULT_MS;

@@ -31,7 +31,7 @@ struct review {
     /* For another object. */
     uint64_t body_hash; /* Of the object as it was sent. */
     bool is_allowed;
-    struct buf mutated;
+    struct buf mutated; /* The body under review, and then the admitted one. */
     uint32_t failures_count;
     boot_ms_t retry_boot_ms;
 };
@@ -42,7 +42,7 @@ struct reviews {
     size_t count, capacity;
 };
 
-/* Returns a new zeroed review, or NULL if there are REVIEWS_MAX. */
+/* Returns a new zeroed review, or NULL if the node or the key's namespace has too many. */
 struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
                            const uint8_t owner_uid[static 16]);
 /* Asks the driver to admit `body`, as the controller of `owner_kind`. */
