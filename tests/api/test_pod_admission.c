@@ -11,12 +11,14 @@
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 
 #define ADMISSION "/apis/admissionregistration.k8s.io/v1/"
 #define MUTATING  ADMISSION "mutatingwebhookconfigurations"
 #define APPS      "/apis/apps/v1/namespaces/default"
 #define BATCH     "/apis/batch/v1/namespaces/default"
 #define CORE      "/api/v1/namespaces/default"
+#define SHOAL     "/apis/shoal.dev/v1/namespaces/default"
 #define RECORDS   "/apis/shoal.dev/v1/namespaces/default/podadmissions"
 /* In all bodies, ' stands for ". */
 #define TEMPLATE_OF(image, pod)                                                                    \
@@ -474,6 +476,103 @@ START_TEST(jobs_and_claims_of_controllers_are_admitted)
 }
 END_TEST
 
+static void deny(const char *resource, const char *condition)
+{
+    call("POST", ADMISSION "validatingadmissionpolicies", 201,
+         "{metadata: {name: p}, spec: {matchConstraints: {resourceRules: [{operations: [CREATE], "
+         "apiGroups: ['*'], apiVersions: [v1], resources: [%s]}]}, validations: [{expression: "
+         "'!(%s)'}]}}",
+         resource, condition);
+    POST(ADMISSION "validatingadmissionpolicybindings",
+         "{metadata: {name: b}, spec: {policyName: p, validationActions: [Deny]}}");
+}
+
+#define HAS_SELECTOR  "has(object.spec.template.spec.nodeSelector)"
+#define NODE_SELECTOR "'nodeSelector':{'denied':'yes'},"
+
+static void assert_no_job_is_denied(void)
+{
+    GET(BATCH "/jobs");
+    ck_assert_ptr_null(strstr(response.text, "nodeSelector"));
+}
+
+START_TEST(a_placeholder_does_not_admit_the_job_of_a_step)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct event event = {.kind = EVENT_POD_STATUS, .pod.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED};
+    deny("jobs", HAS_SELECTOR);
+    POST(SHOAL "/pipelines",
+         "{'metadata':{'name':'p'},'spec':{'steps':[{'name':'a'," TEMPLATE_OF(
+             "web:1", "") "},"
+                          "{'name':'b','after':['a']," TEMPLATE_OF("web:1", NODE_SELECTOR) "}]}}");
+    POST(SHOAL "/pipelineruns", "{'metadata':{'name':'r'},'spec':{'pipeline':'p'}}");
+    (void)snprintf(uid, sizeof(uid), "%s", at(&response, "metadata.uid"));
+    (void)first_of(PODS);
+    ck_assert(model_uid_parse(at(&response, "metadata.uid"), event.pod.pod_uid));
+    call("POST", BATCH "/jobs", 201,
+         "{'metadata':{'name':'r-b','ownerReferences':[{'apiVersion':'shoal.dev/v1','kind':"
+         "'PipelineRun','name':'r','uid':'%s'}]},'spec':{" TEMPLATE_OF("web:1", NEVER) "}}",
+         uid);
+    rig_event(&rig, &event);
+    rig_turn(&rig, 11000);
+    ASSERT_SHOWS(SHOAL "/pipelineruns/r", "\"job\":\"r-b\"");
+    assert_no_job_is_denied();
+}
+END_TEST
+
+#define CRON_JOB(pod)                                                                              \
+    "{'metadata':{'name':'c'},'spec':{'schedule':'* * * * *','jobTemplate':{'spec':{" TEMPLATE_OF( \
+        "collision", NEVER pod) "}}}}"
+
+/* The quota holds the admitted Job back while its template is replaced. */
+START_TEST(a_review_admits_no_other_job_with_its_hash)
+{
+    deny("jobs", HAS_SELECTOR);
+    POST(BATCH "/cronjobs", CRON_JOB(""));
+    POST(CORE "/resourcequotas", "{metadata: {name: q}, spec: {hard: {count/jobs.batch: 0}}}");
+    rig_turn(&rig, 61000 - rig.now.wall_ms % 60000);
+    response_free(&response);
+    EXPECT(&rig, "DELETE", CORE "/resourcequotas/q", NULL, 200, &response);
+    call("PUT", BATCH "/cronjobs/c", 200, CRON_JOB(NODE_SELECTOR));
+    rig_turn(&rig, 11000);
+    assert_no_job_is_denied();
+}
+END_TEST
+
+static void hang(const struct fake_request *request, struct fake_response *reply)
+{
+    (void)request, (void)reply;
+}
+
+#define IN_DEFAULT "namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: default}}"
+
+/* The first namespace wants more reviews than a node has. They are denied, or never answered. */
+START_TEST(one_namespace_cannot_hold_all_reviews)
+{
+    const char *spec = _i == 0 ? "'replicas':8,'podManagementPolicy':'Parallel'," CLAIMS : "";
+    struct buf body = BUF_INIT;
+    POST("/api/v1/namespaces", "{'metadata':{'name':'other'}}");
+    deny("pods, persistentvolumeclaims", "size(request.namespace) == 7"); /* "default" */
+    rig.https.serve = hang;
+    if (_i == 1)
+        hook("pods", "timeoutSeconds: 30, " IN_DEFAULT);
+    for (int i = 0; i < (_i == 0 ? 17 : 260); i++) {
+        buf_clear(&body);
+        buf_printf(&body,
+                   "{'metadata':{'name':'w%d'},'spec':{%s" SELECTOR TEMPLATE_OF("web:1", "") "}}",
+                   i, spec);
+        requote(&body);
+        response_free(&response);
+        EXPECT(&rig, "POST", APPS "/statefulsets", buf_text(&body), 201, &response);
+    }
+    rig_turn(&rig, 1500);
+    POST("/apis/apps/v1/namespaces/other/statefulsets", WORKLOAD(SELECTOR CLAIMS, ""));
+    ck_assert_uint_eq(count_items("/api/v1/namespaces/other/persistentvolumeclaims"), 1);
+    ck_assert_uint_eq(count_items("/apis/shoal.dev/v1/namespaces/other/podadmissions"), 1);
+    buf_fini(&body);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pod_admission");
@@ -497,6 +596,9 @@ int main(void)
     tcase_add_test(tcase, a_denied_replacement_keeps_no_pod_on_a_tainted_node);
     tcase_add_test(tcase, a_client_cannot_mark_a_workload_as_mutated);
     tcase_add_test(tcase, jobs_and_claims_of_controllers_are_admitted);
+    tcase_add_test(tcase, a_placeholder_does_not_admit_the_job_of_a_step);
+    tcase_add_test(tcase, a_review_admits_no_other_job_with_its_hash);
+    tcase_add_loop_test(tcase, one_namespace_cannot_hold_all_reviews, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
