@@ -393,6 +393,33 @@ START_TEST(a_record_admits_no_other_template_with_its_hash)
 }
 END_TEST
 
+START_TEST(a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash)
+{
+    POST(DEPLOYMENTS, COLLIDING("collision", ""));
+    hook("pods", "");
+    rig.https.serve = NULL;
+    rig_taint(&rig, true);
+    call("DELETE", first_of(PODS), 200, "%s", "");
+    call("PUT", DEPLOYMENTS "/w", 200,
+         COLLIDING("collision", "'tolerations':[{'operator':'Exists'}],"));
+    rig_turn(&rig, 5000);
+    assert_started(1, 1);
+}
+END_TEST
+
+START_TEST(an_admitted_pod_that_fits_nowhere_does_not_block_the_next_template)
+{
+    hook("pods", "");
+    POST(DEPLOYMENTS, WORKLOAD(SELECTOR, ""));
+    patch = ADD("/spec/nodeSelector", "{'no':'node'}");
+    call("DELETE", first_of(PODS), 200, "%s", "");
+    assert_started(1, 2);
+    patch = SIDECAR("");
+    call("PATCH", DEPLOYMENTS "/w", 200, "{'spec':{" TEMPLATE_OF("web:2", "") "}}");
+    assert_started(2, 2);
+}
+END_TEST
+
 START_TEST(a_running_pod_gets_no_labels_from_a_template_with_its_hash)
 {
     require("size(object.metadata.labels) == 2");
@@ -590,6 +617,8 @@ int main(void)
     tcase_add_test(tcase, an_editor_cannot_choose_the_image_of_a_privileged_gated_pod);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
+    tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);
+    tcase_add_test(tcase, an_admitted_pod_that_fits_nowhere_does_not_block_the_next_template);
     tcase_add_test(tcase, a_running_pod_gets_no_labels_from_a_template_with_its_hash);
     tcase_add_test(tcase, a_paused_rollout_does_not_take_old_pods_out_of_a_selector);
     tcase_add_test(tcase, a_workload_that_arrives_before_its_namespace_waits_for_the_labels);

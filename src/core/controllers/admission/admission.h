@@ -31,6 +31,9 @@ struct workload_admission {
     bool has_changed; /* A record or failure has changed since they were computed. */
     struct admission_slot *slots;
     uint32_t slots_count;
+    /* The template of the pods that run without a record, because they are older than the hooks. */
+    uint64_t unrecorded_hash;
+    char unrecorded_digest[MODEL_DIGEST_TEXT_BYTES];
 
     /* The state of admitter.c. */
     uint32_t failures_count, successes_count; /* In a row. */
@@ -51,6 +54,7 @@ struct admission_need {
     uint32_t ordinal;
     bool is_vacant;
     bool wants_history; /* It is to run its previous template. */
+    bool has_fallback;  /* That template has a fresh record. */
 };
 
 /* ---- slots.c: what every node does */

@@ -107,6 +107,8 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
         record = used;
     if (is_found ? record.is_gated : used_id != 0)
         return false;
+    if (!is_found && workload->admission->unrecorded_hash == template_hash)
+        memcpy(record.digest, workload->admission->unrecorded_digest, sizeof(record.digest));
     record.name = name;
     record.has_pod = false;
     return admitter_write(ctx, workload, ordinal, &record);
@@ -181,7 +183,8 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
     const bool is_late =
         slot->lost_boot_ms != 0 && now_boot_ms >= slot->lost_boot_ms + FAILOVER_WAIT_MS;
     const bool falls_back =
-        need->is_vacant && !workload->controller->per_node && history.template_hash != 0 &&
+        need->is_vacant && !need->has_fallback && !workload->controller->per_node &&
+        history.template_hash != 0 &&
         (need->wants_history || is_late || now_boot_ms < state->retry_boot_ms) &&
         version_is_stored(ctx->view, workload, history);
     const struct slot_history wanted =

@@ -190,18 +190,22 @@ struct survey {
     const struct reconcile_context *ctx;
     struct control_workload *workload;
     const struct slot_assignments *slots;
-    bool is_stale; /* The assignments are those of dead nodes. */
+    bool is_stale;                  /* The assignments are those of dead nodes. */
+    struct slot_history unrecorded; /* The version of the newest pod that has no record. */
 };
 
 static bool note_pod(void *context, const struct store_assignment_brief *assignment)
 {
-    const struct survey *survey = context;
+    struct survey *survey = context;
     const struct control_workload *workload = survey->workload;
     if (assignment->ordinal >= workload->slots_count ||
         assignment->state == WIRE_ASSIGNMENT_STATE_INTENT ||
         (workload->controller->per_node && assignment->node != survey->ctx->control->config.node))
         return true;
     struct admission_slot *slot = &workload->admission->slots[assignment->ordinal];
+    if (assignment->admission == 0 && assignment->object_generation > survey->unrecorded.generation)
+        survey->unrecorded =
+            (struct slot_history){assignment->object_generation, assignment->template_hash};
     if (assignment->admission > slot->used_id)
         *slot = (struct admission_slot){.used_id = assignment->admission};
     if (survey->slots[assignment->ordinal].count > 0)
@@ -219,6 +223,17 @@ static void note_pods(const struct reconcile_context *ctx, struct control_worklo
     store_each_assignment_brief_of(ctx->view->store, workload->uid, note_pod, &survey);
     survey.is_stale = true;
     store_each_stale_assignment_brief_of(ctx->view->store, workload->uid, note_pod, &survey);
+    /* Once such a pod is gone, the API accepts another template with its hash. */
+    const struct slot_history unrecorded = survey.unrecorded;
+    struct workload_admission *state = workload->admission;
+    struct version version = {.spec = NULL};
+    if (unrecorded.generation != 0 && unrecorded.template_hash != state->unrecorded_hash &&
+        version_newest_of(ctx->view, workload, unrecorded.generation, unrecorded.template_hash,
+                          &version)) {
+        state->unrecorded_hash = unrecorded.template_hash;
+        model_admitted_digest(version.body, state->unrecorded_digest);
+    }
+    version_fini(&version);
 }
 
 static bool find_fresh(const struct store *store, const struct control_workload *workload,
@@ -258,26 +273,28 @@ static enum grant grant_of(const struct reconcile_context *ctx, struct control_w
     return record.is_gated ? GRANT_GATED : GRANT_FULL;
 }
 
-/* A slot that is due for the current template gets its previous one if only that is admitted. */
+/* A slot that is due for the current template gets its previous one if only that is admitted. It
+ * still needs a record for the current one, because the previous pod may fit on no node. */
 static enum grant restrict_vacant(const struct reconcile_context *ctx,
                                   struct control_workload *workload, struct slot_action *action,
                                   struct admission_need *need)
 {
     const struct slot_history history = slot_history(workload, need->ordinal);
-    enum slot_fill fill = SLOT_FILL;
-    enum grant grant = GRANT_NONE;
     const bool has_history = history.template_hash != 0 && !workload->controller->per_node &&
-                             history.template_hash != workload->template_hash;
-    need->wants_history = has_history && action->fill == SLOT_FILL_HISTORY &&
-                          version_is_stored(ctx->view, workload, history);
-    if (!need->wants_history)
-        grant = grant_of(ctx, workload, need->ordinal, workload->template_hash);
-    if (grant == GRANT_NONE && has_history) {
-        fill = SLOT_FILL_HISTORY;
-        grant = grant_of(ctx, workload, need->ordinal, history.template_hash);
-    }
-    action->fill = grant == GRANT_FULL ? fill : SLOT_FILL_WAIT;
-    return grant;
+                             history.template_hash != workload->template_hash &&
+                             version_is_stored(ctx->view, workload, history);
+    need->wants_history = has_history && action->fill == SLOT_FILL_HISTORY;
+    const enum grant current =
+        need->wants_history ? GRANT_NONE
+                            : grant_of(ctx, workload, need->ordinal, workload->template_hash);
+    const enum grant previous = current == GRANT_NONE && has_history
+                                    ? grant_of(ctx, workload, need->ordinal, history.template_hash)
+                                    : GRANT_NONE;
+    need->has_fallback = previous != GRANT_NONE;
+    action->fill = current == GRANT_FULL    ? SLOT_FILL
+                   : previous == GRANT_FULL ? SLOT_FILL_HISTORY
+                                            : SLOT_FILL_WAIT;
+    return need->wants_history ? previous : current;
 }
 
 /* A denied replacement does not keep a pod on a node that it must leave. */
