@@ -57,6 +57,8 @@ struct reader {
     struct fetch *fetch; /* NULL if no fetch was started for this reader. */
     int fd;              /* -1 until data arrives. */
     uint64_t offset_bytes;
+    uint64_t stride, sent_bytes;
+    uint64_t ahead_bytes; /* The offset at which the next read-ahead is due. */
     bool waits;
     void (*on_more)(void *user);
     void *user;
@@ -270,6 +272,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
                               .fetch = fetch,
                               .fd = fd,
                               .offset_bytes = request->offset_bytes,
+                              .stride = request->stride,
                               .on_more = on_more,
                               .user = user};
     memcpy(reader->digest, request->digest, strlen(request->digest) + 1);
@@ -315,6 +318,20 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
     return 0;
 }
 
+/* Moves past the bytes that were read, and past the stripes that other nodes send. */
+static void advance(struct reader *reader, size_t size_bytes)
+{
+    if (reader->offset_bytes >= reader->ahead_bytes) {
+        (void)posix_fadvise(reader->fd, (off_t)reader->offset_bytes, 2L * AHEAD_BYTES,
+                            POSIX_FADV_WILLNEED);
+        reader->ahead_bytes = reader->offset_bytes + AHEAD_BYTES;
+    }
+    reader->offset_bytes += size_bytes;
+    reader->sent_bytes += size_bytes;
+    if (reader->stride > 1 && reader->sent_bytes % API_BLOB_STRIPE_BYTES == 0)
+        reader->offset_bytes += (reader->stride - 1) * API_BLOB_STRIPE_BYTES;
+}
+
 int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes_max,
                    enum api_log_state *ret_state, struct error *error)
 {
@@ -328,6 +345,9 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
         image_store_blob(agent->image_store, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
         return at_end(reader, state, ret_state, error);
+    uint64_t stripe_left_bytes = API_BLOB_STRIPE_BYTES - reader->sent_bytes % API_BLOB_STRIPE_BYTES;
+    if (stripe_left_bytes < size_bytes_max)
+        size_bytes_max = (size_t)stripe_left_bytes;
     ssize_t size =
         pread(reader->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data),
               (off_t)reader->offset_bytes);
@@ -335,11 +355,8 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
         return error_set_errno(error, errno, "cannot read blob %s", reader->digest);
     if (size == 0)
         return at_end(reader, state, ret_state, error);
-    if (reader->offset_bytes % AHEAD_BYTES < (uint64_t)size)
-        (void)posix_fadvise(reader->fd, (off_t)reader->offset_bytes, 2L * AHEAD_BYTES,
-                            POSIX_FADV_WILLNEED);
     buf_append(out, data, (size_t)size);
-    reader->offset_bytes += (uint64_t)size;
+    advance(reader, (size_t)size);
     agent_count_traffic(agent, (size_t)size);
     *ret_state = API_LOG_MORE;
     return 0;

@@ -10,6 +10,7 @@
 #include "cluster/peer_request.h"
 #include "image/digest.h"
 #include "ranking.h"
+#include "stripes.h"
 
 /* Number of nodes that may fetch a blob from the registry. Three allow for two failures. */
 #define COORDINATORS_MAX 3
@@ -25,9 +26,13 @@
 #define BODY_MS_MAX        10000
 #define FAILED_MAX         32
 
+/* Bad data from several peers cannot be attributed, so the retry uses one peer at a time. */
+enum { STRIPES_UNUSED, STRIPES_USED, STRIPES_DISTRUSTED };
+
 struct peers {
     struct peers_options options;
     struct image_source source;
+    atomic_int stripes;
     pthread_mutex_t lock; /* Guards the following fields; layers download in parallel. */
     /* Digest of the index or manifest as it appears in assignments, or "" until it is known. */
     char running[IMAGE_DIGEST_BYTES_MAX];
@@ -224,6 +229,27 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
     return target;
 }
 
+/* Returns like from_peers(), with 1 if the blob is not downloaded in stripes. */
+static int from_several(struct peers *peers, const struct query *query, struct stripes *stripes,
+                        const struct image_sink *sink, struct error *error)
+{
+    uint64_t nodes[CANDIDATES_MAX] = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < query->count; i++)
+        if (!has_failed(peers, query->nodes[i]))
+            nodes[count++] = query->nodes[i];
+    if (atomic_load(&peers->stripes) == STRIPES_DISTRUSTED || !stripes_open(stripes, nodes, count))
+        return 1;
+    int unused = STRIPES_UNUSED;
+    uint64_t failed_node = 0;
+    (void)atomic_compare_exchange_strong(&peers->stripes, &unused, STRIPES_USED);
+    atomic_store(&peers->options.progress->node, stripes->lanes[0].node);
+    int result = stripes_copy(stripes, sink, &failed_node, error);
+    if (failed_node != 0)
+        remember_failure(peers, failed_node);
+    return result;
+}
+
 /* Returns 0 if a peer sent the whole blob, 1 if no peer has it, and -1 if the transfer was
  * interrupted or the sink rejected the data. */
 static int from_peers(struct peers *peers, const char *digest, uint64_t size_bytes,
@@ -232,7 +258,15 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
     struct query query = {.digest = digest};
     struct transfer transfer = {.sink = sink};
     char running[IMAGE_DIGEST_BYTES_MAX];
+    struct stripes stripes = {.jobs = peers->options.jobs,
+                              .cancelled = peers->options.cancelled,
+                              .digest = digest,
+                              .size_bytes = size_bytes,
+                              .offset_bytes = offset_bytes};
     choose_peers(peers, &query, running);
+    int result = from_several(peers, &query, &stripes, sink, error);
+    if (result <= 0)
+        return result;
     for (size_t i = 0; i < query.count; i++) {
         uint64_t node = query.nodes[i];
         /* Ask a peer to fetch only blobs from the registry. This node fetches manifests (size 0)
@@ -242,7 +276,7 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
         if (has_failed(peers, node))
             continue;
         struct peer_target target = blob_target(peers, digest, size_bytes, offset_bytes, may_fetch);
-        int result = fetch_from_peer(peers, node, &target, &transfer, error);
+        result = fetch_from_peer(peers, node, &target, &transfer, error);
         peer_target_fini(&target);
         if (result == 0)
             return 0;
@@ -318,7 +352,10 @@ static bool distrust(void *context, const char *digest)
 {
     struct peers *peers = context;
     uint64_t node = atomic_load(&peers->options.progress->node);
+    int used = STRIPES_USED;
     (void)digest;
+    if (atomic_compare_exchange_strong(&peers->stripes, &used, STRIPES_DISTRUSTED))
+        return true;
     if (node != 0)
         remember_failure(peers, node);
     pthread_mutex_lock(&peers->lock);

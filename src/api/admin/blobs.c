@@ -23,12 +23,17 @@ void blobs_handle(struct api_connection *connection)
     const struct api_blob_request wanted = {
         .digest = of != NULL ? of : request->name,
         .offset_bytes = number(request, "offset"),
+        .stride = number(request, "stride"),
         .size_bytes = number(request, "size"),
         .image = request_query(request, "image"),
         .secrets = namespace_name == NULL ? request_query(request, "secrets") : NULL,
         .complete = request_flag(request, "complete"),
         .namespace_name = namespace_name,
     };
+    if (wanted.stride > API_BLOB_STRIDE_MAX) {
+        respond_error(connection, ERROR_INVALID, "the stride is too large");
+        return;
+    }
     void *blob = NULL;
     struct outflow *outflow =
         outflow_new(connection, &(struct outflow_source){.read = host->images->blob_read,
@@ -39,5 +44,7 @@ void blobs_handle(struct api_connection *connection)
         respond_error(connection, error.code, error.message);
         return;
     }
+    if (wanted.stride > 0)
+        respond_header(connection, API_BLOB_STRIDE_HEADER, request_query(request, "stride"));
     outflow_begin(outflow, blob);
 }

@@ -278,7 +278,7 @@ static int get_from_anywhere(struct pull *pull, const struct descriptor *blob,
                              struct pull_layer *layer, struct error *error)
 {
     int result = get(pull, blob, layer, error);
-    if (result < 0 && pull_try_other_origin(pull, blob->digest, error))
+    for (int i = 0; i < 2 && result < 0 && pull_try_other_origin(pull, blob->digest, error); i++)
         result = get(pull, blob, layer, error);
     return result;
 }

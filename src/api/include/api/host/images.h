@@ -4,10 +4,17 @@
 
 #include "api/host.h"
 
+/* A peer that downloads a blob from several nodes requests every Nth stripe from each. A stripe
+ * fits in the buffers of a connection. The response confirms with the header that it is striped. */
+#define API_BLOB_STRIPE_BYTES  ((uint64_t)256 << 10)
+#define API_BLOB_STRIDE_MAX    16
+#define API_BLOB_STRIDE_HEADER "shoal-stride"
+
 /* A request for an image blob, identified by its digest. */
 struct api_blob_request {
     const char *digest;    /* May also be an image name, to request its manifest. */
     uint64_t offset_bytes; /* Where to start reading. */
+    uint64_t stride;       /* Sends every Nth stripe, counted from the offset; 0 or 1 sends all. */
     /* If not NULL, a missing blob is pulled from the registry of this image. */
     const char *image;
     const char *secrets; /* Pull secrets for `image`, as "NAMESPACE/NAME,...", or NULL. */

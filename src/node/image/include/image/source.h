@@ -37,7 +37,7 @@ struct image_source {
     int (*blob)(void *context, const struct image_reference *reference, const char *digest,
                 uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                 struct error *error);
-    /* Reports that a blob failed verification. Returns true, at most once per digest, if a retry
+    /* Reports that a blob failed verification. Returns true, at most twice per digest, if a retry
      * will download from another server. The callback is NULL if the source has only one server. */
     bool (*report_corrupt)(void *context, const char *digest);
     /* True if the source controls access to the image. The store then requests every manifest from
