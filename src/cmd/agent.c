@@ -94,6 +94,10 @@ const struct cli_option agent_command_options[] = {
     {.name = "capacity",
      .value = "LIST",
      .help = "Resources for pods, such as cpu=4,memory=8Gi,pods=110 (default: detected)"},
+    {.name = "time-slicing",
+     .value = "RESOURCE=PODS",
+     .help = "Let several pods share each device, such as nvidia.com/gpu=4 (default: none)",
+     .repeatable = true},
     {.name = "max-objects",
      .value = "COUNT",
      .help = "Maximum stored objects; the lowest value of all nodes applies (default: 100000)"},
@@ -155,9 +159,24 @@ static int add_label(struct agent_options *agent, char *label, struct error *err
     return 0;
 }
 
+static int add_shared_kind(struct agent_options *agent, char *text, struct error *error)
+{
+    char *equals = strchr(text, '='), *end = NULL;
+    const long shares = equals != NULL ? strtol(equals + 1, &end, 10) : 0;
+    if (shares < 1 || shares > AGENT_SHARES_MAX || *end != '\0' || strchr(text, '/') == NULL)
+        return error_set(error, ERROR_INVALID,
+                         "--time-slicing must be a resource and 1 to %d pods, such as "
+                         "nvidia.com/gpu=4, not '%.200s'",
+                         AGENT_SHARES_MAX, text);
+    *equals = '\0';
+    agent->shared_kinds[agent->shared_kinds_count++] =
+        (struct agent_shared_kind){.name = text, .shares = (uint32_t)shares};
+    return 0;
+}
+
 /* Owned copies of the option values that are split in place. */
 struct pieces {
-    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + 2 * AGENT_RANGES_MAX];
+    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + 2 * AGENT_RANGES_MAX + AGENT_SHARED_KINDS_MAX];
     size_t count;
 };
 
@@ -318,6 +337,8 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
                  &pieces, &error) < 0 ||
         add_each(arguments, "proxy-protocol", AGENT_RANGES_MAX, add_proxy_protocol, &agent, &pieces,
                  &error) < 0 ||
+        add_each(arguments, "time-slicing", AGENT_SHARED_KINDS_MAX, add_shared_kind, &agent,
+                 &pieces, &error) < 0 ||
         add_each(arguments, "label", AGENT_LABELS_MAX, add_label, &agent, &pieces, &error) < 0)
         code = cli_usage_error(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {

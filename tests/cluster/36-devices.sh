@@ -53,6 +53,17 @@ case_each_pod_has_devices_of_its_own() {
     machine_exec m1 shoal delete "$(pods m1 '[.items[] | select(.spec.nodeName == "m2")][0] | "pod/" + .metadata.name')"
     expect_soon 15 "four again" eval '[[ $(pods_ready m1) == 4 && $(pods_count m1) == 4 ]]'
     expect_equal "the devices afterwards" "$used" "$(accelerators_used)"
+    # With time slicing, two pods share each device of m2. Its running pods keep whole devices until they are replaced.
+    machine_signal m2 agent KILL
+    machine_agent_start m2 "${CLUSTER_FLAGS[@]}" --time-slicing example.com/gpu=2
+    cluster_await_agent m2
+    machine_exec m1 shoal scale deployment train --replicas 0
+    await_no_pods m1
+    machine_exec m1 shoal scale deployment train --replicas 6
+    await_ready m4 6
+    expect_equal "the devices of six pods" $'m2/0 yes \nm2/0 yes \nm2/1 yes \nm2/1 yes \nm3/0 yes \nm3/1 yes ' "$(accelerators_used)"
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
     for n in 2 3; do machine_exec "m$n" rm -r /run/cdi; done
     machine_exec m1 shoal delete deployment train
     then_clean

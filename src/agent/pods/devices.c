@@ -6,10 +6,12 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "cluster/labels.h"
+#include "device/shares.h"
 #include "pods_internal.h"
 
-#define HELD_NAME_BYTES 512 /* "nvidia.com/gpu=GPU-8f6e..." */
-#define HELD_MAX        4096
+#define HELD_MAX 4096
+
+_Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
 /* ---- Discovery */
 
@@ -31,6 +33,10 @@ static void log_devices(struct agent *agent)
     const struct device_table *table = &agent->pods->devices->table;
     for (size_t i = 0; i < table->kinds_count; i++)
         agent_log("this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
+    for (size_t i = 0; i < agent->options->shared_kinds_count; i++)
+        if (device_table_get(table, agent->options->shared_kinds[i].name) == NULL)
+            agent_log("--time-slicing names %s, which this node does not have",
+                      agent->options->shared_kinds[i].name);
     char *problems = mem_strdup(buf_text(&table->problems));
     char *rest = NULL;
     for (char *line = strtok_r(problems, "\n", &rest); line != NULL;
@@ -39,13 +45,23 @@ static void log_devices(struct agent *agent)
     mem_free(problems);
 }
 
+static uint32_t shares_of(const struct agent_options *options, const char *kind)
+{
+    uint32_t shares = 1;
+    for (size_t i = 0; i < options->shared_kinds_count; i++)
+        if (strcmp(options->shared_kinds[i].name, kind) == 0)
+            shares = options->shared_kinds[i].shares;
+    return shares;
+}
+
 static void install_table(struct agent *agent, struct devices *devices)
 {
     for (size_t i = 0; i < devices->table.kinds_count; i++) {
         const struct device_kind *kind = &devices->table.kinds[i];
+        devices->shares[i] = shares_of(agent->options, kind->name);
         devices->counts[i] =
             (struct wire_device_count){.name = {(const uint8_t *)kind->name, strlen(kind->name)},
-                                       .count = (uint32_t)kind->count};
+                                       .count = (uint32_t)kind->count * devices->shares[i]};
     }
     agent->pods->devices = devices;
     log_devices(agent);
@@ -100,22 +116,6 @@ static void add_held(void *user, const struct runtime_status *status)
         for (size_t j = 0;
              j < status->containers[i].allocated_devices_count && held->count < HELD_MAX; j++)
             held->names[held->count++] = status->containers[i].allocated_devices[j];
-}
-
-static const char *name_of(struct podspec *podspec, const struct device_kind *kind,
-                           const struct device *device)
-{
-    char name[HELD_NAME_BYTES];
-    (void)snprintf(name, sizeof(name), "%s=%s", kind->name, device->name);
-    return (const char *)arena_copy(&podspec->arena, name, strlen(name)).data;
-}
-
-static bool is_held(const struct held *held, const char *name)
-{
-    for (size_t i = 0; i < held->count; i++)
-        if (strcmp(held->names[i], name) == 0)
-            return true;
-    return false;
 }
 
 /* Returns the number of devices of this kind that the container requests. */
@@ -177,7 +177,7 @@ static void add_edits(struct podspec *podspec, struct podspec_grant *grant,
 }
 
 static void grant_devices(struct podspec *podspec, size_t index, const struct device_kind *kind,
-                          const struct device *const *devices, size_t count)
+                          const struct device_share *shares, size_t count)
 {
     if (podspec->grants[index] == NULL)
         podspec->grants[index] = arena_alloc(&podspec->arena, 1, sizeof(*podspec->grants[index]));
@@ -187,9 +187,14 @@ static void grant_devices(struct podspec *podspec, size_t index, const struct de
         device_library_dir((const char *const *)image->lowerdirs.items, image->lowerdirs.count);
     struct buf list = BUF_INIT;
     for (size_t i = 0; i < count && grant->held_count < RUNTIME_DEVICES_MAX; i++) {
-        add_edits(podspec, grant, &devices[i]->edits, library_dir);
-        grant->held[grant->held_count++] = name_of(podspec, kind, devices[i]);
-        buf_printf(&list, "%s%s", i > 0 ? "," : "", devices[i]->name);
+        size_t first = 0;
+        grant->held[grant->held_count++] = shares[i].name;
+        while (shares[first].device != shares[i].device)
+            first++;
+        if (first < i)
+            continue; /* Another share of a device that the container already has. */
+        add_edits(podspec, grant, &shares[i].device->edits, library_dir);
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", shares[i].device->name);
     }
     add_edits(podspec, grant, &kind->common, library_dir);
     if (kind->list_variable != NULL && grant->env_count < PODSPEC_GRANT_ENV_MAX)
@@ -199,20 +204,21 @@ static void grant_devices(struct podspec *podspec, size_t index, const struct de
     buf_fini(&list);
 }
 
-static int grant_kind(const struct device_kind *kind, const struct held *held,
+static int grant_kind(const struct device_kind *kind, uint32_t shares, const struct held *held,
                       struct podspec *podspec, struct error *error)
 {
-    size_t begins[RUNTIME_CONTAINERS_MAX], free_count = 0;
+    size_t begins[RUNTIME_CONTAINERS_MAX];
     size_t needed = divide(podspec, kind->name, begins);
-    const struct device **chosen = arena_alloc(&podspec->arena, kind->count + 1, sizeof(*chosen));
-    for (size_t i = 0; i < kind->count && needed > 0; i++)
-        if (!is_held(held, name_of(podspec, kind, &kind->items[i])))
-            chosen[free_count++] = &kind->items[i];
+    struct device_share *chosen = NULL;
+    if (needed == 0)
+        return 0;
+    size_t free_count =
+        device_choose(kind, shares, held->names, held->count, needed, &podspec->arena, &chosen);
     if (needed > free_count)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the pod needs %zu %s, but only %zu of %zu are free; the rest are held by "
                          "pods that have not terminated",
-                         needed, kind->name, free_count, kind->count);
+                         needed, kind->name, free_count, kind->count * shares);
     for (size_t i = 0; i < podspec->images_count; i++) {
         size_t requested = requested_count(podspec_container(podspec, i), kind->name);
         if (requested > 0)
@@ -230,7 +236,7 @@ int devices_grant(const struct devices *devices, struct runtime *runtime, struct
     int result = 0;
     runtime_each_pod(runtime, add_held, held);
     for (size_t i = 0; i < devices->table.kinds_count && result == 0; i++)
-        result = grant_kind(&devices->table.kinds[i], held, podspec, error);
+        result = grant_kind(&devices->table.kinds[i], devices->shares[i], held, podspec, error);
     mem_free(held);
     return result;
 }

@@ -14,6 +14,7 @@ struct agent;
 struct devices {
     struct device_table table;
     struct wire_device_count counts[DEVICE_KINDS_MAX]; /* Derived from `table`. */
+    uint32_t shares[DEVICE_KINDS_MAX]; /* For each kind, how many pods may use one device. */
 };
 
 /* Discovers and logs the devices. Call it before creating the core. */

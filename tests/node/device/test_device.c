@@ -12,6 +12,7 @@
 
 #include "base/architecture.h"
 #include "device/device.h"
+#include "device/shares.h"
 #include "dirtree/dirtree.h"
 
 static char root[64];
@@ -259,6 +260,42 @@ START_TEST(exceeded_limits_are_reported)
 }
 END_TEST
 
+static const struct {
+    uint32_t shares;
+    const char *held[3];
+    size_t needed;
+    const char *chosen;
+} choices[] = {
+    {1, {"x/gpu=a"}, 2, "x/gpu=ab "},
+    {2, {NULL}, 9, "x/gpu=a::0 x/gpu=ab::0 x/gpu=a::1 x/gpu=ab::1 "},
+    {3, {"x/gpu=a::1", "x/gpu=a::1", "y/gpu=ab::0"}, 2, "x/gpu=ab::0 x/gpu=a::0 "},
+    /* The number of shares has changed while pods hold some. */
+    {2, {"x/gpu=a"}, 3, "x/gpu=ab::0 x/gpu=ab::1 "},
+    {1, {"x/gpu=a::3"}, 2, "x/gpu=ab "},
+    {2, {"x/gpu=a::5", "x/gpu=a::6", "x/gpu=ab::0"}, 2, "x/gpu=ab::1 "},
+};
+
+START_TEST(shares_come_from_the_least_used_device)
+{
+    struct device items[] = {{.name = "a"}, {.name = "ab"}};
+    const struct device_kind kind = {.name = "x/gpu", .items = items, .count = 2};
+    struct device_share *chosen = NULL;
+    struct buf names = BUF_INIT;
+    struct arena arena;
+    size_t held_count = 0;
+    while (held_count < 3 && choices[_i].held[held_count] != NULL)
+        held_count++;
+    arena_init(&arena, 0);
+    const size_t count = device_choose(&kind, choices[_i].shares, choices[_i].held, held_count,
+                                       choices[_i].needed, &arena, &chosen);
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&names, "%s ", chosen[i].name);
+    ck_assert_str_eq(buf_text(&names), choices[_i].chosen);
+    buf_fini(&names);
+    arena_fini(&arena);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/device");
@@ -272,6 +309,8 @@ int main(void)
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
     tcase_add_test(cases, exceeded_limits_are_reported);
+    tcase_add_loop_test(cases, shares_come_from_the_least_used_device, 0,
+                        (int)(sizeof(choices) / sizeof(choices[0])));
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -21,6 +21,14 @@
 #define AGENT_JOIN_MAX                CORE_SEEDS_MAX
 #define AGENT_RANGES_MAX              64
 #define AGENT_LABELS_MAX              48
+#define AGENT_SHARED_KINDS_MAX        8
+#define AGENT_SHARES_MAX              64
+
+/* A kind of device, each of which up to `shares` pods may use at once. */
+struct agent_shared_kind {
+    const char *name;
+    uint32_t shares;
+};
 
 struct agent_ranges {
     struct cidr items[AGENT_RANGES_MAX];
@@ -68,6 +76,8 @@ struct agent_options {
     size_t join_count;
     struct agent_label labels[AGENT_LABELS_MAX];
     size_t labels_count;
+    struct agent_shared_kind shared_kinds[AGENT_SHARED_KINDS_MAX];
+    size_t shared_kinds_count;
     enum core_profile profile;
     size_t objects_max; /* 0 selects the default. */
     bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
