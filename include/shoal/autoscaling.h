@@ -16,4 +16,18 @@
 /* Returns true if this node decides for the autoscaler with this key. O(members). */
 bool core_coordinates_autoscaler(struct core *core, const char *key);
 
+/* Visits the keys of the namespace's Services and Ingresses whose requests wake a workload from
+ * zero replicas, some of them repeatedly. The proxy holds such requests. It reports them at once,
+ * in an EVENT_USAGE whose rates have `is_early` set and belong to one namespace.
+ * O(autoscalers of the namespace). */
+void core_each_on_demand(const struct core *core, const char *namespace_name,
+                         void (*visit)(void *context, const char *key), void *context);
+
+/* Visits each pair of a local pod and a `Pods` metric of its autoscaler. `identifier` is the
+ * MetricIdentifier, valid during the call. Report the values in the `metrics` of an EVENT_USAGE,
+ * with `hash`. O(autoscalers + pairs). */
+typedef void (*core_scrape_visit)(void *context, const uint8_t pod_uid[static 16],
+                                  const json_t *identifier, uint64_t hash);
+void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context);
+
 #endif

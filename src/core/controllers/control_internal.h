@@ -127,8 +127,9 @@ struct control_workload {
     uint64_t generation;
     bool deleted; /* The object no longer exists, so local pods are stopped. */
     bool spec_valid;
-    bool frozen;   /* Quarantined: existing pods keep running and no new pod starts. */
-    bool rescaled; /* An autoscaler's decision for this workload has changed. */
+    bool frozen;        /* Quarantined: existing pods keep running and no new pod starts. */
+    bool rescaled;      /* An autoscaler's decision for this workload has changed. */
+    uint64_t warm_node; /* First in the preference list of slot 0; see `model_decided_node`. */
     /* Each slot has one pod of the current template, so nothing is reconciled until assignments
      * change. */
     bool settled;

@@ -260,6 +260,17 @@ bool core_coordinates_autoscaler(struct core *core, const char *key)
     return control_coordinates_autoscaler(core->control, &view, key);
 }
 
+void core_each_on_demand(const struct core *core, const char *namespace_name,
+                         void (*visit)(void *context, const char *key), void *context)
+{
+    control_each_on_demand(core->store, namespace_name, visit, context);
+}
+
+void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context)
+{
+    control_each_scrape(core->control, core->store, visit, context);
+}
+
 json_t *core_quota_usage(struct core *core, const json_t *quota, const char *key, struct bytes body)
 {
     struct control_view view = control_view_of(core);

@@ -214,7 +214,8 @@ static void send_usage(void *context, uint64_t node, const struct wire_usage *us
 {
     struct buf payload = BUF_INIT;
     ASSERT(usage->usages_count <= WIRE_USAGE_USAGES_COUNT_MAX &&
-           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX);
+           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX &&
+           usage->metrics_count <= WIRE_USAGE_METRICS_COUNT_MAX);
     wire_put_usage(&payload, usage);
     send_to_node(context, node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);

@@ -2,12 +2,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 
 bool model_decision_name(const struct model_key *target,
                          char ret_name[static MODEL_NAME_CHARS_MAX + 1])
@@ -62,10 +64,37 @@ uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
     if (body.size_bytes == 0 || replicas == 0)
         return replicas;
     json_t *json = model_body_parse(body);
-    json_int_t decided =
-        json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
+    int64_t decided = field_number(json, "spec.replicas", -1);
     json_decref(json);
-    return decided > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+    return decided >= 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+}
+
+bool model_spec_is_zero(struct bytes body, const char *field)
+{
+    const struct bytes value = slice_member(slice_member(body, "spec"), field);
+    return value.size_bytes == 1 && value.data[0] == '0';
+}
+
+uint64_t model_decided_node(struct bytes body)
+{
+    char text[17];
+    return slice_text(slice_member(slice_member(body, "spec"), "node"), text, sizeof(text))
+               ? strtoull(text, NULL, 16)
+               : 0;
+}
+
+void model_restore_idle_replicas(json_t *workload)
+{
+    json_t *annotations = field_at(workload, "metadata.annotations");
+    const char *text =
+        json_string_value(json_object_get(annotations, MODEL_ANNOTATION_IDLE_REPLICAS));
+    if (text == NULL)
+        return;
+    const uint64_t stored = strtoull(text, NULL, 10);
+    if (stored <= MODEL_REPLICAS_MAX && field_number(workload, "spec.replicas", 1) == 0)
+        (void)json_object_set_new(json_object_get(workload, "spec"), "replicas",
+                                  json_integer((json_int_t)stored));
+    (void)json_object_del(annotations, MODEL_ANNOTATION_IDLE_REPLICAS);
 }
 
 bool model_scale_target_is_custom(const json_t *reference)
@@ -91,9 +120,10 @@ bool model_metric_needs_adapter(const json_t *metric)
     const char *version = field_text(object, "describedObject.apiVersion");
     const struct model_kind_info *info = model_kind_find_api(
         version[0] != '\0' ? version : "v1", field_text(object, "describedObject.kind"));
+    const char *name = field_text(object, "metric.name");
     const bool counts_requests =
         (info == &model_kind_ingress || info == &model_kind_service) &&
-        strcmp(field_text(object, "metric.name"), MODEL_METRIC_REQUESTS) == 0 &&
+        (strcmp(name, MODEL_METRIC_REQUESTS) == 0 || strcmp(name, MODEL_METRIC_CONCURRENCY) == 0) &&
         field_at(object, "metric.selector") == NULL;
     return json_object_get(metric, "resource") == NULL && !counts_requests;
 }

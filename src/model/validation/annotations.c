@@ -231,6 +231,7 @@ static const struct known table[] = {
     {.name = PREFIX "config-checksum"},
     {PREFIX "fencing-token", NUMBER},
     {PREFIX "slot", NUMBER},
+    {PREFIX "idle-replicas", NUMBER},
     {PREFIX "adopted", FLAG},
     {PREFIX "compose-bind", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},

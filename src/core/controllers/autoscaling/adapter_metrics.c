@@ -1,14 +1,17 @@
-/* Evaluates the metrics that adapters report, as kube-controller-manager's ReplicaCalculator does.
- * All amounts are in thousandths. */
+/* Evaluates the metrics that adapters report or nodes scrape, as kube-controller-manager's
+ * ReplicaCalculator does. All amounts are in thousandths. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "control_internal.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
+#include "model/validation/canonical.h"
 #include "usage_cache.h"
 
 /* Within these limits, the products in `scaling_propose` do not overflow. */
@@ -38,7 +41,21 @@ static bool read_amount(const json_t *value, uint64_t *ret_milli)
 struct reading {
     const json_t *by_pod; /* Quantities by pod name. */
     struct metric_sample *sample;
+    /* If not NULL, the values come from the scrapes of this metric instead. */
+    const struct object_view *view;
+    uint64_t metric_hash;
 };
+
+static bool read_pod(const struct reading *reading, const struct wire_assignment *assignment,
+                     uint64_t *ret_milli)
+{
+    if (reading->view != NULL)
+        return autoscalers_gauge_of(reading->view->autoscalers, assignment->pod_uid,
+                                    reading->metric_hash, reading->view->now.boot_ms, ret_milli);
+    return read_amount(json_object_getn(reading->by_pod, (const char *)assignment->pod_name.data,
+                                        assignment->pod_name.size_bytes),
+                       ret_milli);
+}
 
 /* Pods that have not started do not count, but unlike for CPU usage, unready ones do. */
 static bool add_pod(void *context, const struct wire_assignment *assignment)
@@ -50,10 +67,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
         return true;
     if (assignment->state < WIRE_ASSIGNMENT_STATE_RUNNING) {
         sample->pending_count++;
-    } else if (!read_amount(json_object_getn(reading->by_pod,
-                                             (const char *)assignment->pod_name.data,
-                                             assignment->pod_name.size_bytes),
-                            &milli)) {
+    } else if (!read_pod(reading, assignment, &milli)) {
         sample->missing_count++;
     } else {
         sample->values_count++;
@@ -85,8 +99,38 @@ void metric_sample_read(const struct store *store, const struct scale_target *ta
         }
     }
     if (of_pods)
-        scale_target_each_pod(target, store, add_pod, &(struct reading){by_pod, ret_sample});
+        scale_target_each_pod(target, store, add_pod,
+                              &(struct reading){.by_pod = by_pod, .sample = ret_sample});
     json_decref(by_pod);
+}
+
+uint64_t metric_hash(const json_t *identifier)
+{
+    size_t size_bytes = 0;
+    char *text = model_dump_generated(identifier, &size_bytes);
+    const uint64_t hash = hash64(text, size_bytes, 0);
+    mem_free(text);
+    return hash;
+}
+
+/* Returns the adapter's sample if it has values. Otherwise, a metric of pods uses what their nodes
+ * have scraped, in `scraped`. Returns NULL if there is neither. */
+static const struct metric_sample *find_sample(const struct metric_context *ctx,
+                                               const json_t *metric, struct metric_sample *scraped)
+{
+    const struct object_view *view = ctx->view;
+    const json_t *identifier = field_at(metric, "pods.metric");
+    const struct metric_sample *sample =
+        autoscalers_sample_of(view->autoscalers, view->object->uid, metric, view->now.boot_ms);
+    if (identifier == NULL || (sample != NULL && sample->values_count > 0))
+        return sample;
+    *scraped = (struct metric_sample){
+        .problem = "no pod exposes the metric as a gauge, and no metrics adapter has reported it; "
+                   "check the pods' prometheus.io annotations"};
+    scale_target_each_pod(
+        ctx->target, view->store, add_pod,
+        &(struct reading){.sample = scraped, .view = view, .metric_hash = metric_hash(identifier)});
+    return scraped->values_count > 0 || sample == NULL ? scraped : sample;
 }
 
 /* ---- Evaluation */
@@ -120,8 +164,8 @@ void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
     const json_t *target = json_object_get(model_metric_source(metric), "target");
     const bool is_average = json_object_get(target, "averageValue") != NULL;
     const char *field = is_average ? "averageValue" : "value";
-    const struct metric_sample *sample = autoscalers_sample_of(
-        ctx->view->autoscalers, ctx->view->object->uid, metric, ctx->view->now.boot_ms);
+    struct metric_sample scraped;
+    const struct metric_sample *sample = find_sample(ctx, metric, &scraped);
     char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
     uint64_t wanted = 0;
     if (sample == NULL || sample->values_count == 0) {
@@ -137,6 +181,8 @@ void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
                                 .unready_count = sample->pending_count};
     if (json_object_get(metric, "pods") != NULL)
         load.measured_count = sample->values_count;
+    else if (ctx->replicas == 0)
+        load.measured_count = 1;
     else if (is_average)
         load.measured_count = ctx->replicas;
     else /* A `value` applies to the total, so each ready pod counts as having all of it. */

@@ -29,6 +29,8 @@ uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
 {
     ASSERT(load->target > 0);
     uint64_t count = load->measured_count, used = load->used;
+    if (count > 0 && current == 0)
+        return limited(divide_up(used, load->target), 0, UINT32_MAX);
     if (count == 0 || is_near(used, count * load->target, spec))
         return current;
     bool more = used > count * load->target;
@@ -66,6 +68,8 @@ static uint32_t stabilize(const struct scaling_history *history, const struct sc
             least = replicas;
         if (ago_ms < (uint64_t)spec->down.window_seconds * 1000 && replicas > most)
             most = replicas;
+        if (ago_ms < SCALING_IDLE_MS_MIN && replicas > 0 && most == 0)
+            most = 1;
     }
     return current < least ? least : current > most ? most : current;
 }
@@ -125,8 +129,9 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
-    /* A new coordinator has no history, so seed the history with the current replica count. */
-    if (history->proposals_count == 0)
+    /* A new coordinator has no history, so seed the history with the current replica count. The
+     * same applies after any node has woken the target. */
+    if (history->proposals_count == 0 || (history->decided == 0 && current > 0))
         note_proposal(history, now_boot_ms, current);
     uint32_t wanted = stabilize(history, spec, now_boot_ms, current, proposal);
     note_proposal(history, now_boot_ms, proposal);
@@ -140,5 +145,6 @@ uint32_t scaling_decide(struct scaling_history *history, const struct scaling_sp
         history->changes_next = (history->changes_next + 1) % SCALING_CHANGES_MAX;
         history->changes_count += history->changes_count < SCALING_CHANGES_MAX;
     }
+    history->decided = wanted;
     return wanted;
 }

@@ -14,6 +14,9 @@
 /* How often autoscalers run and nodes report pod usage. */
 #define SCALING_STEP_MS 15000
 
+/* The shortest stabilization window before scaling to zero. It spans a report from every node. */
+#define SCALING_IDLE_MS_MIN (2 * SCALING_STEP_MS)
+
 #define SCALING_POLICIES_MAX 8
 /* Enough proposals for one hour, the longest stabilization window. */
 #define SCALING_PROPOSALS_MAX 240
@@ -60,10 +63,11 @@ struct scaling_history {
         int64_t by;                 /* The change in replicas. */
     } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent scaling changes. */
     size_t changes_count, changes_next;
+    uint32_t decided; /* The last result of `scaling_decide`. */
 };
 
 /* Returns the replica count that the load needs, or `current` if it is within the tolerance or
- * unmeasured. */
+ * unmeasured. Without replicas, any load needs one. */
 uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
                          const struct scaling_spec *spec);
 /* Applies stabilization and rate limits to a proposal, and records any change in `history`. */

@@ -1,5 +1,8 @@
 /* The HorizontalPodAutoscaler controller. Each node reports its pods' usage to the autoscaler's
  * coordinator, which decides the replica count (proto/placement.md 8). */
+#include "autoscaler.h"
+
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,6 +24,16 @@ static const json_t *member(const json_t *json, const char *first, const char *s
     return json_object_get(json_object_get(json, first), second);
 }
 
+const struct store_object *autoscaler_counted(const struct store *store,
+                                              const struct store_object *autoscaler,
+                                              const json_t *metric)
+{
+    const json_t *described = member(metric, "object", "describedObject");
+    return described != NULL && !model_metric_needs_adapter(metric)
+               ? scale_reference_find(store, autoscaler, described, "v1")
+               : NULL;
+}
+
 /* ---- Reporting usage and request rates */
 
 struct reporter {
@@ -32,12 +45,35 @@ struct reporter {
 static void report(const struct reporter *reporter, uint64_t node, const struct wire_usage *usage)
 {
     const struct reconcile_context *ctx = reporter->ctx;
-    if (usage->usages_count + usage->rates_count == 0)
+    if (usage->usages_count + usage->rates_count + usage->metrics_count == 0)
         return;
     if (node == ctx->control->config.node)
         autoscalers_record(&ctx->control->autoscalers, node, usage, ctx->view->now.boot_ms);
     else
         ctx->output->send_usage(ctx->output->context, node, usage);
+}
+
+static bool is_pod_of(const struct reporter *reporter, const uint8_t pod_uid[static 16],
+                      const struct scale_target *target)
+{
+    const struct control_pod *pod = pod_find(reporter->ctx->control, pod_uid);
+    return pod != NULL && scale_target_has_workload(target, pod->workload->uid);
+}
+
+static void report_gauges(const struct reporter *reporter, uint64_t node,
+                          const struct scale_target *target)
+{
+    struct wire_pod_metric part[WIRE_USAGE_METRICS_COUNT_MAX];
+    struct wire_usage usage = {.metrics = part};
+    for (size_t i = 0; i < reporter->usage->metrics_count; i++) {
+        if (is_pod_of(reporter, reporter->usage->metrics[i].pod_uid, target))
+            part[usage.metrics_count++] = reporter->usage->metrics[i];
+        if (usage.metrics_count == WIRE_USAGE_METRICS_COUNT_MAX) {
+            report(reporter, node, &usage);
+            usage.metrics_count = 0;
+        }
+    }
+    report(reporter, node, &usage);
 }
 
 static void report_usages(const struct reporter *reporter, uint64_t node,
@@ -47,8 +83,7 @@ static void report_usages(const struct reporter *reporter, uint64_t node,
     struct wire_usage usage = {.usages = part};
     for (size_t i = 0; i < reporter->usage->usages_count; i++) {
         const struct wire_pod_usage *use = &reporter->usage->usages[i];
-        const struct control_pod *pod = pod_find(reporter->ctx->control, use->pod_uid);
-        if (pod == NULL || !scale_target_has_workload(target, pod->workload->uid))
+        if (!is_pod_of(reporter, use->pod_uid, target))
             continue;
         part[usage.usages_count++] = *use;
         if (usage.usages_count == WIRE_USAGE_USAGES_COUNT_MAX) {
@@ -59,25 +94,27 @@ static void report_usages(const struct reporter *reporter, uint64_t node,
     report(reporter, node, &usage);
 }
 
-static void report_rates(const struct reporter *reporter, uint64_t node,
+/* Returns true if any of the requests that the autoscaler counts was open on this node. */
+static bool report_rates(const struct reporter *reporter, uint64_t node,
                          const struct store_object *autoscaler, const json_t *metrics)
 {
+    bool is_active = false;
     struct wire_request_rate part[WIRE_USAGE_RATES_COUNT_MAX];
     struct wire_usage usage = {.rates = part};
     for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
-        const json_t *counted = member(json_array_get(metrics, i), "object", "describedObject");
         const struct store_object *object =
-            counted != NULL ? scale_reference_find(reporter->ctx->view->store, autoscaler, counted)
-                            : NULL;
+            autoscaler_counted(reporter->ctx->view->store, autoscaler, json_array_get(metrics, i));
         for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
             const struct wire_request_rate *rate = &reporter->usage->rates[j];
             if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
                 continue;
             part[usage.rates_count++] = *rate;
+            is_active = is_active || rate->concurrent_milli > 0;
             break;
         }
     }
     report(reporter, node, &usage);
+    return is_active;
 }
 
 static bool report_autoscaler(void *context, const struct store_object *object)
@@ -90,7 +127,9 @@ static bool report_autoscaler(void *context, const struct store_object *object)
                                  json_object_get(json, "spec"))) {
         uint64_t node = object_coordinator(ctx->view, object);
         report_usages(reporter, node, &target);
-        report_rates(reporter, node, object, member(json, "spec", "metrics"));
+        report_gauges(reporter, node, &target);
+        if (report_rates(reporter, node, object, member(json, "spec", "metrics")))
+            autoscaler_wake(ctx, object, target.object);
         scale_target_fini(&target);
     }
     json_decref(json);
@@ -104,9 +143,19 @@ void control_report_usage(struct control *control, const struct control_view *vi
     struct scale_cache cache = {.node = control->config.node};
     struct reporter reporter = {.ctx = &ctx, .usage = usage, .cache = &cache};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    autoscalers_expire(&control->autoscalers, view->now.boot_ms);
+    const char *namespace_name = NULL;
+    struct model_key key;
+    if (usage->rates_count > 0 && usage->rates[0].is_early) {
+        const struct store_object *counted =
+            store_object_by_uid(view->store, usage->rates[0].object_uid);
+        if (counted == NULL || !model_key_parse(counted->key, &key))
+            return;
+        namespace_name = key.namespace_name;
+    } else {
+        autoscalers_expire(&control->autoscalers, view->now.boot_ms);
+    }
     store_each_object(view->store,
-                      model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                      model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
                       report_autoscaler, &reporter);
     scale_cache_fini(&cache);
 }
@@ -197,7 +246,7 @@ static struct scaling_spec spec_of(const json_t *json)
                                    .replicas_max = number(spec, "maxReplicas"),
                                    .up = rules_up,
                                    .down = rules_down};
-    if (scaling.replicas_min == 0)
+    if (json_object_get(spec, "minReplicas") == NULL)
         scaling.replicas_min = 1;
     take_rules(member(spec, "behavior", "scaleUp"), &scaling.up);
     take_rules(member(spec, "behavior", "scaleDown"), &scaling.down);
@@ -205,13 +254,6 @@ static struct scaling_spec spec_of(const json_t *json)
 }
 
 /* ---- Deciding */
-
-struct decision {
-    uint32_t replicas;
-    uint32_t from_replicas; /* The count of a custom object before the decision; otherwise 0. */
-    const char *reason;
-    json_t *metrics; /* The metrics as shown to users. */
-};
 
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
  * down. */
@@ -225,13 +267,12 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
     uint32_t most = 0;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
         const json_t *metric = json_array_get(metrics, i);
-        const json_t *counted = member(metric, "object", "describedObject");
         struct metric_value value;
         if (model_metric_needs_adapter(metric))
             metric_of_adapter(&ctx, metric, &value);
-        else if (counted != NULL)
-            metric_of_requests(&ctx, metric,
-                               scale_reference_find(view->store, view->object, counted), &value);
+        else if (json_object_get(metric, "object") != NULL)
+            metric_of_requests(&ctx, metric, autoscaler_counted(view->store, view->object, metric),
+                               &value);
         else
             metric_of_pods(&ctx, metric, &value);
         uint32_t replicas =
@@ -244,11 +285,19 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
     return most;
 }
 
+static bool is_coordinator(const struct object_view *view)
+{
+    return object_coordinator(view->cluster, view->object) == view->control->config.node;
+}
+
 static bool is_to_be_written(const struct object_view *view, const struct store_object *before,
                              const struct decision *decision, uint32_t current)
 {
     if (before == NULL || decision->replicas != current)
         return true;
+    /* Rewriting a count of 0 could overwrite a concurrent wake-up. */
+    if (current == 0 || !is_coordinator(view))
+        return false;
     json_t *json = model_body_parse(before->body);
     bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
     /* An earlier decision about a custom object must not apply later. */
@@ -259,20 +308,35 @@ static bool is_to_be_written(const struct object_view *view, const struct store_
     return is_outdated || (!same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms);
 }
 
-static void write(const struct object_writer *writer, const struct model_key *target,
-                  const struct decision *decision)
+json_t *autoscaler_document(const char *target_key, const struct decision *decision)
 {
-    char name[MODEL_NAME_CHARS_MAX + 1];
-    if (model_decision_name(target, name))
-        object_write(
-            writer,
-            json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:o*, s:s, s:O}}", "apiVersion",
-                      "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name,
-                      "namespace", target->namespace_name, "spec", "replicas",
-                      (json_int_t)decision->replicas, "fromReplicas",
-                      decision->from_replicas > 0 ? json_integer(decision->from_replicas) : NULL,
-                      "reason", decision->reason, "currentMetrics", decision->metrics),
-            false);
+    char name[MODEL_NAME_CHARS_MAX + 1], node[17];
+    struct model_key target;
+    if (!model_key_parse(target_key, &target) || !model_decision_name(&target, name))
+        return NULL;
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, decision->node);
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:o*, s:s, s:O*, s:s*}}", "apiVersion",
+                     "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name, "namespace",
+                     target.namespace_name, "spec", "replicas", (json_int_t)decision->replicas,
+                     "fromReplicas",
+                     decision->from_replicas > 0 ? json_integer(decision->from_replicas) : NULL,
+                     "reason", decision->reason, "currentMetrics", decision->metrics, "node",
+                     decision->node != 0 ? node : NULL);
+}
+
+static bool note_ready_node(void *context, const struct store_assignment_brief *assignment)
+{
+    if (assignment->ready)
+        *(uint64_t *)context = pod_info_of(assignment).node;
+    return !assignment->ready;
+}
+
+static const char *reason_of(uint32_t replicas, uint32_t current)
+{
+    return replicas == 0        ? "the target is idle"
+           : replicas > current ? "pod usage is above the target"
+           : replicas < current ? "pod usage is below the target"
+                                : "pod usage matches the target";
 }
 
 static void decide(const struct object_view *view, const struct object_writer *writer,
@@ -280,9 +344,7 @@ static void decide(const struct object_view *view, const struct object_writer *w
                    const struct model_workload *workload)
 {
     char decision_key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (!model_key_parse(target->object->key, &key) ||
-        !model_decision_key(target->object->key, decision_key))
+    if (!model_decision_key(target->object->key, decision_key))
         return;
     const struct store_object *before = store_object(view->store, decision_key);
     const struct scaling_spec scaling = spec_of(json);
@@ -295,26 +357,30 @@ static void decide(const struct object_view *view, const struct object_writer *w
         .from_replicas = target->custom_replicas, .reason = "", .metrics = json_array()};
     uint32_t proposal = propose(view, member(json, "spec", "metrics"), target, workload, &scaling,
                                 current, &decision);
+    if (!is_coordinator(view))
+        proposal = current; /* Any metrics that this node still has are out of date. */
     struct scaling_history *history =
         autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
     decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
     if (decision.reason[0] == '\0')
-        decision.reason = decision.replicas > current   ? "pod usage is above the target"
-                          : decision.replicas < current ? "pod usage is below the target"
-                                                        : "pod usage matches the target";
+        decision.reason = reason_of(decision.replicas, current);
+    if (decision.replicas == 0)
+        store_each_assignment_brief_of(view->store, target->object->uid, note_ready_node,
+                                       &decision.node);
     if (is_to_be_written(view, before, &decision, current))
-        write(writer, &key, &decision);
+        object_write(writer, autoscaler_document(target->object->key, &decision), false);
     json_decref(decision.metrics);
 }
 
-/* Reconciles an autoscaler. Does nothing while its target is scaled to 0. */
+/* Reconciles an autoscaler. Does nothing while a user has scaled its target to 0. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;
     struct model_workload workload = {.replicas = 0};
     struct scale_target target;
     json_t *json = model_body_parse(view->object->body);
-    if (scale_target_init(&target, view->store, view->object, json_object_get(json, "spec"))) {
+    if (!autoscaler_release(view, writer, member(json, "spec", "scaleTargetRef")) &&
+        scale_target_init(&target, view->store, view->object, json_object_get(json, "spec"))) {
         /* The first workload of a custom object stands for the resource requests of all. */
         const bool is_decoded =
             target.workloads_count > 0 &&

@@ -6,6 +6,8 @@
 
 #include "base/json_text.h"
 #include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
 #include "model/units/quantity.h"
 #include "usage_cache.h"
 
@@ -122,7 +124,7 @@ static json_t *shown_requests(const json_t *object, bool average, bool heard, ui
                      json_object_get(object, "describedObject"), "current", current);
 }
 
-/* A `value` target applies to the total request rate, as in Kubernetes. Each pod is therefore
+/* A `value` target applies to the total, as in Kubernetes. Each pod is therefore
  * treated as receiving all requests. */
 void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value)
@@ -131,9 +133,15 @@ void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
     const json_t *target = json_object_get(object, "target");
     const char *average = json_string_value(json_object_get(target, "averageValue"));
     const char *value = json_text(json_object_get(target, "value"));
-    uint64_t milli = 0, wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
+    struct request_load load = {.requests_milli = 0};
+    uint64_t wanted = 0, pods = ctx->replicas > 0 ? ctx->replicas : 1;
     bool heard = counted != NULL && autoscalers_rate_of(ctx->view->autoscalers, counted->uid,
-                                                        ctx->view->now.boot_ms, &milli);
+                                                        ctx->view->now.boot_ms, &load);
+    uint64_t milli = strcmp(field_text(object, "metric.name"), MODEL_METRIC_CONCURRENCY) == 0
+                         ? load.concurrent_milli
+                         : load.requests_milli;
+    if (milli == 0 && load.concurrent_milli > 0)
+        milli = 1; /* A request that has not finished needs a pod too. */
     (void)model_quantity_parse_milli(average != NULL ? average : value, &wanted);
     *ret_value =
         (struct metric_value){.load = {.used = average != NULL ? milli : milli * pods,

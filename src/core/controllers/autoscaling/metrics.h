@@ -27,8 +27,9 @@ struct metric_value {
 /* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */
 void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                     struct metric_value *ret_value);
-/* Evaluates an "Object" metric: the request rate that the ingress proxies forward for `counted`, an
- * Ingress or a Service. `counted` is NULL if the object does not exist. */
+/* Evaluates an "Object" metric: the rate or concurrency of the requests that the ingress proxies
+ * forward for `counted`, an Ingress or a Service. `counted` is NULL if the object does not exist.
+ */
 void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value);
 
@@ -37,6 +38,8 @@ struct metric_sample;
 /* Reduces an adapter's report (shoal/autoscaling.h). */
 void metric_sample_read(const struct store *store, const struct scale_target *target,
                         const json_t *report, struct metric_sample *ret_sample);
+/* Identifies a MetricIdentifier in a `struct wire_pod_metric`. */
+uint64_t metric_hash(const json_t *identifier);
 /* Evaluates a "Pods", "Object" or "External" metric from its last sample. */
 void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
                        struct metric_value *ret_value);

@@ -15,11 +15,12 @@
 
 const struct store_object *scale_reference_find(const struct store *store,
                                                 const struct store_object *autoscaler,
-                                                const json_t *reference)
+                                                const json_t *reference,
+                                                const char *api_version_default)
 {
     const char *version = json_string_value(json_object_get(reference, "apiVersion"));
-    const struct model_kind_info *info =
-        model_kind_find_api(version != NULL ? version : "apps/v1", field_text(reference, "kind"));
+    const struct model_kind_info *info = model_kind_find_api(
+        version != NULL ? version : api_version_default, field_text(reference, "kind"));
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key own, key;
     if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
@@ -214,7 +215,8 @@ bool scale_target_init_cached(struct scale_target *target, struct scale_cache *c
                               const json_t *spec)
 {
     const json_t *reference = json_object_get(spec, "scaleTargetRef");
-    *target = (struct scale_target){.object = scale_reference_find(store, autoscaler, reference)};
+    *target = (struct scale_target){
+        .object = scale_reference_find(store, autoscaler, reference, "apps/v1")};
     if (target->object == NULL)
         return init_custom(target, cache, store, autoscaler, reference);
     add_workload(target, target->object);

@@ -21,7 +21,8 @@ struct scale_target {
 /* Returns the built-in object that a reference in the autoscaler names, or NULL. */
 const struct store_object *scale_reference_find(const struct store *store,
                                                 const struct store_object *autoscaler,
-                                                const json_t *reference);
+                                                const json_t *reference,
+                                                const char *api_version_default);
 
 /* `spec` is that of the autoscaler. Returns false, with nothing to free, if the target does not
  * exist or has no scale subresource. O(workloads in the namespace) for a custom object. */

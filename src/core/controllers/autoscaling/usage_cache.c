@@ -20,6 +20,12 @@ struct rate_entry {
     boot_ms_t received_boot_ms;
 };
 
+struct gauge_entry {
+    RB_ENTRY(gauge_entry) by_pod;
+    struct wire_pod_metric metric;
+    boot_ms_t received_boot_ms;
+};
+
 /* An autoscaler has at most this many metrics. */
 #define SAMPLES_MAX 8
 
@@ -43,6 +49,14 @@ static int compare_rates(const struct rate_entry *a, const struct rate_entry *b)
     return order != 0 ? order : a->node < b->node ? -1 : a->node > b->node;
 }
 
+static int compare_gauges(const struct gauge_entry *a, const struct gauge_entry *b)
+{
+    const uint64_t left = a->metric.metric_hash, right = b->metric.metric_hash;
+    int order = memcmp(a->metric.pod_uid, b->metric.pod_uid, sizeof(a->metric.pod_uid));
+    return order != 0 ? order : left < right ? -1 : left > right;
+}
+
+TREE_GENERATE(gauges_by_pod, gauge_entry, by_pod, compare_gauges)
 TREE_GENERATE_BY_ARRAY(usages_by_pod, usage_entry, by_pod, use.pod_uid)
 TREE_GENERATE(rates_by_object, rate_entry, by_object, compare_rates)
 TREE_GENERATE_BY_ARRAY(autoscalers_by_uid, autoscaler_entry, by_uid, uid)
@@ -61,6 +75,13 @@ static void rate_free(struct autoscalers *autoscalers, struct rate_entry *entry)
     mem_free(entry);
 }
 
+static void gauge_free(struct autoscalers *autoscalers, struct gauge_entry *entry)
+{
+    RB_REMOVE(gauges_by_pod, &autoscalers->gauges, entry);
+    autoscalers->gauges_count--;
+    mem_free(entry);
+}
+
 static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry *entry)
 {
     RB_REMOVE(autoscalers_by_uid, &autoscalers->entries, entry);
@@ -75,6 +96,8 @@ void autoscalers_fini(struct autoscalers *autoscalers)
         usage_free(autoscalers, RB_ROOT(&autoscalers->usages));
     while (RB_ROOT(&autoscalers->rates) != NULL)
         rate_free(autoscalers, RB_ROOT(&autoscalers->rates));
+    while (RB_ROOT(&autoscalers->gauges) != NULL)
+        gauge_free(autoscalers, RB_ROOT(&autoscalers->gauges));
     while (RB_ROOT(&autoscalers->entries) != NULL)
         entry_free(autoscalers, RB_ROOT(&autoscalers->entries));
 }
@@ -118,8 +141,48 @@ static void record_rate(struct autoscalers *autoscalers, uint64_t node,
         RB_INSERT(rates_by_object, &autoscalers->rates, entry);
         autoscalers->rates_count++;
     }
-    entry->rate.requests_milli = rate->requests_milli;
+    if (!rate->is_early || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+        entry->rate.requests_milli = rate->requests_milli;
+    if (!rate->is_early || rate->concurrent_milli > entry->rate.concurrent_milli)
+        entry->rate.concurrent_milli = rate->concurrent_milli;
     entry->received_boot_ms = now_boot_ms;
+}
+
+static struct gauge_entry gauge_probe(const uint8_t pod_uid[static 16], uint64_t metric_hash)
+{
+    struct gauge_entry probe = {.metric.metric_hash = metric_hash};
+    memcpy(probe.metric.pod_uid, pod_uid, sizeof(probe.metric.pod_uid));
+    return probe;
+}
+
+static void record_gauge(struct autoscalers *autoscalers, const struct wire_pod_metric *metric,
+                         boot_ms_t now_boot_ms)
+{
+    struct gauge_entry probe = gauge_probe(metric->pod_uid, metric->metric_hash);
+    struct gauge_entry *entry = RB_FIND(gauges_by_pod, &autoscalers->gauges, &probe);
+    if (entry == NULL && autoscalers->gauges_count == GAUGES_MAX)
+        return;
+    if (entry == NULL) {
+        entry = MEM_NEW(struct gauge_entry);
+        *entry = probe;
+        RB_INSERT(gauges_by_pod, &autoscalers->gauges, entry);
+        autoscalers->gauges_count++;
+    }
+    entry->metric.value_milli = metric->value_milli;
+    entry->received_boot_ms = now_boot_ms;
+}
+
+bool autoscalers_gauge_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          uint64_t metric_hash, boot_ms_t now_boot_ms, uint64_t *ret_milli)
+{
+    /* Copy the head to drop const; RB_FIND only reads. */
+    struct gauges_by_pod gauges = autoscalers->gauges;
+    struct gauge_entry probe = gauge_probe(pod_uid, metric_hash);
+    const struct gauge_entry *entry = RB_FIND(gauges_by_pod, &gauges, &probe);
+    if (entry == NULL || entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+        return false;
+    *ret_milli = entry->metric.value_milli;
+    return true;
 }
 
 void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
@@ -129,23 +192,26 @@ void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
         record_usage(autoscalers, &usage->usages[i], now_boot_ms);
     for (size_t i = 0; i < usage->rates_count; i++)
         record_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
+    for (size_t i = 0; i < usage->metrics_count; i++)
+        record_gauge(autoscalers, &usage->metrics[i], now_boot_ms);
 }
 
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
-                         boot_ms_t now_boot_ms, uint64_t *ret_requests_milli)
+                         boot_ms_t now_boot_ms, struct request_load *ret_load)
 {
     /* Copy the head to drop const; RB_NFIND only reads. */
     struct rates_by_object rates = autoscalers->rates;
     struct rate_entry probe = rate_probe(object_uid, 0);
     struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);
     bool heard = false;
-    *ret_requests_milli = 0;
+    *ret_load = (struct request_load){.requests_milli = 0};
     for (; entry != NULL && memcmp(entry->rate.object_uid, object_uid, 16) == 0;
          entry = RB_NEXT(rates_by_object, &rates, entry)) {
         if (entry->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
             continue;
         heard = true;
-        *ret_requests_milli += entry->rate.requests_milli;
+        ret_load->requests_milli += entry->rate.requests_milli;
+        ret_load->concurrent_milli += entry->rate.concurrent_milli;
     }
     return heard;
 }
@@ -225,7 +291,11 @@ void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
 {
     struct usage_entry *use = NULL, *next_use = NULL;
     struct rate_entry *rate = NULL, *next_rate = NULL;
+    struct gauge_entry *gauge = NULL, *next_gauge = NULL;
     struct autoscaler_entry *entry = NULL, *next = NULL;
+    RB_FOREACH_SAFE (gauge, gauges_by_pod, &autoscalers->gauges, next_gauge)
+        if (gauge->received_boot_ms + USAGE_TTL_MS < now_boot_ms)
+            gauge_free(autoscalers, gauge);
     for (use = RB_MIN(usages_by_pod, &autoscalers->usages); use != NULL; use = next_use) {
         next_use = RB_NEXT(usages_by_pod, &autoscalers->usages, use);
         if (use->received_boot_ms + USAGE_TTL_MS < now_boot_ms)

@@ -14,6 +14,8 @@
 #define USAGES_MAX 65536
 /* Maximum number of stored (object, node) request rates. */
 #define RATES_MAX 65536
+/* Maximum number of stored (pod, metric) values. */
+#define GAUGES_MAX 65536
 /* Lifetime of a usage report. It spans three reports, so two may be lost. */
 #define USAGE_TTL_MS (3 * SCALING_STEP_MS)
 
@@ -25,18 +27,26 @@ struct metric_sample {
     char problem[256];                     /* Printable ASCII; may be "". */
 };
 
+struct request_load {
+    uint64_t requests_milli;   /* Thousandths of a request per second. */
+    uint64_t concurrent_milli; /* Thousandths of an open request. */
+};
+
 struct usage_entry;
 struct rate_entry;
+struct gauge_entry;
 struct autoscaler_entry;
 RB_HEAD(usages_by_pod, usage_entry);
 RB_HEAD(rates_by_object, rate_entry);
+RB_HEAD(gauges_by_pod, gauge_entry);
 RB_HEAD(autoscalers_by_uid, autoscaler_entry);
 
 /* A zeroed struct is empty. */
 struct autoscalers {
     struct usages_by_pod usages;
     struct rates_by_object rates; /* Ordered by object, then by node. */
-    size_t usages_count, rates_count;
+    struct gauges_by_pod gauges;  /* Ordered by pod, then by metric. */
+    size_t usages_count, rates_count, gauges_count;
     struct autoscalers_by_uid entries;
 };
 
@@ -46,10 +56,13 @@ void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
 /* Returns false if the pod's usage is unknown or has expired. */
 bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
                           boot_ms_t now_boot_ms, struct wire_pod_usage *ret_usage);
-/* Sums the request rate of an Ingress or Service over all proxies, in thousandths of a request per
- * second. Returns false if there is no recent report. */
+/* Sums the requests of an Ingress or Service over all proxies. Returns false if there is no recent
+ * report. */
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
-                         boot_ms_t now_boot_ms, uint64_t *ret_requests_milli);
+                         boot_ms_t now_boot_ms, struct request_load *ret_load);
+/* Returns false if no node has recently scraped this metric from the pod. */
+bool autoscalers_gauge_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
+                          uint64_t metric_hash, boot_ms_t now_boot_ms, uint64_t *ret_milli);
 /* Returns the autoscaler's history, creating an empty one if necessary. */
 struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
                                             const uint8_t uid[static 16], boot_ms_t now_boot_ms);

@@ -86,6 +86,18 @@ bool slot_declined(const struct reconcile_context *ctx, const struct control_wor
     return declined;
 }
 
+static void move_to_front(struct preferences *preferences, uint64_t node)
+{
+    for (size_t i = 1; i < preferences->count; i++) {
+        const struct place_candidate found = preferences->nodes[i];
+        if (found.node != node)
+            continue;
+        memmove(preferences->nodes + 1, preferences->nodes, i * sizeof(found));
+        preferences->nodes[0] = found;
+        return;
+    }
+}
+
 /* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
@@ -123,6 +135,8 @@ static struct preferences build_preference_list(const struct reconcile_context *
     place_sort_preference_list(workload->uid, ordinal, preferences.nodes, preferred_count);
     place_sort_preference_list(workload->uid, ordinal, preferences.nodes + preferred_count,
                                preferences.count - preferred_count);
+    if (ordinal == 0 && workload->warm_node != 0)
+        move_to_front(&preferences, workload->warm_node);
     mem_free(decliners.nodes);
     return preferences;
 }

@@ -145,11 +145,15 @@ static void heal(const struct reconcile_context *ctx, struct control_workload *w
         for (size_t i = 0; i < preferences.count && targets_count < TOP_CANDIDATES; i++)
             if (preferences.nodes[i].node != control->config.node)
                 targets[targets_count++] = preferences.nodes[i].node;
+        /* A request is waiting for this pod, and the decision that created its slot names this
+         * node, so no other node competes for it. */
+        bool wakes = ordinal == 0 && workload->warm_node == control->config.node &&
+                     !workload->slots[ordinal].was_assigned;
         if (ctx->view->now.boot_ms < at_boot_ms)
             workload_schedule(control, workload, at_boot_ms);
         else if (assign_vacant_slot(ctx, workload, ordinal, keeps_old,
                                     &(struct assign_options){.rank = rank,
-                                                             .round = targets_count > 0,
+                                                             .round = targets_count > 0 && !wakes,
                                                              .decline_if_full = true,
                                                              .notify_first = targets,
                                                              .notify_first_count = targets_count}))

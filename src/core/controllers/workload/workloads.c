@@ -297,14 +297,19 @@ void workload_update_slot_count(const struct reconcile_context *ctx,
     resize_slots(workload, slots_count);
 }
 
-void workload_apply_autoscaling(const struct store *store, const char *key,
-                                struct model_workload *spec)
+/* Returns the body of the workload's ScaleDecision; empty if it has none. */
+static struct bytes decision_of(const struct store *store, const char *key)
 {
     char decision[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
         model_decision_key(key, decision) ? store_object(store, decision) : NULL;
-    if (object != NULL)
-        spec->replicas = model_decided_replicas(object->body, spec->replicas);
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
+}
+
+void workload_apply_autoscaling(const struct store *store, const char *key,
+                                struct model_workload *spec)
+{
+    spec->replicas = model_decided_replicas(decision_of(store, key), spec->replicas);
 }
 
 void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
@@ -334,6 +339,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     (void)admission_refresh(ctx, workload, body);
     admission_mutate_spec(ctx, workload, body);
     workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
+    workload->warm_node = model_decided_node(decision_of(ctx->view->store, workload->key));
     workload->terminating = spec.terminating;
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);

@@ -1,5 +1,5 @@
 /* autoscaling/v2 HorizontalPodAutoscaler: scales a workload by CPU usage, memory usage, the
- * request rate at the proxies, or the metrics of an adapter. */
+ * requests at the proxies, or the metrics of an adapter. */
 #include <stdio.h>
 #include <string.h>
 
@@ -44,15 +44,21 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     json_int_t least = json_integer_value(json_object_get(object, "minReplicas"));
     json_int_t most = json_integer_value(json_object_get(object, "maxReplicas"));
     const json_t *metrics = json_object_get(object, "metrics");
-    if (least == 0)
+    /* As in Kubernetes with the HPAScaleToZero feature gate. */
+    if (least == 0 && field_find(metrics, "type", "Object") == NULL &&
+        field_find(metrics, "type", "External") == NULL)
         model_check_report_as(
             checker,
-            field_find(metrics, "type", "Object") != NULL ||
-                    field_find(metrics, "type", "External") != NULL
-                ? MODEL_CAUSES(MODEL_AS(INVALID))
-                : MODEL_CAUSES(MODEL_AS(INVALID),
-                               MODEL_AT("metrics", FORBIDDEN, "cannot be measured without pods")),
-            MODEL_PATH_KEY(path, "minReplicas"), MODEL_REASON_INVALID, "must be at least 1");
+            MODEL_CAUSES(MODEL_AS(INVALID),
+                         MODEL_AT("metrics", FORBIDDEN, "cannot be measured without pods")),
+            MODEL_PATH_KEY(path, "minReplicas"), MODEL_REASON_INVALID,
+            "must be at least 1, unless there is an Object or External metric");
+    else if (least == 0 && model_scale_target_is_custom(json_object_get(object, "scaleTargetRef")))
+        model_check_report(
+            checker, MODEL_PATH_KEY(path, "minReplicas"), MODEL_REASON_NOT_SUPPORTED,
+            "must be at least 1, because a custom resource cannot be scaled to zero");
+    else if (least == 0)
+        model_check_needs_upgrade(checker);
     else if (most < least)
         model_check_report(checker, MODEL_PATH_KEY(path, "maxReplicas"), MODEL_REASON_INVALID,
                            "must not be less than minReplicas, which is %" JSON_INTEGER_FORMAT,
@@ -77,7 +83,8 @@ static void check_metric(struct model_checker *checker, json_t *object,
                                "is %s when type is %s", is_wanted ? "required" : "not allowed",
                                type);
     }
-    if (model_metric_needs_adapter(object))
+    if (model_metric_needs_adapter(object) ||
+        strcmp(field_text(object, "object.metric.name"), MODEL_METRIC_CONCURRENCY) == 0)
         model_check_needs_upgrade(checker);
 }
 
@@ -384,7 +391,7 @@ static const struct model_schema_field autoscaler_spec[] = {
                                 MODEL_AT("scaleTargetRef.name", REQUIRED, NULL))},
     {.name = "minReplicas",
      .type = MODEL_TYPE_INT,
-     .keep_zero = true, /* `check_spec` rejects 0. */
+     .keep_zero = true,
      .max = MODEL_REPLICAS_MAX,
      .default_value = "1"},
     {.name = "maxReplicas",

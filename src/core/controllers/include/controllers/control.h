@@ -171,6 +171,14 @@ void control_report_metric(struct control *control, const struct store *store, c
                            boot_ms_t now_boot_ms);
 void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
                             boot_ms_t now_boot_ms);
+/* Implements `core_each_on_demand`. */
+void control_each_on_demand(const struct store *store, const char *namespace_name,
+                            void (*visit)(void *context, const char *key), void *context);
+/* Implements `core_each_scrape`. */
+void control_each_scrape(const struct control *control, const struct store *store,
+                         void (*visit)(void *context, const uint8_t pod_uid[static 16],
+                                       const json_t *identifier, uint64_t hash),
+                         void *context);
 /* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */
 void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);
 /* Marks a workload as changed. This is cheap; the next `control_run` does the work. */

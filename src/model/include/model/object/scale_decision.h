@@ -19,15 +19,28 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
 /* Returns the effective replica count. `body` is the canonical ScaleDecision, or empty if there is
  * none. */
 uint32_t model_decided_replicas(struct bytes body, uint32_t replicas);
+/* Returns true if the canonical `body` has a `spec.FIELD` of 0. */
+bool model_spec_is_zero(struct bytes body, const char *field);
+/* Returns the node that should run the target's first pod, because it ran the last one before the
+ * target was scaled to zero. Returns 0 if there is none. */
+uint64_t model_decided_node(struct bytes body);
+
+/* Clients see `replicas: 0` in a target that its autoscaler has scaled to zero. Writing that back
+ * must not count as the user's choice, so they also see this annotation with the stored count. */
+#define MODEL_ANNOTATION_IDLE_REPLICAS "shoal.dev/idle-replicas"
+/* Removes that annotation from a workload that a client wrote, and restores the count that it holds
+ * if `replicas` is still 0. `workload` may be invalid. */
+void model_restore_idle_replicas(json_t *workload);
 
 /* Returns true if a `scaleTargetRef` names a custom object. Its decision does not replace its
  * count, but is written to it, and also has "fromReplicas": the count to which it applies. */
 bool model_scale_target_is_custom(const json_t *reference);
 
 /* The metrics that Shoal measures itself: the API group of CPU and memory usage, and the Object
- * metric of an Ingress or Service. */
+ * metrics of an Ingress or Service. */
 #define MODEL_RESOURCE_METRICS_GROUP "metrics.k8s.io"
 #define MODEL_METRIC_REQUESTS        "requests-per-second"
+#define MODEL_METRIC_CONCURRENCY     "concurrent-requests"
 
 /* Returns the member of a MetricSpec or MetricStatus that belongs to its type, or NULL. */
 json_t *model_metric_source(const json_t *metric);

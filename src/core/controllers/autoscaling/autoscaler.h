@@ -1,0 +1,32 @@
+/* What the files of the HorizontalPodAutoscaler controller share. */
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_AUTOSCALER_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_AUTOSCALER_H
+
+#include "control_internal.h"
+#include "objects/object_controller.h"
+
+/* The contents of a ScaleDecision. */
+struct decision {
+    uint32_t replicas;
+    uint32_t from_replicas; /* The count of a custom object before the decision; otherwise 0. */
+    const char *reason;
+    json_t *metrics; /* The metrics as shown to users; may be NULL. */
+    uint64_t node;   /* See `model_decided_node`. */
+};
+
+/* Returns the Ingress or Service whose requests the proxies count for a MetricSpec, or NULL. */
+const struct store_object *autoscaler_counted(const struct store *store,
+                                              const struct store_object *autoscaler,
+                                              const json_t *metric);
+/* Returns a new ScaleDecision, or NULL if `model_decision_key` fails for the target. */
+json_t *autoscaler_document(const char *target_key, const struct decision *decision);
+
+/* wake.c: gives `target` a replica if the autoscaler has scaled it to zero. */
+void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
+                     const struct store_object *target);
+/* wake.c: deletes a decision of 0 that the autoscaler made for an object that `reference` no longer
+ * names, because nothing could wake that object. Returns true if it has written. */
+bool autoscaler_release(const struct object_view *view, const struct object_writer *writer,
+                        const json_t *reference);
+
+#endif
