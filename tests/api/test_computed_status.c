@@ -126,6 +126,55 @@ START_TEST(conditions_have_stable_times)
 }
 END_TEST
 
+static int64_t stored_replicas(void)
+{
+    struct core_object object;
+    ck_assert(core_object(rig.core, "deployments.apps/default/a", &object));
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    const int64_t replicas = field_number(json, "spec.replicas", -1);
+    ck_assert_ptr_null(field_at(json, "metadata.annotations"));
+    json_decref(json);
+    return replicas;
+}
+
+START_TEST(writing_back_an_idle_deployment_keeps_its_autoscaler_active)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("a", 2), 201);
+    again("POST", AUTOSCALERS("v2"),
+          "{metadata: {name: a}, spec: {minReplicas: 0, maxReplicas: 2, scaleTargetRef: {kind: "
+          "Deployment, name: a}, metrics: [{type: External, external: {metric: {name: m}, target: "
+          "{type: Value, value: 1}}}]}}",
+          201);
+    rig_turn(&rig, 100);
+    rig_store(&rig, "scaledecisions.shoal.dev/default/deployment.a", "{\"spec\":{\"replicas\":0}}");
+    again("GET", AUTOSCALERS("v2") "/a", NULL, 200);
+    ck_assert_str_ne(condition_field("ScalingActive", "reason"), "ScalingDisabled");
+    again("GET", DEPLOYMENTS "/a", NULL, 200);
+    ck_assert_int_eq(field_number(response.json, "spec.replicas", -1), 0);
+    char *shown = strdup(response.text);
+    again("PUT", DEPLOYMENTS "/a", shown, 200);
+    free(shown);
+    response_free(&response);
+    ask(&rig, "PATCH", DEPLOYMENTS "/a", "application/merge-patch+json",
+        "{\"spec\":{\"minReadySeconds\":1}}", &response);
+    ck_assert_int_eq(response.status, 200);
+    ck_assert_int_eq(stored_replicas(), 2);
+    again("PUT", DEPLOYMENTS "/a/scale", "{metadata: {name: a}, spec: {replicas: 0}}", 200);
+    ck_assert_int_eq(stored_replicas(), 0);
+    again("GET", AUTOSCALERS("v2") "/a", NULL, 200);
+    ck_assert_str_eq(condition_field("ScalingActive", "reason"), "ScalingDisabled");
+    again("POST", AUTOSCALERS("v2"),
+          "{metadata: {name: b}, spec: {minReplicas: 0, maxReplicas: 2, scaleTargetRef: {kind: "
+          "Deployment, name: a}}}",
+          422);
+    again("POST", AUTOSCALERS("v2"),
+          "{metadata: {name: b}, spec: {minReplicas: 0, maxReplicas: 2, scaleTargetRef: {kind: A, "
+          "apiVersion: example.com/v1, name: a}, metrics: [{type: External, external: {metric: "
+          "{name: m}, target: {type: Value, value: 1}}}]}}",
+          422);
+}
+END_TEST
+
 START_TEST(diagnostics_are_added_on_request)
 {
     again("POST", SERVICES, "{metadata: {name: a}, spec: {selector: {a: b}, ports: [{port: 80}]}}",
@@ -177,6 +226,7 @@ int main(void)
                         sizeof(initial) / sizeof(initial[0]));
     tcase_add_test(tcase, counts_of_zero_are_omitted);
     tcase_add_test(tcase, conditions_have_stable_times);
+    tcase_add_test(tcase, writing_back_an_idle_deployment_keeps_its_autoscaler_active);
     tcase_add_test(tcase, diagnostics_are_added_on_request);
     tcase_add_test(tcase, tables_have_the_cells_of_kubernetes);
     tcase_add_test(tcase, reviews_and_token_requests_echo_their_spec);

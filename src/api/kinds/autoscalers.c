@@ -58,9 +58,25 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
     if (!autoscaled_decision(api, object->key, &decision))
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
-    (void)json_object_set_new(
-        spec, "replicas",
-        json_integer((json_int_t)model_decided_replicas(decision.body, replicas)));
+    uint32_t decided = model_decided_replicas(decision.body, replicas);
+    (void)json_object_set_new(spec, "replicas", json_integer(decided));
+    if (decided > 0 || replicas == 0)
+        return;
+    json_t *metadata = json_object_get(json, "metadata");
+    if (json_object_get(metadata, "annotations") == NULL)
+        (void)json_object_set_new(metadata, "annotations", json_object());
+    (void)json_object_set_new(json_object_get(metadata, "annotations"),
+                              MODEL_ANNOTATION_IDLE_REPLICAS, json_sprintf("%u", replicas));
+}
+
+/* Returns true if the autoscaler, and not a user, has scaled the workload to zero. */
+static bool is_idle(struct api *api, const char *key)
+{
+    struct core_object target, decision;
+    return core_object(api->host.core, key, &target) &&
+           !model_spec_is_zero(target.body, "replicas") &&
+           autoscaled_decision(api, key, &decision) &&
+           model_spec_is_zero(decision.body, "replicas");
 }
 
 /* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Transition
@@ -76,7 +92,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
     (void)json_object_set_new(status, "desiredReplicas", json_integer(wanted));
     (void)present_condition(status, "AbleToScale", true, "SucceededGetScale",
                             "the scale target exists", created_wall_ms);
-    if (wanted == 0) {
+    if (wanted == 0 && !is_idle(api, key)) {
         (void)present_condition(status, "ScalingActive", false, "ScalingDisabled",
                                 "the target is scaled to 0; scale it up to resume autoscaling",
                                 created_wall_ms);

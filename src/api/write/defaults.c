@@ -6,6 +6,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/implied.h"
+#include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "read/read.h"
 #include "shoal/features.h"
@@ -17,6 +18,8 @@ void defaults_match(struct api *api, const struct resource_path *path, json_t *j
     if (stored != NULL)
         model_implied_match(path->kind, stored, json);
     json_decref(stored);
+    if (path->kind->scalable)
+        model_restore_idle_replicas(json);
 }
 
 static struct bytes body_of(const struct model_object *object)

@@ -5,6 +5,7 @@
 #include "admission/admit.h"
 #include "managers.h"
 #include "model/custom/definition.h"
+#include "model/object/scale_decision.h"
 #include "read/read.h"
 #include "status/status.h"
 #include "write.h"
@@ -139,6 +140,9 @@ static bool apply_scale(struct api_connection *connection, const struct resource
         return false;
     }
     set_field(workload, paths_of(path->kind).desired, json_integer(json_integer_value(replicas)));
+    if (path->kind->custom == NULL) /* This count is the user's choice, even if it is 0. */
+        (void)json_object_del(json_object_get(metadata, "annotations"),
+                              MODEL_ANNOTATION_IDLE_REPLICAS);
     expect_custom(connection, path, workload);
     if (version[0] != '\0')
         (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
