@@ -40,6 +40,7 @@
 #include "pods/pod_table.h"
 #include "pods/pods.h"
 #include "pods/usage.h"
+#include "scrapes/scrapes.h"
 #include "seal/random.h"
 #include "snapshots/snapshots.h"
 #include "state/crash_quarantine.h"
@@ -302,6 +303,7 @@ static void close_all(struct agent *agent)
     network_close(agent);
     ingress_proxy_close(agent);
     certificates_close(agent);
+    scrapes_close(agent);
     if (agent->runtime != NULL)
         pods_close(agent);
     backups_close(agent);

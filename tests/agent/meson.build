@@ -3,6 +3,8 @@ agent_test_deps = [agent_dep, model_dep, runtime_dep, image_dep, check_dep]
 
 test('agent/accepted', executable('test_agent_accepted', 'test_accepted.c', 'generate.c', runtime_codecs[0],
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'property', timeout: 120)
+test('agent/gauges', executable('test_agent_gauges', 'test_gauges.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ranking', executable('test_agent_ranking', 'test_ranking.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/build_deadlines', executable('test_agent_build_deadlines', 'test_build_deadlines.c',

@@ -71,27 +71,33 @@ static void read_template(struct agent *agent, const struct wire_assignment *ass
         (void)core_pod_mirror(agent->core, assignment, body);
 }
 
-struct podspec *pod_object_describe(struct agent *agent, const struct runtime_pod *running)
+struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[static 16],
+                                        const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    uint8_t uid[16];
     struct buf body = BUF_INIT;
     struct error ignored = ERROR_INIT;
-    pod_id_parse(running->id, uid);
     const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
     if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return NULL;
-    (void)snprintf(key, sizeof(key), "%s/%s/%s", model_kind_pod.plural, running->namespace_name,
-                   running->name);
+    (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, name);
     read_template(agent, assignment, key, &body);
     struct podspec *podspec =
         body.size_bytes > 0 ? podspec_new((struct bytes){body.data, body.size_bytes}, &ignored)
                             : NULL;
     if (podspec != NULL)
-        pod_object_read(agent, &(struct podspec_place){.uid = uid, .key = strchr(key, '/') + 1},
-                        podspec);
+        pod_object_read(agent, &(struct podspec_place){.uid = uid, .key = name}, podspec);
     buf_fini(&body);
     return podspec;
+}
+
+struct podspec *pod_object_describe(struct agent *agent, const struct runtime_pod *running)
+{
+    char name[MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
+    uint8_t uid[16];
+    pod_id_parse(running->id, uid);
+    (void)snprintf(name, sizeof(name), "%s/%s", running->namespace_name, running->name);
+    return pod_object_describe_uid(agent, uid, name);
 }
 
 static bool apply(void *context, const struct core_object *object)

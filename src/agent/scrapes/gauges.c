@@ -1,0 +1,124 @@
+#include "gauges.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "model/admission/request.h"
+#include "model/encoding/json_field.h"
+
+#define BLANKS " \t"
+/* Values and sums are capped here, which is far above any queue length or size in bytes. */
+#define VALUE_MILLI_MAX (UINT64_C(1) << 60)
+
+void gauges_add(struct gauges *gauges, const json_t *identifier, uint64_t hash)
+{
+    for (size_t i = 0; i < gauges->count; i++)
+        if (gauges->items[i].hash == hash)
+            return;
+    if (gauges->count < GAUGES_PER_POD_MAX)
+        gauges->items[gauges->count++] =
+            (struct gauge){.identifier = json_deep_copy(identifier), .hash = hash};
+}
+
+void gauges_fini(struct gauges *gauges)
+{
+    for (size_t i = 0; i < gauges->count; i++)
+        json_decref(gauges->items[i].identifier);
+    gauges->count = 0;
+}
+
+static const char *skip_blanks(const char *at)
+{
+    return at + strspn(at, BLANKS);
+}
+
+/* Returns the text after `word` and the blanks that follow it, or NULL if `at` is NULL or starts
+ * with another word. */
+static const char *after_word(const char *at, const char *word)
+{
+    const size_t length = strlen(word);
+    return at != NULL && strncmp(at, word, length) == 0 && strchr(BLANKS "{", at[length]) != NULL
+               ? skip_blanks(at + length)
+               : NULL;
+}
+
+/* Reads the labels after a "{", and returns the text after the "}", or NULL. Escapes stay as they
+ * are, because no selector can have such a value. */
+static const char *take_labels(const char *at, json_t *labels)
+{
+    while (*(at = skip_blanks(at)) != '}') {
+        const char *name = at;
+        const size_t name_bytes = strcspn(name, BLANKS "=");
+        at = skip_blanks(name + name_bytes);
+        if (*at != '=' || *(at = skip_blanks(at + 1)) != '"')
+            return NULL;
+        const char *value = ++at;
+        while (*at != '"' && *at != '\0')
+            at += at[0] == '\\' && at[1] != '\0' ? 2 : 1;
+        if (*at == '\0')
+            return NULL;
+        if (labels != NULL)
+            (void)json_object_setn_new_nocheck(labels, name, name_bytes,
+                                               json_stringn_nocheck(value, (size_t)(at - value)));
+        at = skip_blanks(at + 1);
+        at += *at == ',';
+    }
+    return at + 1;
+}
+
+/* Adds a value, which a timestamp may follow. Returns false if it is not a number. */
+static bool add_value(struct gauge *gauge, const char *at)
+{
+    char *end = NULL;
+    const double milli = strtod(at, &end) * 1000;
+    if (end == at || strchr(BLANKS "\r", *end) == NULL || milli != milli)
+        return false;
+    if (milli > 0)
+        gauge->sum_milli +=
+            milli < (double)VALUE_MILLI_MAX ? (uint64_t)(milli + 0.5) : VALUE_MILLI_MAX;
+    if (gauge->sum_milli > VALUE_MILLI_MAX)
+        gauge->sum_milli = VALUE_MILLI_MAX;
+    gauge->is_found = true;
+    return true;
+}
+
+/* `at` is the text after the metric's name. Returns false if it is malformed. */
+static bool take_series(struct gauge *gauge, const char *at)
+{
+    const json_t *selector = json_object_get(gauge->identifier, "selector");
+    json_t *labels = selector != NULL ? json_object() : NULL;
+    if (*at == '{')
+        at = take_labels(at + 1, labels);
+    const bool is_valid =
+        at != NULL && (!model_label_selector_matches(selector, labels) || add_value(gauge, at));
+    json_decref(labels);
+    return is_valid;
+}
+
+static void take_line(struct gauge *gauge, const char *line, bool is_whole)
+{
+    const char *name = field_text(gauge->identifier, "name");
+    const char *type = after_word(after_word(after_word(line, "#"), "TYPE"), name);
+    const char *series = after_word(line, name);
+    if (type != NULL && strncmp(type, "gauge", 5) != 0 && strncmp(type, "untyped", 7) != 0)
+        gauge->is_invalid = true;
+    if (series != NULL && (!is_whole || !take_series(gauge, series)))
+        gauge->is_invalid = true;
+}
+
+void gauges_feed(struct gauges *gauges, struct bytes data)
+{
+    for (size_t at = 0; at < data.size_bytes; at++) {
+        if (data.data[at] != '\n') {
+            if (gauges->line_bytes < GAUGES_LINE_BYTES_MAX)
+                gauges->line[gauges->line_bytes] = (char)data.data[at];
+            gauges->line_bytes++;
+            continue;
+        }
+        const bool is_whole = gauges->line_bytes <= GAUGES_LINE_BYTES_MAX;
+        gauges->line[is_whole ? gauges->line_bytes : GAUGES_LINE_BYTES_MAX] = '\0';
+        for (size_t i = 0; i < gauges->count && gauges->line_bytes > 0; i++)
+            take_line(&gauges->items[i], skip_blanks(gauges->line), is_whole);
+        gauges->line_bytes = 0;
+    }
+}
