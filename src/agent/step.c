@@ -149,6 +149,8 @@ static const struct dependents {
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
     [MODEL_KIND_INGRESS] = {.ingresses = INGRESS_SCOPE_OBJECT},
+    [MODEL_KIND_SERVICE] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
+    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
 };
@@ -169,7 +171,9 @@ static void update_dependents(struct agent *agent, const char *text)
         volume_clone_check_soon(agent);
     if (dependents->volumes)
         volume_review_soon(agent);
-    ingress_proxy_object_changed(agent, &key, dependents->ingresses);
+    ingress_proxy_object_changed(agent, &key,
+                                 model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
+                                                                     : dependents->ingresses);
     certificates_object_changed(agent, &key);
 }
 

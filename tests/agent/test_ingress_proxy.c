@@ -330,7 +330,7 @@ static void tell_counts(struct request_counts *counts, uint64_t good_count, uint
     struct buf value = BUF_INIT, frame = BUF_INIT;
     for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
         ingress_put_u64(&value, i == 2 ? good_count : i == 5 ? failed_count : 0);
-    for (size_t i = 0; i < INGRESS_BUCKETS_COUNT + 2; i++)
+    for (size_t i = 0; i < INGRESS_BUCKETS_COUNT + 5; i++)
         ingress_put_u64(&value, 0);
     ingress_put_frame(&frame, INGRESS_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
                       (struct bytes){value.data, value.size_bytes});
@@ -376,6 +376,50 @@ START_TEST(error_rate_covers_recent_requests)
 }
 END_TEST
 
+static void note_delta(void *user, const struct request_delta *delta)
+{
+    *(struct request_delta *)user = *delta;
+}
+
+START_TEST(only_new_activity_and_held_requests_are_urgent)
+{
+    static const struct {
+        uint64_t admitted_count, open_ms; /* Totals since the process started. */
+        uint32_t open_count, waiting_count;
+        bool is_urgent, ends_period, is_active;
+    } steps[] = {
+        {5, 100, 0, 0, false, true, false}, /* The first sample covers an unknown interval. */
+        {6, 100, 0, 0, true, false, false}, {7, 100, 0, 0, false, true, true},
+        {8, 100, 1, 0, false, true, true},  {8, 900, 1, 1, true, true, true},
+        {8, 950, 0, 0, false, true, true},  {8, 950, 0, 0, false, true, false},
+        {9, 950, 1, 0, true, false, false},
+    };
+    static const char key[] = "default/web * / default/web:80";
+    struct request_counts *counts = request_counts_new();
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        struct buf value = BUF_INIT, frame = BUF_INIT;
+        struct request_delta urgent = {.service = NULL}, period = {.service = NULL};
+        for (size_t j = 0; j < INGRESS_CODES_COUNT + INGRESS_BUCKETS_COUNT + 2; j++)
+            ingress_put_u64(&value, 0);
+        ingress_put_u64(&value, steps[i].admitted_count);
+        ingress_put_u64(&value, steps[i].open_ms);
+        ingress_put_u32(&value, steps[i].open_count);
+        ingress_put_u32(&value, steps[i].waiting_count);
+        ingress_put_frame(&frame, INGRESS_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
+                          (struct bytes){value.data, value.size_bytes});
+        ck_assert(request_counts_parse(counts, frame.data, frame.size_bytes));
+        request_counts_each_urgent(counts, note_delta, &urgent);
+        if (steps[i].ends_period)
+            request_counts_each_delta(counts, note_delta, &period);
+        ck_assert_msg((urgent.service != NULL) == steps[i].is_urgent, "step %zu", i);
+        ck_assert_msg(period.is_active == steps[i].is_active, "step %zu", i);
+        buf_fini(&value);
+        buf_fini(&frame);
+    }
+    request_counts_free(counts);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/ingress_proxy");
@@ -390,6 +434,7 @@ int main(void)
     tcase_add_test(cases, table_cache_has_a_budget_per_namespace);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, error_rate_covers_recent_requests);
+    tcase_add_test(cases, only_new_activity_and_held_requests_are_urgent);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -10,7 +10,7 @@ import struct
 import subprocess
 import tempfile
 
-BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL = range(1, 14)
+BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL, ON_DEMAND = range(1, 15)
 TLS_HOSTS = 2  # for `redirects`
 
 
@@ -34,9 +34,10 @@ def frame(kind, key=b"", value=b""):
     return struct.pack(">IBH", 3 + len(key) + len(value), kind, len(key)) + key + value
 
 
-def backend(key, *addresses, finishing=()):
+def backend(key, *addresses, finishing=(), terminating=()):
     """Each address is (ip, port)."""
     pods = [(address, 1) for address in addresses] + [(address, 0) for address in finishing]
+    pods += [(address, 2) for address in terminating]
     return frame(BACKEND, key.encode(), b"".join(socket.inet_aton(ip) + struct.pack(">HB", port, takes) for (ip, port), takes in pods))
 
 

@@ -12,6 +12,7 @@
 #include "routing/routes.h"
 #include "service/ingress.h"
 #include "service_entries.h"
+#include "shoal/autoscaling.h"
 #include "tls/certificate.h"
 
 /* An admitted Ingress and up to 32 KiB of certificates or users must fit in one frame. */
@@ -202,6 +203,30 @@ void table_entries_of_ingress(struct agent *agent, const char *namespace_name, c
     put_certificates(agent, &ingress, object.created_wall_ms, frames);
     put_challenges(agent, &ingress, frames);
     model_ingress_fini(&ingress);
+}
+
+static void note_on_demand(void *context, const char *key)
+{
+    static const char *const prefixes[MODEL_KINDS_COUNT] = {
+        [MODEL_KIND_INGRESS] = "r", [MODEL_KIND_SERVICE] = "b"};
+    const char *prefix = prefixes[model_key_kind(key)->kind];
+    struct buf name = BUF_INIT;
+    if (prefix != NULL) {
+        buf_printf(&name, "%s%s", prefix, strchr(key, '/'));
+        (void)json_object_set_new(context, buf_text(&name), json_true());
+    }
+    buf_fini(&name);
+}
+
+void table_entries_on_demand(const struct core *core, const char *namespace_name,
+                             struct buf *frames)
+{
+    json_t *names = json_object();
+    core_each_on_demand(core, namespace_name, note_on_demand, names);
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at))
+        ingress_put_frame(frames, INGRESS_ON_DEMAND, bytes_of_string(json_object_iter_key(at)),
+                          bytes_of_string("1"));
+    json_decref(names);
 }
 
 int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,

@@ -24,6 +24,7 @@
 #include "network/podnet.h"
 #include "network/services.h"
 #include "pods/pod_table.h"
+#include "pods/usage.h"
 #include "problems.h"
 #include "request_counts.h"
 #include "runtime/runtime.h"
@@ -51,6 +52,7 @@
 /* Prefixes of object names in the table cache. */
 #define SERVICE_PREFIX     "s/"
 #define INGRESS_PREFIX     "i/"
+#define ON_DEMAND_PREFIX   "d/" /* Followed by a namespace and a slash. */
 #define CLIENT_PREFIX      "c/"
 #define DNS_SERVICE_OBJECT SERVICE_PREFIX MODEL_DNS_SERVICE_NAMESPACE "/" MODEL_DNS_SERVICE_NAME
 
@@ -152,6 +154,21 @@ static bool check_canary(void *user, const char *ingress, uint64_t requests_coun
     return api_canary_failed(agent->api, ingress, requests_count, failed_count);
 }
 
+static void on_demand_name(const char *namespace_name, struct buf *name)
+{
+    buf_printf(name, ON_DEMAND_PREFIX "%.*s/", (int)strcspn(namespace_name, "/"), namespace_name);
+}
+
+static void report_urgent(void *user, const struct request_delta *delta)
+{
+    struct ingress_proxy *ingress_proxy = user;
+    struct buf name = BUF_INIT;
+    on_demand_name(delta->ingress, &name);
+    if (table_cache_has_prefix(ingress_proxy->mirror, buf_text(&name)))
+        usage_report_early(ingress_proxy->agent, delta);
+    buf_fini(&name);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct ingress_proxy *ingress_proxy = stream->data;
@@ -159,6 +176,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         return;
     if (count >= 0 && request_counts_parse(ingress_proxy->counts, buffer->base, (size_t)count)) {
         request_counts_check_canaries(ingress_proxy->counts, check_canary, ingress_proxy->agent);
+        request_counts_each_urgent(ingress_proxy->counts, report_urgent, ingress_proxy);
         return;
     }
     disconnect(ingress_proxy);
@@ -236,11 +254,20 @@ static bool mark_service(void *context, const struct service *service)
     return true;
 }
 
+static void mark_on_demand(struct ingress_proxy *ingress_proxy, const char *namespace_name)
+{
+    struct buf name = BUF_INIT;
+    on_demand_name(namespace_name, &name);
+    table_cache_mark(ingress_proxy->mirror, buf_text(&name));
+    buf_fini(&name);
+}
+
 static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model_key *key)
 {
     char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
     table_cache_mark(ingress_proxy->mirror, name);
+    mark_on_demand(ingress_proxy, key->namespace_name);
     /* Start the proxy even if this node has no pods, because clients may connect to any node. */
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
@@ -273,6 +300,20 @@ static void each_ingress(const struct agent *agent, const char *namespace_name,
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     core_each_object(agent->core, model_key_prefix(&model_kind_ingress, namespace_name, prefix),
                      visit, context);
+}
+
+static bool note_ingress(void *context, const struct core_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+static bool has_ingress(const struct agent *agent, const char *namespace_name)
+{
+    bool found = false;
+    each_ingress(agent, namespace_name, note_ingress, &found);
+    return found;
 }
 
 /* Marks changed objects for rebuilding. Returns false if more changes remain. */
@@ -325,6 +366,10 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     }
     ASSERT(slash != NULL);
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
+    if (string_has_prefix(object, ON_DEMAND_PREFIX)) {
+        table_entries_on_demand(ingress_proxy->agent->core, namespace_name, frames);
+        return;
+    }
     if (string_has_prefix(object, INGRESS_PREFIX)) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
         (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
@@ -503,10 +548,14 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
 void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,
                                   enum ingress_scope scope)
 {
-    if (agent->ingress_proxy == NULL || scope == INGRESS_SCOPE_NONE)
+    /* The first Ingress of a namespace marks its on-demand entries. */
+    if (agent->ingress_proxy == NULL || scope == INGRESS_SCOPE_NONE ||
+        (scope == INGRESS_SCOPE_ON_DEMAND && !has_ingress(agent, key->namespace_name)))
         return;
     if (scope == INGRESS_SCOPE_OBJECT)
         mark_ingress(agent->ingress_proxy, key);
+    else if (scope == INGRESS_SCOPE_ON_DEMAND)
+        mark_on_demand(agent->ingress_proxy, key->namespace_name);
     else if (scope == INGRESS_SCOPE_NAMESPACE)
         mark_namespace(agent->ingress_proxy, key->namespace_name);
     else
@@ -553,13 +602,6 @@ void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit v
         request_counts_each_delta(agent->ingress_proxy->counts, visit, user);
 }
 
-static bool note_ingress(void *context, const struct core_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
-
 void ingress_proxy_open(struct agent *agent)
 {
     struct ingress_proxy *ingress_proxy = MEM_NEW(struct ingress_proxy);
@@ -574,7 +616,7 @@ void ingress_proxy_open(struct agent *agent)
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))
         mark_client(ingress_proxy, pod->ip);
     /* Keep the ports open if they were open before the agent restarted. */
-    each_ingress(agent, NULL, note_ingress, &ingress_proxy->serves_http);
+    ingress_proxy->serves_http = has_ingress(agent, NULL);
     (void)choose_ports(ingress_proxy);
     agent->ingress_proxy = ingress_proxy;
     ingress_proxy_update_listeners(agent);

@@ -26,6 +26,7 @@ void ingress_proxy_client_changed(struct agent *agent, uint32_t ip);
 enum ingress_scope {
     INGRESS_SCOPE_NONE,
     INGRESS_SCOPE_OBJECT,
+    INGRESS_SCOPE_ON_DEMAND, /* Only whether the routes of the namespace hold requests. */
     INGRESS_SCOPE_NAMESPACE,
     INGRESS_SCOPE_ALL
 };

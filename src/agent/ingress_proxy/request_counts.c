@@ -12,9 +12,13 @@ _Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration bucke
 struct entry {
     RB_ENTRY(entry) node;
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
-    /* If true, `seen_count` is the request total at the last `request_counts_each_delta`. */
+    uint64_t admitted_count, open_ms;
+    uint32_t open_count, waiting_count;
+    /* If true, the next three fields hold the totals at the start of the period. */
     bool is_seen;
-    uint64_t seen_count;
+    uint64_t seen_count, seen_admitted_count, seen_open_ms;
+    bool is_known_active; /* The last visit showed the route as active. */
+    bool is_urgent;
     /* If true, the next two fields hold the totals at the start of the canary check. */
     bool is_checked;
     uint64_t checked_count, checked_failed_count;
@@ -88,6 +92,34 @@ static struct entry *find_or_add(struct request_counts *counts, struct bytes key
     return old != NULL ? old : entry;
 }
 
+static uint64_t requests_of(const struct entry *entry)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
+        count += entry->codes[i];
+    return count;
+}
+
+static void start_period(struct entry *entry)
+{
+    entry->is_seen = true;
+    entry->seen_count = requests_of(entry);
+    entry->seen_admitted_count = entry->admitted_count;
+    entry->seen_open_ms = entry->open_ms;
+}
+
+static struct request_delta delta_of(const struct entry *entry)
+{
+    return (struct request_delta){.ingress = entry->key,
+                                  .service = entry->service,
+                                  .finished_count = requests_of(entry) - entry->seen_count,
+                                  .open_ms = entry->open_ms - entry->seen_open_ms,
+                                  .open_count = entry->open_count,
+                                  .is_active = entry->open_count > 0 ||
+                                               entry->open_ms != entry->seen_open_ms ||
+                                               entry->admitted_count != entry->seen_admitted_count};
+}
+
 static bool apply_frame(struct request_counts *counts, const struct ingress_frame *frame)
 {
     struct ingress_reader reader = {frame->value.data, frame->value.data + frame->value.size_bytes,
@@ -105,6 +137,14 @@ static bool apply_frame(struct request_counts *counts, const struct ingress_fram
     for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
         entry->buckets[i] = ingress_take_number(&reader, 8);
     entry->duration_ms = ingress_take_number(&reader, 8);
+    entry->admitted_count = ingress_take_number(&reader, 8);
+    entry->open_ms = ingress_take_number(&reader, 8);
+    entry->open_count = (uint32_t)ingress_take_number(&reader, 4);
+    entry->waiting_count = (uint32_t)ingress_take_number(&reader, 4);
+    if (!entry->is_seen)
+        start_period(entry);
+    entry->is_urgent =
+        entry->waiting_count > 0 || (delta_of(entry).is_active && !entry->is_known_active);
     return !reader.bad;
 }
 
@@ -142,14 +182,6 @@ void request_counts_each(const struct request_counts *counts, api_requests_visit
     }
 }
 
-static uint64_t requests_of(const struct entry *entry)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
-        count += entry->codes[i];
-    return count;
-}
-
 void request_counts_check_canaries(struct request_counts *counts, canary_check check, void *user)
 {
     struct entry *entry;
@@ -170,10 +202,23 @@ void request_counts_each_delta(struct request_counts *counts, request_delta_visi
 {
     struct entry *entry;
     RB_FOREACH (entry, entries, &counts->entries) {
-        uint64_t count = requests_of(entry);
-        if (entry->is_seen)
-            visit(user, entry->key, entry->service, count - entry->seen_count);
-        entry->is_seen = true;
-        entry->seen_count = count;
+        const struct request_delta delta = delta_of(entry);
+        visit(user, &delta);
+        entry->is_known_active = delta.is_active;
+        start_period(entry);
+    }
+}
+
+void request_counts_each_urgent(struct request_counts *counts, request_delta_visit visit,
+                                void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, &counts->entries) {
+        if (!entry->is_urgent)
+            continue;
+        const struct request_delta delta = delta_of(entry);
+        entry->is_urgent = false;
+        entry->is_known_active = true;
+        visit(user, &delta);
     }
 }

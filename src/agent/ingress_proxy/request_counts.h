@@ -16,12 +16,24 @@ void request_counts_clear(struct request_counts *counts);
 /* Parses the next bytes from the process. Returns false if they are malformed. */
 bool request_counts_parse(struct request_counts *counts, const void *data, size_t size_bytes);
 void request_counts_each(const struct request_counts *counts, api_requests_visit visit, void *user);
-/* Receives the number of requests for a route since the last call. Routes seen for the first time
- * are skipped, because their counts cover an unknown period. */
-typedef void (*request_delta_visit)(void *user, const char *ingress, const char *service,
-                                    uint64_t requests_count);
+
+/* The requests of one route since the last `request_counts_each_delta`. */
+struct request_delta {
+    const char *ingress, *service; /* Both have the form "namespace/name". */
+    uint64_t finished_count;
+    uint64_t open_ms;    /* The sum of the times that admitted requests were open. */
+    uint32_t open_count; /* Admitted requests that are open now. */
+    bool is_active;      /* An admitted request was open. */
+};
+typedef void (*request_delta_visit)(void *user, const struct request_delta *delta);
+/* Visits each route and starts a new period. A route's first period starts with its first report,
+ * because earlier counts cover an unknown time. */
 void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit,
                                void *user);
+/* Visits the routes whose latest report cannot wait for the end of the period, because they hold
+ * requests or are no longer idle. Visits each report once. */
+void request_counts_each_urgent(struct request_counts *counts, request_delta_visit visit,
+                                void *user);
 
 /* Returns true if too many requests to a path failed. The path's counts are reset if so, or after
  * API_CANARY_REQUESTS requests. */

@@ -224,7 +224,10 @@ static void put_pods(const struct service *service, size_t index, struct buf *po
             continue;
         ingress_put_u32(pods, endpoints[i].ip);
         ingress_put_u16(pods, endpoints[i].ports[index]);
-        ingress_put_u8(pods, any_ready ? endpoints[i].ready : endpoints[i].serving);
+        const bool takes = any_ready ? endpoints[i].ready : endpoints[i].serving;
+        ingress_put_u8(pods, !takes                     ? INGRESS_POD_DRAINING
+                             : endpoints[i].terminating ? INGRESS_POD_LAST_RESORT
+                                                        : INGRESS_POD_READY);
     }
 }
 

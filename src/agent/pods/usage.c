@@ -10,6 +10,7 @@
 #include "pod_status.h"
 #include "pods_internal.h"
 #include "runtime/runtime.h"
+#include "scrapes/scrapes.h"
 #include "step.h"
 
 #define USAGE_MS 15000
@@ -44,7 +45,7 @@ struct rates {
 
 /* `name` has the form "namespace/name". */
 static void add_rate(struct rates *rates, enum model_kind kind, const char *name,
-                     uint64_t requests_count)
+                     const struct wire_request_rate *measured)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
@@ -57,15 +58,37 @@ static void add_rate(struct rates *rates, enum model_kind kind, const char *name
         return;
     MEM_GROW(rates->items, rates->count, rates->capacity);
     struct wire_request_rate *rate = &rates->items[rates->count++];
-    *rate = (struct wire_request_rate){
-        .requests_milli = saturate_u32(requests_count * 1000000 / rates->elapsed_ms)};
+    *rate = *measured;
     memcpy(rate->object_uid, object.uid, sizeof(rate->object_uid));
 }
 
-static void add_route(void *user, const char *ingress, const char *service, uint64_t requests_count)
+static void add_route(void *user, const struct request_delta *delta)
 {
-    add_rate(user, MODEL_KIND_INGRESS, ingress, requests_count);
-    add_rate(user, MODEL_KIND_SERVICE, service, requests_count);
+    struct rates *rates = user;
+    struct wire_request_rate rate = {
+        .requests_milli = saturate_u32(delta->finished_count * 1000000 / rates->elapsed_ms),
+        .concurrent_milli = saturate_u32(delta->open_ms * 1000 / rates->elapsed_ms)};
+    if (delta->is_active && rate.concurrent_milli == 0)
+        rate.concurrent_milli = 1;
+    add_rate(rates, MODEL_KIND_INGRESS, delta->ingress, &rate);
+    add_rate(rates, MODEL_KIND_SERVICE, delta->service, &rate);
+}
+
+void usage_report_early(struct agent *agent, const struct request_delta *delta)
+{
+    struct rates rates = {.agent = agent};
+    const struct wire_request_rate rate = {
+        .concurrent_milli =
+            delta->open_count > 0 ? saturate_u32(delta->open_count * UINT64_C(1000)) : 1,
+        .is_early = true};
+    if (agent->closing || agent->shut_down)
+        return;
+    add_rate(&rates, MODEL_KIND_INGRESS, delta->ingress, &rate);
+    add_rate(&rates, MODEL_KIND_SERVICE, delta->service, &rate);
+    const struct wire_usage usage = {.rates = rates.items, .rates_count = rates.count};
+    if (rates.count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    mem_free(rates.items);
 }
 
 static int compare(const void *a, const void *b)
@@ -83,11 +106,14 @@ static void add_up(struct rates *rates)
         qsort(rates->items, rates->count, sizeof(rates->items[0]), compare);
     for (size_t i = 0; i < rates->count; i++) {
         struct wire_request_rate *last = count > 0 ? &rates->items[count - 1] : NULL;
-        if (last != NULL && compare(last, &rates->items[i]) == 0)
-            last->requests_milli =
-                saturate_u32((uint64_t)last->requests_milli + rates->items[i].requests_milli);
-        else
-            rates->items[count++] = rates->items[i];
+        const struct wire_request_rate *next = &rates->items[i];
+        if (last == NULL || compare(last, next) != 0) {
+            rates->items[count++] = *next;
+            continue;
+        }
+        last->requests_milli = saturate_u32((uint64_t)last->requests_milli + next->requests_milli);
+        last->concurrent_milli =
+            saturate_u32((uint64_t)last->concurrent_milli + next->concurrent_milli);
     }
     rates->count = count;
 }
@@ -112,6 +138,8 @@ static void on_timer(uv_timer_t *timer)
         agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
     mem_free(pod_usages.items);
     mem_free(rates.items);
+    if (pod_usages.count > 0)
+        scrapes_start(agent);
 }
 
 void usage_open(struct agent *agent)

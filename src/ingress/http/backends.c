@@ -44,6 +44,7 @@ struct backend {
     RB_ENTRY(backend) node;
     struct balance_pod **pods; /* Pods that get new requests. */
     size_t pods_count;
+    size_t ready_count;  /* Those of them that are not terminating. */
     struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;
     size_t held_count; /* Number of routes that refer to this backend. */
@@ -229,10 +230,12 @@ static bool list_pods(struct backends *backends, struct backend *backend, struct
     while (ingress_has_more(&reader)) {
         uint32_t ip = (uint32_t)ingress_take_number(&reader, 4);
         uint16_t port = (uint16_t)ingress_take_number(&reader, 2);
-        bool takes = ingress_take_number(&reader, 1) != 0;
+        const uint64_t role = ingress_take_number(&reader, 1);
+        const bool takes = role != INGRESS_POD_DRAINING;
         struct pod *pod = find_or_add_pod(backends, ip, port);
         pod->listed_count++;
         pod->taking_count += takes;
+        backend->ready_count += role == INGRESS_POD_READY;
         MEM_GROW(backend->listed, backend->listed_count, listed_capacity);
         backend->listed[backend->listed_count++] = pod;
         if (!takes)
@@ -251,7 +254,7 @@ bool backends_set(struct backends *backends, struct bytes key, struct bytes valu
     size_t old_pods_count = backend->pods_count, old_count = backend->listed_count;
     backend->pods = NULL;
     backend->listed = NULL;
-    backend->pods_count = backend->listed_count = 0;
+    backend->pods_count = backend->ready_count = backend->listed_count = 0;
     bool good = list_pods(backends, backend, value);
     for (size_t i = 0; i < old_pods_count; i++)
         ((struct pod *)(void *)old_pods[i])->taking_count--;
@@ -286,6 +289,11 @@ void backend_release(struct backends *backends, struct backend *backend)
 {
     backend->held_count--;
     drop_backend(backends, backend);
+}
+
+size_t backend_ready_count(const struct backend *backend)
+{
+    return backend->ready_count;
 }
 
 size_t backend_pods_count(const struct backend *backend)

@@ -24,7 +24,9 @@ void backend_release(struct backends *backends, struct backend *backend);
 /* Closes connections that have been idle too long. Call it once a second. */
 void backends_sweep(struct backends *backends);
 
+/* Count the pods that get new requests, with and without those that are terminating. */
 size_t backend_pods_count(const struct backend *backend);
+size_t backend_ready_count(const struct backend *backend);
 /* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
  * pod, or all are busy or were already tried. `request` must not be 0. */
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);

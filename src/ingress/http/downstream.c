@@ -141,7 +141,8 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     client->closes = head->closes;
     client->upgrades = head->upgrades;
     client->expects_continue = head->expects_continue;
-    client->responded = client->pod_closes = false;
+    client->responded = client->pod_closes = client->was_sent = false;
+    client->held_ms = 0;
     client->status = 0;
     client->tries = 0;
     client->request = downstream_next_number(client->http);
@@ -328,7 +329,8 @@ static bool buffer_input(struct downstream *client, struct bytes data)
         downstream_free(client);
         return false;
     }
-    if (client->input.size_bytes > CLIENT_INPUT_BYTES_MAX / 2)
+    if (client->input.size_bytes >
+        (client->state == CLIENT_HELD ? HELD_INPUT_BYTES : CLIENT_INPUT_BYTES_MAX / 2))
         stream_pause(client->stream);
     return true;
 }
@@ -348,6 +350,7 @@ static void on_received(void *user, struct bytes data)
             downstream_take_request(client);
         return;
     case CLIENT_LOGIN:
+    case CLIENT_HELD:
     case CLIENT_CONNECT:
         (void)buffer_input(client, data);
         return;

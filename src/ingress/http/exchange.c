@@ -49,8 +49,18 @@ static void leave_pod(struct downstream *client, bool reusable)
     client->pod = NULL;
 }
 
+static void set_open(struct downstream *client, bool is_open)
+{
+    if (is_open && !client->is_open)
+        target_open_request(client->http, client->version);
+    else if (!is_open && client->is_open)
+        target_close_request(client->http, client->version);
+    client->is_open = is_open;
+}
+
 void exchange_choose(struct downstream *client, struct target *version)
 {
+    set_open(client, false);
     if (client->version != NULL) {
         backend_release(client->http->backends, client->backend);
         target_release(client->http, client->version);
@@ -83,6 +93,8 @@ void exchange_end(struct downstream *client, bool finished)
     access_control_end(client);
     if (client->target == NULL)
         return;
+    holding_end(client);
+    set_open(client, false);
     mirror(client);
     target_count(client->version, client->status, now_ms(client) - client->started_ms);
     backend_release(client->http->backends, client->backend);
@@ -98,6 +110,8 @@ static struct stream_events events_of(struct downstream *client);
 
 static void give_up(struct downstream *client)
 {
+    if (holding_begin(client))
+        return;
     if (client->tries > 0)
         downstream_respond(client, 502, "No pod of the Service accepts connections.");
     else if (backend_pods_count(client->backend) == 0)
@@ -151,6 +165,7 @@ static void send_request(struct downstream *client)
     if (client->pod != NULL)
         stream_set_timeout(client->upstream, unread_ms_max(client));
     client->state = CLIENT_EXCHANGE;
+    client->was_sent = true;
     renew_deadline(client);
     stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
     forget_sent(client);
@@ -169,6 +184,7 @@ static struct pod *choose_pod(struct downstream *client)
     if (pod != NULL || client->version == client->target)
         return pod;
     exchange_choose(client, client->target);
+    set_open(client, true);
     return backend_choose(backends, client->backend, client->request);
 }
 
@@ -185,6 +201,9 @@ void exchange_begin(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
+    set_open(client, true);
+    if (holding_join(client))
+        return;
     client->state = CLIENT_CONNECT;
     client->pod = choose_pod(client);
     if (client->pod == NULL) {
@@ -341,6 +360,7 @@ static void take_response(struct downstream *client)
     if (!read_response(client, &head))
         return;
     client->responded = true;
+    holding_end(client);
     forget_sent(client);
     client->status = head.status;
     client->pod_closes = head.closes;
@@ -455,7 +475,7 @@ bool exchange_is_too_slow(const struct downstream *client)
     uint64_t timeout_ms = client->target->timeout_ms;
     uint64_t allowed_ms = (timeout_ms < BODY_MS ? timeout_ms : BODY_MS) +
                           client->request_body.data_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
-    return now_ms(client) - client->started_ms > allowed_ms;
+    return now_ms(client) - client->started_ms - client->held_ms > allowed_ms;
 }
 
 /* A pod also leaves the table when a selector changes, and then finishes its requests. A dead node
@@ -476,6 +496,8 @@ void exchange_check_time(struct downstream *client)
     ASSERT(client->state != CLIENT_HEAD);
     if (client->state == CLIENT_CONNECT)
         try_another(client, true);
+    else if (client->state == CLIENT_HELD)
+        downstream_respond(client, 504, "No pod of the Service became ready in time.");
     else if (client->responded)
         downstream_free(client);
     else if (!client->request_body.done)

@@ -130,6 +130,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     TAILQ_INIT(&http->idle);
     RB_INIT(&http->challenges);
     targets_init(http);
+    holding_init(http);
     ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
     http->sweep.data = http->next.data = http;
     ASSERT(uv_timer_start(&http->sweep, on_sweep, SWEEP_MS, SWEEP_MS) == 0);
@@ -156,6 +157,7 @@ void http_stop(struct http *http)
 {
     http->stopping = true;
     h2_stop(http);
+    holding_retry(http);
     if (http->has_plain)
         close_listener(&http->plain);
     if (http->has_secure)

@@ -24,12 +24,17 @@ bool http_set_certificate(void *http, struct bytes key, struct bytes value);
 bool http_set_challenge(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
 bool http_set_proxy_protocol(void *http, struct bytes key, struct bytes value);
+bool http_set_on_demand(void *http, struct bytes key, struct bytes value);
 /* Puts the table changes into effect for subsequent requests. */
 void http_commit(struct http *http);
 
 /* Appends the request counters of routes (INGRESS_COUNTS): all of them, or those that changed since
  * the last call. */
 void http_counts(struct http *http, bool all, struct buf *frames);
+/* Sets the receiver of counters that cannot wait for `http_counts`: those of an on-demand route
+ * that becomes active or starts to hold requests. */
+typedef void http_report_fn(void *context, struct bytes frames);
+void http_on_report(struct http *http, http_report_fn *report, void *context);
 
 /* Stops accepting connections. Open ones are closed after their next response, which announces the
  * close; closing immediately could race with a new request. Connections idle for 2 s are closed

@@ -1,7 +1,8 @@
 /* State shared by the files of the HTTP proxy.
  *
  *   client: [PROXY_HEADER] -> HEAD -> [LOGIN] -> CONNECT -> EXCHANGE -> HEAD | closed
- *                                                              `------> TUNNEL -> closed
+ *                                                 ^v           `------> TUNNEL -> closed
+ *                                                HELD
  *
  * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
  * `sent` until the pod responds, unless it is too large. */
@@ -25,8 +26,32 @@
  * this. */
 #define CLIENT_INPUT_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + ((size_t)128 << 10))
 
+/* A held request is no longer read once this much of its body is buffered. */
+#define HELD_INPUT_BYTES ((size_t)8 << 10)
+
 /* Namespaces whose hashes fall in one bucket share a budget for upload windows. */
 #define OWNER_BUCKETS_COUNT 256
+
+TAILQ_HEAD(client_queue, downstream);
+
+/* The requests of one route that had to wait for a pod (holding.c). */
+struct hold_queue {
+    TAILQ_ENTRY(target) entry; /* In `holding.targets` unless both lists are empty. */
+    struct client_queue waiting;
+    struct client_queue released; /* Forwarded, and without a response so far. */
+    uint32_t waiting_count, released_count;
+    uint32_t window;     /* The limit of `released_count`. */
+    bool has_progressed; /* A request has left the queue since the last tick. */
+};
+
+struct holding {
+    RB_HEAD(on_demand_keys, on_demand_key) keys; /* The INGRESS_ON_DEMAND entries. */
+    TAILQ_HEAD(, target) targets;
+    uv_timer_t tick;
+    uv_idle_t soon;
+    size_t count;
+    uint32_t count_by_owner[OWNER_BUCKETS_COUNT];
+};
 
 /* A route's options and request counters. It lives as long as any of its requests. */
 struct target {
@@ -42,6 +67,11 @@ struct target {
     uint64_t body_bytes_max;
     uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
+    /* Admitted requests: their total, those that are open, and the integral of that number up to
+     * `open_changed_ms`. */
+    uint64_t admitted_count, open_count, open_ms, open_changed_ms;
+    bool is_on_demand;
+    struct hold_queue held;
     bool reported; /* The current counters have been sent to the agent. */
     char key[];    /* "INGRESS HOST PATH BACKEND" */
 };
@@ -52,6 +82,7 @@ enum client_state {
     CLIENT_PROXY_HEADER,
     CLIENT_HEAD,
     CLIENT_LOGIN,
+    CLIENT_HELD,
     CLIENT_CONNECT,
     CLIENT_EXCHANGE,
     CLIENT_TUNNEL
@@ -99,6 +130,11 @@ struct downstream {
     struct buf response; /* The response head, until it is complete. */
     unsigned status;
     uint64_t started_ms;
+    uint64_t held_ms; /* Time from `started_ms` until the request last left a hold queue. */
+    bool is_open;     /* The request counts in the `open_count` of `version`. */
+    bool was_sent;    /* A pod may have received the request. */
+    struct client_queue *held_in; /* A list of the target's `held`, or NULL. */
+    TAILQ_ENTRY(downstream) in_held;
     struct rate_client *rate; /* Counts the request toward its Ingress's limits, or is NULL. */
     struct login *login;      /* Not NULL while the password is being verified. */
     char *realm;              /* For the response if that password is wrong. */
@@ -110,7 +146,6 @@ struct downstream {
     bool holds_slot; /* The request counts toward the agent's limit of unauthenticated requests. */
 };
 LIST_HEAD(clients, downstream);
-TAILQ_HEAD(client_queue, downstream);
 struct h2;
 LIST_HEAD(h2_list, h2);
 
@@ -159,6 +194,9 @@ struct http {
     bool has_access_rules; /* Some route has them. */
     struct rate_limiter *limiter;
     struct logins *logins; /* NULL in the API proxy. */
+    struct holding holding;
+    http_report_fn *report; /* NULL in the API proxy. */
+    void *report_context;
 };
 
 /* challenges.c: returns the response if the request is for an open ACME challenge, or NULL. */
@@ -169,6 +207,24 @@ void targets_init(struct http *http);
 void target_release(struct http *http, struct target *target);
 /* Counts a finished request. Status 0 means that there was no response. */
 void target_count(struct target *target, unsigned status, uint64_t duration_ms);
+/* Count an admitted request as open, and as no longer open. */
+void target_open_request(struct http *http, struct target *target);
+void target_close_request(struct http *http, struct target *target);
+/* Sends the target's counters to the agent now. */
+void target_report(struct http *http, struct target *target);
+
+/* holding.c */
+void holding_init(struct http *http);
+bool holding_is_on_demand(struct http *http, const char *routes_key, const char *backend_key);
+/* Makes a request that found no pod wait for one. Returns false if it may not wait. */
+bool holding_begin(struct downstream *client);
+/* Like `holding_begin`, before a pod is chosen. The request waits only if no pod is ready, or if
+ * earlier requests still wait. */
+bool holding_join(struct downstream *client);
+/* Takes the request out of its hold queue, if any, because it has a response or has ended. */
+void holding_end(struct downstream *client);
+/* Tries the waiting requests again in the next loop iteration. */
+void holding_retry(struct http *http);
 
 /* http.c: schedules `downstream_take_request` for the next loop iteration, so that thousands of
  * pipelined requests do not recurse. */

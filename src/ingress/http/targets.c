@@ -41,17 +41,61 @@ void target_count(struct target *target, unsigned status, uint64_t duration_ms)
     target->reported = false;
 }
 
-static void put_counts(const struct target *target, struct buf *frames)
+static void add_open_time(const struct http *http, struct target *target)
+{
+    target->open_ms += target->open_count * (uv_now(http->loop) - target->open_changed_ms);
+    target->open_changed_ms = uv_now(http->loop);
+}
+
+void target_open_request(struct http *http, struct target *target)
+{
+    const bool was_idle = target->reported && target->open_count == 0;
+    add_open_time(http, target);
+    target->admitted_count++;
+    target->open_count++;
+    if (was_idle && target->is_on_demand)
+        target_report(http, target); /* Its autoscaler may be about to remove the last pod. */
+}
+
+void target_close_request(struct http *http, struct target *target)
+{
+    ASSERT(target->open_count > 0);
+    add_open_time(http, target);
+    target->open_count--;
+    target->reported = false;
+}
+
+static void put_counts(const struct http *http, struct target *target, struct buf *frames)
 {
     struct buf value = BUF_INIT;
+    add_open_time(http, target);
     for (size_t i = 0; i < INGRESS_CODES_COUNT; i++)
         ingress_put_u64(&value, target->codes[i]);
     for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
         ingress_put_u64(&value, target->buckets[i]);
     ingress_put_u64(&value, target->duration_ms);
+    ingress_put_u64(&value, target->admitted_count);
+    ingress_put_u64(&value, target->open_ms);
+    ingress_put_u32(&value, (uint32_t)target->open_count);
+    ingress_put_u32(&value, target->held.waiting_count);
     ingress_put_frame(frames, INGRESS_COUNTS, bytes_of_string(target->key),
                       (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
+}
+
+void http_on_report(struct http *http, http_report_fn *report, void *context)
+{
+    http->report = report;
+    http->report_context = context;
+}
+
+void target_report(struct http *http, struct target *target)
+{
+    struct buf frames = BUF_INIT;
+    put_counts(http, target, &frames);
+    if (http->report != NULL)
+        http->report(http->report_context, bytes_of_buf(&frames));
+    buf_fini(&frames);
 }
 
 void http_counts(struct http *http, bool all, struct buf *frames)
@@ -60,9 +104,9 @@ void http_counts(struct http *http, bool all, struct buf *frames)
     buf_append(frames, http->dropped.data, http->dropped.size_bytes);
     buf_fini(&http->dropped);
     RB_FOREACH (target, targets, &http->targets) {
-        if (target->reported && !all)
+        if (target->reported && target->open_count == 0 && !all)
             continue;
-        put_counts(target, frames);
+        put_counts(http, target, frames);
         target->reported = true;
     }
 }
@@ -114,6 +158,7 @@ static struct route take_route(struct http *http, const char *set, const struct 
     target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
     target->replaces_all = ingress_take_number(reader, 1) != 0;
     target->redirect = redirect;
+    target->is_on_demand = holding_is_on_demand(http, set, backend_key);
     target->pods_speak_h2 = options->pods_speak_h2;
     target->body_bytes_max = options->body_bytes_max;
     target->timeout_ms = options->timeout_ms;
@@ -222,6 +267,7 @@ void http_commit(struct http *http)
     size_t old_count = http->routes_count, capacity = 0;
     struct route_set *set;
     certificates_reindex(http->certificates);
+    holding_retry(http);
     if (!http->routes_stale)
         return;
     http->routes_stale = false;

@@ -93,6 +93,11 @@ static void on_applied(void *context)
     http_commit(((struct ingress *)context)->http);
 }
 
+static void send_counts(void *context, struct bytes frames)
+{
+    table_send(((struct ingress *)context)->table, frames);
+}
+
 static void report_counts(struct ingress *ingress, bool all)
 {
     struct buf frames = BUF_INIT;
@@ -163,6 +168,7 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
     ingress->http = http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS),
                              files_max - dns_files_count, seed);
     http_enable_passwords(ingress->http, worker, random_seed());
+    http_on_report(ingress->http, send_counts, ingress);
     const struct table_handlers handlers = {
         .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
                   [INGRESS_RESOLVER] = {set_resolver, ingress},
@@ -172,6 +178,7 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
                   [INGRESS_TRUSTED_PROXIES] = {http_set_trusted_proxies, ingress->http},
                   [INGRESS_PROXY_PROTOCOL] = {http_set_proxy_protocol, ingress->http},
                   [INGRESS_CHALLENGE] = {http_set_challenge, ingress->http},
+                  [INGRESS_ON_DEMAND] = {http_set_on_demand, ingress->http},
                   [INGRESS_ROUTES] = {http_set_routes, ingress->http},
                   [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},
         .context = ingress,

@@ -14,6 +14,12 @@
 /* Field sizes in bytes: length of the rest of the frame (4), kind (1), key length (2). */
 #define INGRESS_HEADER_BYTES 7
 
+enum ingress_pod_role {
+    INGRESS_POD_DRAINING, /* It only finishes its requests. */
+    INGRESS_POD_READY,
+    INGRESS_POD_LAST_RESORT, /* It is terminating, but gets the requests that cannot wait. */
+};
+
 enum ingress_frame_kind {
     INGRESS_BEGIN = 1,
     INGRESS_END,
@@ -21,9 +27,9 @@ enum ingress_frame_kind {
     INGRESS_DOMAIN,
     /* Key: a name in wire format (dns/name.h). Value: its records (dns/zone.h). */
     INGRESS_NAME,
-    /* Key: any string that routes refer to. Value: for each pod, u32 IP, u16 port, and a u8 that is
-     * 1 if it gets new requests or 0 if it is draining. A pod that is no longer listed may be on a
-     * dead node, so its connections are probed. */
+    /* Key: any string that routes refer to. Value: for each pod, u32 IP, u16 port, and u8 `enum
+     * ingress_pod_role`. A pod that is no longer listed may be on a dead node, so its connections
+     * are probed. */
     INGRESS_BACKEND,
     /* Key: any string; it identifies these routes in the counters. Value: u64 order, u8 pods use
      * HTTP/2, u64 maximum body size, u64 idle timeout in ms, string owner, u32 total weight (0
@@ -41,8 +47,9 @@ enum ingress_frame_kind {
     INGRESS_CERTIFICATE,
     /* From the proxy to the agent: requests since the proxy started. Key: "ROUTES HOST PATH
      * BACKEND". Value: u64 counts by first digit of the status (0 for no response), u64 counts by
-     * duration, and the u64 total in milliseconds. An empty value means that the route was
-     * removed. */
+     * duration, and the u64 total in milliseconds. Then, for the requests that were admitted: u64
+     * count, u64 milliseconds that they have been open, u32 open now, and u32 waiting for a pod
+     * now. An empty value means that the route was removed. */
     INGRESS_COUNTS,
     /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
     INGRESS_RESOLVER,
@@ -58,6 +65,9 @@ enum ingress_frame_kind {
     /* Key: empty. Value: a `struct cidr` for each range of load balancers that start their
      * connections with a PROXY protocol header. */
     INGRESS_PROXY_PROTOCOL,
+    /* Key: "r/" and the key of some routes, or "b/" and the key of a backend without its ":PORT".
+     * Value: any byte. The pods of these routes start on demand, so requests wait for them. */
+    INGRESS_ON_DEMAND,
     INGRESS_KINDS_COUNT,
 };
 

@@ -1,0 +1,274 @@
+/* Holds the requests of a route whose pods start on demand, until a pod accepts them
+ * (docs/adr/0120). A server that has just started may not listen yet, or may have a short accept
+ * queue. The requests are therefore released through a window that grows while connections
+ * succeed, and a request that cannot connect waits again. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "http_internal.h"
+
+/* Requests that one namespace may have waiting on this node. All namespaces together may use half
+ * of the clients. */
+#define HELD_PER_OWNER_MAX 2048
+/* A request waits for as long as its route waits for a response, but no longer than this. */
+#define HELD_MS_MAX 600000
+/* Python's http.server has an accept queue of 5. */
+#define WINDOW_INITIAL 4
+/* The interval at which windows grow. A connection that takes longer suggests a full accept
+ * queue. */
+#define TICK_MS 10
+
+struct on_demand_key {
+    RB_ENTRY(on_demand_key) node;
+    char *key;
+};
+
+TREE_GENERATE_BY_STRING(on_demand_keys, on_demand_key, node, key)
+
+void holding_init(struct http *http)
+{
+    struct holding *holding = &http->holding;
+    RB_INIT(&holding->keys);
+    TAILQ_INIT(&holding->targets);
+    ASSERT(uv_timer_init(http->loop, &holding->tick) == 0);
+    ASSERT(uv_idle_init(http->loop, &holding->soon) == 0);
+    holding->tick.data = holding->soon.data = http;
+}
+
+/* ---- The routes that are on demand */
+
+static void key_free(struct on_demand_key *entry)
+{
+    mem_free(entry->key);
+    mem_free(entry);
+}
+
+bool http_set_on_demand(void *context, struct bytes key, struct bytes value)
+{
+    struct http *http = context;
+    struct on_demand_key *entry = MEM_NEW(struct on_demand_key);
+    entry->key = mem_strndup((const char *)key.data, key.size_bytes);
+    struct on_demand_key *old = RB_FIND(on_demand_keys, &http->holding.keys, entry);
+    if (old != NULL)
+        key_free(RB_REMOVE(on_demand_keys, &http->holding.keys, old));
+    if (value.size_bytes > 0)
+        RB_INSERT(on_demand_keys, &http->holding.keys, entry);
+    else
+        key_free(entry);
+    http->routes_stale = true;
+    return true;
+}
+
+static bool has_key(struct http *http, const char *prefix, const char *name, size_t name_bytes)
+{
+    struct buf text = BUF_INIT;
+    buf_append_text(&text, prefix);
+    buf_append(&text, name, name_bytes);
+    buf_append_byte(&text, 0);
+    const bool found = RB_FIND(on_demand_keys, &http->holding.keys,
+                               &(struct on_demand_key){.key = (char *)text.data}) != NULL;
+    buf_fini(&text);
+    return found;
+}
+
+bool holding_is_on_demand(struct http *http, const char *routes_key, const char *backend_key)
+{
+    return !RB_EMPTY(&http->holding.keys) &&
+           (has_key(http, "r/", routes_key, strlen(routes_key)) ||
+            has_key(http, "b/", backend_key, strcspn(backend_key, ":")));
+}
+
+/* ---- Queues */
+
+static uint32_t *owner_count(struct http *http, const struct target *target)
+{
+    return &http->holding.count_by_owner[target->owner_hash % OWNER_BUCKETS_COUNT];
+}
+
+/* A replaced process gets no more table updates, so it would wait in vain. */
+static bool may_hold(const struct http *http, const struct target *target)
+{
+    return target->is_on_demand && !http->stopping;
+}
+
+/* Moves a request between the lists of its queue. NULL stands for neither. */
+static void move(struct downstream *client, struct client_queue *to)
+{
+    struct hold_queue *queue = &client->target->held;
+    struct client_queue *from = client->held_in;
+    if (from != NULL) {
+        TAILQ_REMOVE(from, client, in_held);
+        (*(from == &queue->waiting ? &queue->waiting_count : &queue->released_count))--;
+    }
+    client->held_in = to;
+    if (to == NULL)
+        return;
+    (*(to == &queue->waiting ? &queue->waiting_count : &queue->released_count))++;
+    if (from == &queue->released)
+        TAILQ_INSERT_HEAD(to, client, in_held); /* It keeps its place. */
+    else
+        TAILQ_INSERT_TAIL(to, client, in_held);
+}
+
+static bool is_empty(const struct hold_queue *queue)
+{
+    return queue->waiting_count + queue->released_count == 0;
+}
+
+/* Counts a request against the limits. Returns false if one has been reached. */
+static bool admit(struct http *http, struct target *target)
+{
+    if (*owner_count(http, target) >= HELD_PER_OWNER_MAX ||
+        http->holding.count >= http->clients_max / 2)
+        return false;
+    (*owner_count(http, target))++;
+    http->holding.count++;
+    if (is_empty(&target->held)) {
+        TAILQ_INIT(&target->held.waiting);
+        TAILQ_INIT(&target->held.released);
+        target->held.window = WINDOW_INITIAL;
+        TAILQ_INSERT_TAIL(&http->holding.targets, target, held.entry);
+    }
+    return true;
+}
+
+static void on_tick(uv_timer_t *timer);
+
+static void start_ticking(struct http *http)
+{
+    if (!uv_is_active((uv_handle_t *)&http->holding.tick))
+        (void)uv_timer_start(&http->holding.tick, on_tick, TICK_MS, 0);
+}
+
+static bool enqueue(struct downstream *client)
+{
+    struct http *http = client->http;
+    struct target *target = client->target;
+    const uint64_t until_ms =
+        client->started_ms + (target->timeout_ms < HELD_MS_MAX ? target->timeout_ms : HELD_MS_MAX);
+    const bool is_mirrored = client->connection == NULL;
+    if (!may_hold(http, target) || client->was_sent || is_mirrored ||
+        uv_now(http->loop) >= until_ms || (client->held_in == NULL && !admit(http, target)))
+        return false;
+    move(client, &target->held.waiting);
+    client->state = CLIENT_HELD;
+    client->deadline_ms = until_ms;
+    if (client->input.size_bytes > HELD_INPUT_BYTES)
+        stream_pause(client->stream);
+    return true;
+}
+
+bool holding_join(struct downstream *client)
+{
+    const struct target *target = client->target;
+    if (client->version != target)
+        return false;
+    /* The last pod of an idle workload may still serve, but could stop in mid-request. */
+    if (backend_ready_count(target->backend) == 0)
+        return holding_begin(client);
+    return target->held.waiting_count > 0 && client->held_in == NULL && client->tries == 0 &&
+           enqueue(client);
+}
+
+bool holding_begin(struct downstream *client)
+{
+    struct http *http = client->http;
+    struct target *target = client->target;
+    const bool is_first = is_empty(&target->held);
+    if (!enqueue(client))
+        return false;
+    if (backend_ready_count(target->backend) > 0) { /* They are busy, or do not listen yet. */
+        target->held.window = 0;
+        start_ticking(http);
+    } else if (is_first) {
+        target_report(http, target);
+    }
+    return true;
+}
+
+void holding_end(struct downstream *client)
+{
+    struct http *http = client->http;
+    struct target *target = client->target;
+    if (client->held_in == NULL)
+        return;
+    move(client, NULL);
+    (*owner_count(http, target))--;
+    http->holding.count--;
+    target->held.has_progressed = true;
+    if (is_empty(&target->held))
+        TAILQ_REMOVE(&http->holding.targets, target, held.entry);
+    else
+        holding_retry(http);
+}
+
+/* ---- Releasing requests */
+
+static bool is_due(const struct http *http, const struct target *target)
+{
+    return target->held.waiting_count > 0 &&
+           (!may_hold(http, target) || (backend_ready_count(target->backend) > 0 &&
+                                        target->held.released_count < target->held.window));
+}
+
+/* May free the target. */
+static void release(struct http *http, struct target *target)
+{
+    target->references++;
+    while (is_due(http, target)) {
+        struct downstream *client = TAILQ_FIRST(&target->held.waiting);
+        move(client, &target->held.released);
+        client->held_ms = uv_now(http->loop) - client->started_ms;
+        client->request = downstream_next_number(http); /* It may try every pod again. */
+        client->tries = 0;
+        exchange_begin(client);
+    }
+    if (target->held.waiting_count > 0 && backend_ready_count(target->backend) > 0)
+        start_ticking(http);
+    target_release(http, target);
+}
+
+static bool has_slow_connection(const struct http *http, const struct hold_queue *queue)
+{
+    const struct downstream *client;
+    TAILQ_FOREACH (client, &queue->released, in_held)
+        if (client->state == CLIENT_CONNECT &&
+            client->started_ms + client->held_ms + TICK_MS <= uv_now(http->loop))
+            return true;
+    return false;
+}
+
+static void release_all(struct http *http)
+{
+    struct target *target, *next;
+    TAILQ_FOREACH_SAFE(target, &http->holding.targets, held.entry, next)
+    release(http, target);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct http *http = timer->data;
+    struct target *target;
+    TAILQ_FOREACH (target, &http->holding.targets, held.entry) {
+        struct hold_queue *queue = &target->held;
+        /* Pods that accept connections but take long to respond get the rest quickly. */
+        const uint32_t step = 1 + (queue->has_progressed ? 0 : queue->released_count / 8);
+        if (queue->window <= queue->released_count && !has_slow_connection(http, queue))
+            queue->window = queue->released_count + step;
+        queue->has_progressed = false;
+    }
+    release_all(http);
+}
+
+static void on_soon(uv_idle_t *idle)
+{
+    (void)uv_idle_stop(idle);
+    release_all(idle->data);
+}
+
+void holding_retry(struct http *http)
+{
+    if (!TAILQ_EMPTY(&http->holding.targets))
+        (void)uv_idle_start(&http->holding.soon, on_soon);
+}
