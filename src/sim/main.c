@@ -34,6 +34,7 @@ static const char usage[] =
     "  --replicas          create only replicated volumes, and make their nodes fail\n"
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
+    "  --on-demand         send requests to a Deployment that scales to zero\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
     "seed\n"
     "  --csv FILE          write all measurements: seed, virtual ms, line, name, value\n"
@@ -84,6 +85,7 @@ enum option_id {
     ADMISSION,
     REPLICAS,
     CRON_FORBIDS,
+    ON_DEMAND,
     NO_SHRINK,
     SCENARIO,
     CSV,
@@ -108,6 +110,7 @@ static const struct option long_options[] = {
     {"replicas", no_argument, NULL, REPLICAS},
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
+    {"on-demand", no_argument, NULL, ON_DEMAND},
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
     {"svg", required_argument, NULL, SVG},
@@ -207,6 +210,9 @@ static int take_option(struct command *command, int id, const char *value)
     case RUN_ONCE:
         command->options.run_once = true;
         return -1;
+    case ON_DEMAND:
+        command->options.on_demand = true;
+        return -1;
     case REPLICAS:
         command->options.replicas = true;
         return -1;
@@ -270,6 +276,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --run-once", stdout);
     if (options->replicas)
         (void)fputs(" --replicas", stdout);
+    if (options->on_demand)
+        (void)fputs(" --on-demand", stdout);
     (void)fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }
 

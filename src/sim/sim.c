@@ -183,6 +183,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         run_scenario(sim);
     else if (options->replicas)
         replicas_run(sim);
+    else if (options->on_demand)
+        on_demand_run(sim);
     else if (options->cron_runs > 0)
         soak_run(sim);
     else

@@ -409,6 +409,9 @@ void replicas_run(struct sim *sim);
 /* Call when a pod starts. */
 void replicas_check_pods(struct sim *sim);
 
+/* ---- workloads/on_demand.c, for `options.on_demand` */
+void on_demand_run(struct sim *sim);
+
 /* ---- checks/tolerations.c */
 void check_waits(struct sim *sim);
 

@@ -9,6 +9,7 @@ endforeach
 test('sim/admission', sim_run, args: ['--admission', '--nodes', '4', '--duration', '20', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/replicas', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '200', '--no-faults', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
+test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)

@@ -55,6 +55,7 @@ struct sim_options {
     bool run_once;         /* Users create only work that must not run twice. */
     bool admission;        /* An unreliable webhook mutates all pods. */
     bool replicas;         /* Users create only replicated volumes and their pods. */
+    bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
     bool trace;            /* Print all trace lines and faults to stdout. */
