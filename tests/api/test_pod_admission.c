@@ -407,6 +407,26 @@ START_TEST(a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash)
 }
 END_TEST
 
+/* The node never sees the old pod while a hook matches it, as after a restart. */
+START_TEST(a_vacant_slot_from_before_the_webhook_admits_only_its_own_template)
+{
+    const bool collides = _i == 1;
+    POST(DEPLOYMENTS, COLLIDING("collision", ""));
+    rig_taint(&rig, true);
+    call("DELETE", first_of(PODS), 200, "%s", "");
+    rig_turn(&rig, 5000);
+    rig.https.serve = NULL;
+    hook("pods", "");
+    if (collides)
+        call("PUT", DEPLOYMENTS "/w", 200,
+             COLLIDING("collision", "'tolerations':[{'operator':'Exists'}],"));
+    else
+        rig_taint(&rig, false);
+    rig_turn(&rig, 5000);
+    assert_started(collides ? 1 : 2, 1);
+}
+END_TEST
+
 START_TEST(an_admitted_pod_that_fits_nowhere_does_not_block_the_next_template)
 {
     hook("pods", "");
@@ -618,6 +638,8 @@ int main(void)
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);
+    tcase_add_loop_test(tcase, a_vacant_slot_from_before_the_webhook_admits_only_its_own_template,
+                        0, 2);
     tcase_add_test(tcase, an_admitted_pod_that_fits_nowhere_does_not_block_the_next_template);
     tcase_add_test(tcase, a_running_pod_gets_no_labels_from_a_template_with_its_hash);
     tcase_add_test(tcase, a_paused_rollout_does_not_take_old_pods_out_of_a_selector);

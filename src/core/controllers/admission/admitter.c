@@ -90,6 +90,28 @@ bool admitter_write(const struct reconcile_context *ctx, struct control_workload
     return records_write(ctx, workload, record);
 }
 
+/* Finds the digest of the template that a slot ran before any hook matched it. If this node did not
+ * see that pod, the stored template counts only if the workload has not been edited since, because
+ * an edit could have replaced it by another template with the same hash. */
+static bool find_unrecorded_digest(const struct reconcile_context *ctx,
+                                   const struct control_workload *workload,
+                                   struct slot_history history,
+                                   char ret_digest[MODEL_DIGEST_TEXT_BYTES])
+{
+    struct version version;
+    if (workload->admission->unrecorded_hash == history.template_hash) {
+        memcpy(ret_digest, workload->admission->unrecorded_digest, MODEL_DIGEST_TEXT_BYTES);
+        return true;
+    }
+    const bool is_unedited = version_newest_of(ctx->view, workload, history.generation,
+                                               history.template_hash, &version) &&
+                             version.generation == history.generation;
+    if (is_unedited)
+        model_admitted_digest(version.body, ret_digest);
+    version_fini(&version);
+    return is_unedited;
+}
+
 /* Copies the admission of the slot's previous pod. Returns false if the slot ran no pod of this
  * template. A pod that started before any webhook matched it counts as admitted without changes. */
 static bool reuse_previous(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -99,7 +121,8 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
     const uint64_t used_id = workload->admission->slots[ordinal].used_id;
     struct record_name name = name_of(ctx, workload, ordinal, template_hash);
     struct admission_record record, used;
-    if (slot_history(workload, ordinal).template_hash != template_hash)
+    const struct slot_history history = slot_history(workload, ordinal);
+    if (history.template_hash != template_hash)
         return false;
     bool is_found = records_find(store, workload, name, &record);
     name.id = used_id;
@@ -107,8 +130,8 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
         record = used;
     if (is_found ? record.is_gated : used_id != 0)
         return false;
-    if (!is_found && workload->admission->unrecorded_hash == template_hash)
-        memcpy(record.digest, workload->admission->unrecorded_digest, sizeof(record.digest));
+    if (!is_found && !find_unrecorded_digest(ctx, workload, history, record.digest))
+        return false;
     record.name = name;
     record.has_pod = false;
     return admitter_write(ctx, workload, ordinal, &record);
