@@ -88,6 +88,26 @@ START_TEST(a_policy_applies_to_webhook_configurations)
 }
 END_TEST
 
+START_TEST(an_autoscaler_does_not_hide_the_replicas_that_are_written)
+{
+    static const char deployments[] = "/apis/apps/v1/namespaces/default/deployments";
+    static const char body[] =
+        "{metadata: {name: a}, spec: {replicas: %d, selector: {matchLabels: {a: b}}, template: "
+        "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}";
+    char text[256];
+    post(deployments, 201, body, 2);
+    post("/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers", 201,
+         "{metadata: {name: a}, spec: {maxReplicas: 3, scaleTargetRef: {kind: Deployment, "
+         "name: a}}}");
+    bind_policy(MATCH("deployments") "validations: [{expression: 'object.spec.replicas <= 3'}]",
+                "validationActions: [Deny]");
+    rig_store(&rig, "scaledecisions.shoal.dev/default/deployment.a", "{\"spec\":{\"replicas\":3}}");
+    (void)snprintf(text, sizeof(text), body, 9);
+    response_free(&response);
+    EXPECT(&rig, "PUT", "/apis/apps/v1/namespaces/default/deployments/a", text, 422, &response);
+}
+END_TEST
+
 /* The URL of a creation or of a collection has no name. */
 START_TEST(excluding_one_name_excludes_no_other)
 {
@@ -235,6 +255,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_policy_that_denies_everything_can_be_changed_and_removed);
     tcase_add_test(tcase, a_policy_applies_to_webhook_configurations);
+    tcase_add_test(tcase, an_autoscaler_does_not_hide_the_replicas_that_are_written);
     tcase_add_test(tcase, excluding_one_name_excludes_no_other);
     tcase_add_test(tcase, warnings_and_audit_records_do_not_deny);
     tcase_add_test(tcase, every_selected_parameter_is_evaluated);

@@ -11,6 +11,7 @@
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/generation.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -284,6 +285,17 @@ static void choose_uid(struct api_connection *connection, uint8_t ret_uid[static
     memcpy(ret_uid, request->attempt.new_uid, 16);
 }
 
+/* Clients read an autoscaler's replica count. A count that is written takes effect when the
+ * autoscaler is deleted, so admission must see it. */
+static void show_written_replicas(struct bytes before, struct bytes after, json_t *shown)
+{
+    const struct bytes replicas = slice_member(slice_member(after, "spec"), "replicas");
+    if (replicas.size_bytes > 0 &&
+        !bytes_equal(replicas, slice_member(slice_member(before, "spec"), "replicas")))
+        (void)json_object_set_new(json_object_get(shown, "spec"), "replicas",
+                                  slice_parse(replicas));
+}
+
 /* Returns the object as clients would read it after the write. */
 static json_t *show_result(struct api_connection *connection, const struct core_request *request,
                            const json_t *old)
@@ -297,10 +309,13 @@ static json_t *show_result(struct api_connection *connection, const struct core_
         request->verb != CORE_CREATE && core_raw_object(api->host.core, request->key, &view);
     if (old == NULL)
         choose_uid(connection, view.uid);
+    const struct bytes before = view.body;
     view.key = request->key;
-    view.generation += !is_stored || model_changed(view.body, request->body);
+    view.generation += !is_stored || model_changed(before, request->body);
     view.body = request->body;
     json_t *shown = present_object(api, &view, path->kind);
+    if (path->kind->scalable && !path->kind->is_custom)
+        show_written_replicas(before, request->body, shown);
     computed_fields_add(api, path, shown);
     for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
         copy_metadata(old, from_old[i], shown);
