@@ -1,5 +1,6 @@
 /* Tests pod addresses, network probes, and fifty concurrent pods. */
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -124,6 +125,27 @@ START_TEST(an_adopted_pod_keeps_its_address)
         rig_wait_running(&rig, i);
         ck_assert(!address_equal(&rig_pod(&rig, i)->status.ip, &ip));
     }
+}
+END_TEST
+
+/* An agent that dies before the first container starts leaves a sandbox without a record. */
+START_TEST(a_sandbox_without_a_recorded_address_is_not_adopted)
+{
+    struct rig_spec spec;
+    char path[256];
+    rig_script(&rig, &spec, 1, SERVER);
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_HTTP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    rig_close(&rig);
+    podnet_close(rig.podnet);
+    (void)snprintf(path, sizeof(path), "%s/pods/%s/record", rig.data_dir, rig_id(1));
+    ck_assert_int_eq(unlink(path), 0);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+    ck_assert(rig_pod(&rig, 1)->lost);
+    wait_ready(1);
+    ck_assert(can_connect(&rig_pod(&rig, 1)->status.ip, 8080));
 }
 END_TEST
 
@@ -620,6 +642,7 @@ static Suite *suite(void)
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
     tcase_add_test(c, an_adopted_pod_keeps_its_address);
+    tcase_add_test(c, a_sandbox_without_a_recorded_address_is_not_adopted);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
     tcase_add_test(c, host_network_pods_share_the_host_namespace);
     tcase_add_test(c, host_network_pods_get_the_host_hosts_file);

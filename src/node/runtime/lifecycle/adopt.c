@@ -264,11 +264,19 @@ static void adopt_missing(struct managed_pod *pod)
     managed_pod_clear(pod);
 }
 
+/* The IP is recorded before the first container starts. Without it, the previous agent may have
+ * died before it connected the sandbox to the network. */
+static bool is_attached(const struct managed_pod *pod)
+{
+    return pod->spec.host_network || pod->runtime->network.attach == NULL ||
+           address_is_set(&pod->record.ip);
+}
+
 static void resume(struct managed_pod *pod, const struct shim_pod_entry *from)
 {
     if (!pod->adopting) {
         reconcile(pod, from);
-    } else if (from != NULL && from->ready) {
+    } else if (from != NULL && from->ready && is_attached(pod)) {
         freeze_thaw_adopted(pod);
         adopt_pod(pod, from);
         pod->adopting = false;
