@@ -57,6 +57,10 @@ def append(letter):
     return lambda request: patched(add("/data/order", request["object"]["data"]["order"] + letter))
 
 
+def base_version(review):
+    return (review["request"].get("oldObject") or {}).get("metadata", {}).get("resourceVersion")
+
+
 def deny(**status):
     return {"allowed": False, "status": status}
 
@@ -102,6 +106,8 @@ class AdmissionScenario:
         # Controllers write too. kube-apiserver repeats a review after a conflict, and for the second step of a deletion.
         own = [review for review in self.reviews if (parts[0], parts[2]) ==
                (review["request"]["requestResource"]["resource"], review["request"].get("requestSubResource", ""))]
+        if method != "DELETE":  # The first attempt of kube-apiserver may start from an outdated object in its cache.
+            own = [review for review in own if base_version(review) == base_version(own[-1])]
         response["reviews"] = {review["webhook"]: review for review in reversed(own)}
         if response["code"] == 201 and "validating" in response["reviews"]:  # The comparison masks UIDs.
             uids = [body.get("metadata", {}).get("uid") for body in (response["body"], response["reviews"]["validating"]["request"]["object"])]
