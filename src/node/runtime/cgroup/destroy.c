@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <libcgroup.h>
+
 #include "freezer.h"
 #include "groups_internal.h"
 #include "kill.h"
@@ -49,9 +51,24 @@ static void remove_child(void *user, const char *name)
     walk->name[length] = 0;
 }
 
+/* Removes a cgroup and checks that it is gone, because libcgroup 2.0.2 reports success even when
+ * EMPTY_ONLY skips a populated cgroup. */
+static bool remove_by_library(const struct group_hierarchy *hierarchy, const char *name)
+{
+    char path[GROUPS_PATH_BYTES];
+    struct cgroup *group = cgroup_new_cgroup(name);
+    if (group != NULL && cgroup_add_controller(group, hierarchy->controller) != NULL)
+        (void)cgroup_delete_cgroup_ext(group, CGFLAG_DELETE_EMPTY_ONLY);
+    cgroup_free(&group);
+    snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+    return access(path, F_OK) < 0;
+}
+
 static bool remove_one(const struct group_hierarchy *hierarchy, const char *name)
 {
     char path[GROUPS_PATH_BYTES];
+    if (!hierarchy->unmanaged)
+        return remove_by_library(hierarchy, name);
     snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
     return rmdir(path) == 0 || errno == ENOENT;
 }
@@ -60,7 +77,7 @@ static void remove_below(struct remove_walk *walk)
 {
     char path[GROUPS_PATH_BYTES];
     snprintf(path, sizeof(path), "%s/%s", walk->hierarchy->mount, walk->name);
-    if (remove_one(walk->hierarchy, walk->name))
+    if (access(path, F_OK) < 0)
         return;
     groups_each_child(path, remove_child, walk);
     if (!remove_one(walk->hierarchy, walk->name))

@@ -75,8 +75,7 @@ int groups_discover(struct groups *groups, struct error *error)
 {
     int code = cgroup_init();
     if (code != 0 && code != ECGROUPNOTMOUNTED)
-        return error_set(error, ERROR_IO, "cannot find the cgroup hierarchies: %s",
-                         cgroup_strerror(code));
+        return groups_library_error(error, code, "set-up");
     void *handle = NULL;
     struct cgroup_mount_point info;
     memset(&info, 0, sizeof(info));

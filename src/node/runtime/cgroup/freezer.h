@@ -1,6 +1,6 @@
 /* Freezes and thaws the cgroup tree at `path`, in cgroup v2 (cgroup-v2.rst, "cgroup.freeze") or in
- * the v1 freezer hierarchy (cgroup-v1/freezer-subsystem.rst). The shim and any thread can call it.
- */
+ * the v1 freezer hierarchy (cgroup-v1/freezer-subsystem.rst). Does not use libcgroup, so the shim
+ * and any thread can call it. */
 #ifndef SHOAL_RUNTIME_CGROUP_FREEZER_H
 #define SHOAL_RUNTIME_CGROUP_FREEZER_H
 

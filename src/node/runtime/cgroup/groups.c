@@ -7,12 +7,30 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <libcgroup.h>
 #include <sys/stat.h>
 
 #include "base/assert.h"
 #include "common/fs.h"
 #include "groups_internal.h"
 #include "os/file.h"
+
+int groups_library_error(struct error *error, int code, const char *name)
+{
+    int errnum = code == ECGOTHER ? cgroup_get_last_errno() : 0;
+    error_set(error, ERROR_IO, "cgroup %s", name);
+    size_t used = strlen(error->message);
+    snprintf(error->message + used, sizeof(error->message) - used, ": %s",
+             errnum ? strerror(errnum) : cgroup_strerror(code));
+    error->errnum = errnum;
+    /* EBUSY: see the "no internal processes" rule in cgroups(7). */
+    if (errnum == EBUSY) {
+        used = strlen(error->message);
+        snprintf(error->message + used, sizeof(error->message) - used,
+                 " (an ancestor cgroup contains processes, which cgroup v2 forbids)");
+    }
+    return -1;
+}
 
 void groups_name(const struct groups *groups, const char *pod_id, const char *leaf,
                  char name[static GROUPS_NAME_BYTES_MAX])
@@ -28,39 +46,43 @@ void groups_shim_name(const struct groups *groups, char name[static GROUPS_NAME_
     ASSERT(chars > 0 && chars < GROUPS_NAME_BYTES_MAX);
 }
 
-/* Writes each line of the value separately, as the files of the devices controller require. */
-static int write_value(const char *directory, const struct limit_value *value, struct error *error)
+static int create_unmanaged(const struct groups *groups, const char *name, bool everywhere,
+                            struct error *error)
 {
-    char path[GROUPS_NAME_BYTES_MAX + 700];
-    snprintf(path, sizeof(path), "%s/%s", directory, value->file);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    int result = fd < 0 ? -1 : 0;
-    for (const char *line = value->text; result == 0 && *line != 0; line += strspn(line, "\n")) {
-        size_t size_bytes = strcspn(line, "\n");
-        result = fd_write_all(fd, line, size_bytes);
-        line += size_bytes;
+    for (unsigned i = 0; i < groups->hierarchies_count; i++) {
+        const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
+        char path[GROUPS_NAME_BYTES_MAX + sizeof(hierarchy->mount) + 2];
+        if (!hierarchy->unmanaged || (!everywhere && !hierarchy->used))
+            continue;
+        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+        if (fs_create_dirs(path, 0755) < 0)
+            return error_set_errno(error, errno, "cannot set up cgroup %s", path);
     }
-    fd_close(fd);
-    return result < 0 ? error_set_errno(error, errno, "cannot write %s", path) : 0;
+    return 0;
 }
 
 int groups_create(const struct groups *groups, const char *name, bool everywhere,
                   const struct limit_value *values, size_t values_count, struct error *error)
 {
-    for (unsigned i = 0; i < groups->hierarchies_count; i++) {
+    struct cgroup *group = cgroup_new_cgroup(name);
+    int code = group == NULL ? ECGFAIL : 0;
+    for (unsigned i = 0; code == 0 && i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        char path[GROUPS_NAME_BYTES_MAX + sizeof(hierarchy->mount) + 2];
-        if (!everywhere && !hierarchy->used)
+        if (hierarchy->unmanaged || (!everywhere && !hierarchy->used))
             continue;
-        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
-        if (fs_create_dirs(path, 0755) < 0)
-            return error_set_errno(error, errno, "cannot set up cgroup %s", path);
-        for (size_t j = 0; j < values_count; j++)
-            if (strcmp(values[j].controller, hierarchy->controller) == 0 &&
-                write_value(path, &values[j], error) < 0)
-                return -1;
+        struct cgroup_controller *controller = cgroup_add_controller(group, hierarchy->controller);
+        if (controller == NULL)
+            code = ECGFAIL;
+        for (size_t j = 0; code == 0 && j < values_count; j++)
+            if (strcmp(values[j].controller, hierarchy->controller) == 0)
+                code = cgroup_add_value_string(controller, values[j].file, values[j].text);
     }
-    return 0;
+    if (code == 0)
+        code = cgroup_create_cgroup(group, 1);
+    cgroup_free(&group);
+    if (code != 0)
+        return groups_library_error(error, code, name);
+    return create_unmanaged(groups, name, everywhere, error);
 }
 
 /* Initializes a v1 cpuset, which starts empty and cannot run processes. Copies each level's
@@ -120,14 +142,14 @@ static int enable_below(const char *directory, const char *controller, struct er
     return -1;
 }
 
-/* Creates the v2 cgroup `name`, and enables the controllers for its children at each level
- * (cgroup-v2.rst, "Top-down Constraint"). */
-static int enable_controllers(const struct groups *groups, const char *name, struct error *error)
+/* Enables the v2 controllers at each level (cgroup-v2.rst, "Top-down Constraint"). libcgroup 2.0.2
+ * starts one level below the root, which fails unless the root has already enabled them. */
+static int enable_controllers(const struct groups *groups, struct error *error)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         char directory[GROUPS_NAME_BYTES_MAX + 600];
-        const char *at = name;
+        const char *at = groups->pods;
         if (!hierarchy->v2 || hierarchy->unmanaged)
             continue;
         snprintf(directory, sizeof(directory), "%s", hierarchy->mount);
@@ -137,8 +159,8 @@ static int enable_controllers(const struct groups *groups, const char *name, str
             if (*at == 0)
                 break;
             at += strcspn(at, "/");
-            snprintf(directory, sizeof(directory), "%s/%.*s", hierarchy->mount, (int)(at - name),
-                     name);
+            snprintf(directory, sizeof(directory), "%s/%.*s", hierarchy->mount,
+                     (int)(at - groups->pods), groups->pods);
             at += strspn(at, "/");
             if (fs_create_dirs(directory, 0755) < 0)
                 return error_set_errno(error, errno, "cgroup %s", directory);
@@ -230,7 +252,7 @@ int groups_open(struct groups *groups, struct error *error)
         return 0;
     groups->hierarchies_count = 0;
     groups->unified[0] = '\0';
-    if (groups_discover(groups, error) < 0 || enable_controllers(groups, groups->pods, error) < 0 ||
+    if (groups_discover(groups, error) < 0 || enable_controllers(groups, error) < 0 ||
         groups_create(groups, groups->parent, true, NULL, 0, error) < 0)
         return -1;
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
@@ -258,9 +280,6 @@ int groups_create_pod(const struct groups *groups, const char *pod_id, struct er
     if (!groups->is_open)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the node's cgroups are not ready yet; retrying");
-    groups_name(groups, pod_id, NULL, name);
-    if (enable_controllers(groups, name, error) < 0)
-        return -1;
     groups_name(groups, pod_id, "_pause", name);
     return groups_create(groups, name, false, NULL, 0, error);
 }

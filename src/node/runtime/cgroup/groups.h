@@ -1,7 +1,7 @@
-/* Manages the cgroups of this node's pods under one parent, on v1, v2 or hybrid hosts. libcgroup
- * discovers the hierarchies, and is not thread-safe, so call these functions only on the runtime's
- * worker thread. Everything else uses the files directly, because libcgroup reads the mount table
- * again for every cgroup and controller.
+/* Manages the cgroups of this node's pods under one parent, on v1, v2 or hybrid hosts. Discovery,
+ * creation, settings and removal use libcgroup, which reads the mounts once and is not thread-safe,
+ * so call these functions only on the runtime's worker thread. Features that libcgroup lacks
+ * (cgroup.kill, the v2 leaf on hybrid hosts, OOM counters) use the files directly.
  *
  * Layout: PARENT/pods/<pod id>/<container>.<attempt>, PARENT/pods/<pod id>/_pause and
  * PARENT/keeper. Limits on PARENT/pods reserve capacity for the host. */
@@ -24,7 +24,7 @@ struct group_hierarchy {
     char mount[512];
     bool v2;
     bool used;      /* Pods get cgroups in this hierarchy. The shim gets one in all of them. */
-    bool unmanaged; /* A named hierarchy, or v2 without controllers. */
+    bool unmanaged; /* Not managed by libcgroup: a named hierarchy, or v2 without controllers. */
 };
 
 /* Limits for all pods together; 0 for no limit. */

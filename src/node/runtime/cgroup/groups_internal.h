@@ -10,6 +10,8 @@ int groups_discover(struct groups *groups, struct error *error);
 /* Returns the mount point of one hierarchy in use. Any will do, because each contains all of our
  * processes. */
 const char *groups_any_mount(const struct groups *groups);
+/* Converts libcgroup's `code` for cgroup `name` into `error`. Returns -1. */
+int groups_library_error(struct error *error, int code, const char *name);
 /* Creates a cgroup and writes `values`. Uses only the pod hierarchies unless `everywhere` is
  * set. */
 int groups_create(const struct groups *groups, const char *name, bool everywhere,

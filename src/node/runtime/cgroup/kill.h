@@ -1,4 +1,4 @@
-/* Kills the processes of a cgroup. The shim can call it too. */
+/* Kills the processes of a cgroup. Does not use libcgroup, so the shim can call it too. */
 #ifndef SHOAL_RUNTIME_CGROUP_KILL_H
 #define SHOAL_RUNTIME_CGROUP_KILL_H
 

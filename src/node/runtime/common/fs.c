@@ -11,25 +11,22 @@
 int fs_create_dirs(const char *path, mode_t mode)
 {
     char copy[FS_PATH_BYTES_MAX];
-    struct stat status;
     size_t length = strlen(path);
     if (length == 0 || length >= sizeof(copy)) {
         errno = ENAMETOOLONG;
         return -1;
     }
     memcpy(copy, path, length + 1);
-    /* Most parents exist, so go up from the end until one does, and then down again. */
-    char *slash = NULL;
-    int result = 0;
-    while ((result = mkdir(copy, mode)) < 0 && errno == ENOENT &&
-           (slash = strrchr(copy + 1, '/')) != NULL)
-        *slash = 0;
-    while ((result == 0 || errno == EEXIST) && strlen(copy) < length) {
-        copy[strlen(copy)] = '/';
-        result = mkdir(copy, mode);
+    for (size_t i = 1; i <= length; i++) {
+        if (copy[i] != '/' && copy[i] != 0)
+            continue;
+        char saved = copy[i];
+        copy[i] = 0;
+        if (mkdir(copy, mode) < 0 && errno != EEXIST)
+            return -1;
+        copy[i] = saved;
     }
-    if (result == 0 || errno != EEXIST)
-        return result;
+    struct stat status;
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
         errno = ENOTDIR;
         return -1;
