@@ -81,7 +81,7 @@ spec:
     - name: main
       image: shoal.example/busybox:1
       imagePullPolicy: Never
-      command: [/bin/sh, -c, 'x=$(head -c 200000000 /dev/zero | tr "\0" x); echo not reached']
+      command: [/bin/dd, if=/dev/zero, of=/dev/null, bs=200M, count=1]
       resources: {limits: {memory: 16Mi}}
 ---
 apiVersion: v1
@@ -142,7 +142,7 @@ uid=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(running 'sleep 3000
 say "ok: its root is user $uid here"
 
 mkdir /run/context
-printf 'FROM shoal.example/busybox:1\nRUN grep 4096 /sys/fs/cgroup/pids.max\nRUN head -c 200000000 /dev/zero | tail\n' >/run/context/Dockerfile
+printf 'FROM shoal.example/busybox:1\nRUN grep 4096 /sys/fs/cgroup/pids.max\nRUN dd if=/dev/zero of=/dev/null bs=200M count=1\n' >/run/context/Dockerfile
 shoal image build --memory 100Mi /run/context >/run/build.log 2>&1
 grep "^shoal: .*memory" /run/build.log || fail "a build within its limit: $(cat /run/build.log)"
 say "ok: the steps of a build share the limit of its pod"
