@@ -68,9 +68,12 @@ void buf_vprintf(struct buf *buf, const char *format, va_list arguments)
 {
     va_list again;
     va_copy(again, arguments);
-    int size = vsnprintf(NULL, 0, format, arguments);
+    char text[256]; /* Most strings fit, and are then formatted only once. */
+    int size = vsnprintf(text, sizeof(text), format, arguments);
     ASSERT(size >= 0);
-    if (reserve(buf, (size_t)size)) {
+    if ((size_t)size < sizeof(text)) {
+        buf_append(buf, text, (size_t)size);
+    } else if (reserve(buf, (size_t)size)) {
         (void)vsnprintf((char *)buf->data + buf->size_bytes, (size_t)size + 1, format, again);
         buf->size_bytes += (size_t)size;
     }

@@ -1,9 +1,13 @@
 #include "base/memory.h"
 
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
+
+/* glibc's malloc serves blocks up to this size from a cache, which calloc bypasses before 2.41. */
+#define THREAD_CACHE_BYTES_MAX 1024
 
 static size_t product(size_t count, size_t size_bytes)
 {
@@ -14,10 +18,13 @@ static size_t product(size_t count, size_t size_bytes)
 
 void *mem_alloc(size_t count, size_t size_bytes)
 {
-    void *pointer = calloc(1, product(count, size_bytes) | (size_t)(count == 0 || size_bytes == 0));
+    const size_t total_bytes = product(count, size_bytes) | (size_t)(count == 0 || size_bytes == 0);
+    const bool is_small = total_bytes <= THREAD_CACHE_BYTES_MAX;
+    /* Volatile, or the compiler would turn malloc and memset back into calloc. */
+    void *volatile pointer = is_small ? malloc(total_bytes) : calloc(1, total_bytes);
     if (pointer == NULL)
         panic(__FILE__, __LINE__, "out of memory");
-    return pointer;
+    return is_small ? memset(pointer, 0, total_bytes) : pointer;
 }
 
 void *mem_realloc(void *pointer, size_t count, size_t size_bytes)
