@@ -46,7 +46,16 @@ static void expect_same(struct bytes slice, const json_t *json)
     for (size_t i = 0; i < COUNT(keys); i++) {
         expect_same(slice_member(slice, keys[i]), json_object_get(json, keys[i]));
         expect_same(slice_item(slice, i), json_array_get(json, i));
+        ck_assert_ptr_eq(slice_member(slice_from_member(slice, keys[i]), "a").data,
+                         slice_member(slice_member(slice, keys[i]), "a").data);
     }
+    struct slice_cursor cursor = {.object = slice};
+    size_t members_count = 0;
+    for (; slice_next_member(&cursor); members_count++)
+        ck_assert_ptr_nonnull(
+            json_object_getn(json, (const char *)cursor.key.data, cursor.key.size_bytes));
+    ck_assert_uint_eq(members_count, json_object_size(json));
+    ck_assert(members_count == 0 || cursor.offset == slice.size_bytes - 1);
 }
 
 START_TEST(slices_match_the_parser)

@@ -254,6 +254,17 @@ static void pump(void *state)
         end(list_response);
 }
 
+/* Starting a slice has a cost of its own, so it waits until there is time for more than one item.
+ */
+static void on_writable(void *state)
+{
+    struct list_response *list_response = state;
+    if (work_has_budget(list_response->connection->api))
+        pump(list_response);
+    else
+        work_later(list_response->connection->api, &list_response->work);
+}
+
 /* A list that fails after its first chunk can only be cut off. */
 static void resume(void *state, const char *failure)
 {
@@ -325,8 +336,8 @@ static void put_list(struct api_connection *connection, const struct resource_pa
         mem_strdup(path->namespace_name);
     list_response->path.name = list_response->name =
         path->name != NULL ? mem_strdup(path->name) : NULL;
-    connection->pending =
-        (struct pending){.state = list_response, .cancel = list_response_free, .writable = pump};
+    connection->pending = (struct pending){
+        .state = list_response, .cancel = list_response_free, .writable = on_writable};
     /* A user who lists one name may not be allowed to learn about others. */
     if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL &&
         access_attrs_of(&connection->request).name[0] == '\0')

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "api/vault.h"
+#include "base/bytes.h"
 #include "custom/custom.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
@@ -252,21 +253,31 @@ static bool has_computed_fields(const struct core_object *object,
            hooks->complete != NULL || model_has_implied(kind) || status_is_writable(kind);
 }
 
+static bool is_set_by_server(struct bytes field)
+{
+    static const char *const fields[] = {"uid", "resourceVersion", "generation",
+                                         "creationTimestamp", "deletionTimestamp"};
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        if (bytes_equal_string(field, fields[i]))
+            return true;
+    return false;
+}
+
 /* Returns the metadata of a body that has its kind and none of the fields that the server sets.
  * Returns nothing for any other body. */
 static struct bytes usual_metadata(struct bytes body, const struct model_kind_info *kind)
 {
-    static const char *const added[] = {"uid", "resourceVersion", "generation", "creationTimestamp",
-                                        "deletionTimestamp"};
     char api_version[64], name[64];
-    struct bytes metadata = slice_member(body, "metadata");
-    bool usual = metadata.size_bytes > 2 && metadata.data[0] == '{' &&
-                 slice_text(slice_member(body, "apiVersion"), api_version, sizeof(api_version)) &&
+    struct slice_cursor cursor = {.object = slice_from_member(body, "metadata")};
+    bool usual = slice_text(slice_member(body, "apiVersion"), api_version, sizeof(api_version)) &&
                  slice_text(slice_member(body, "kind"), name, sizeof(name)) &&
                  strcmp(api_version, kind->api_version) == 0 && strcmp(name, kind->name) == 0;
-    for (size_t i = 0; usual && i < sizeof(added) / sizeof(added[0]); i++)
-        usual = slice_member(metadata, added[i]).size_bytes == 0;
-    return usual ? metadata : (struct bytes){.data = NULL};
+    while (usual && slice_next_member(&cursor))
+        usual = !is_set_by_server(cursor.key);
+    usual = usual && cursor.offset > 0 && cursor.offset < cursor.object.size_bytes &&
+            cursor.object.data[cursor.offset] == '}';
+    return usual ? (struct bytes){cursor.object.data, cursor.offset + 1}
+                 : (struct bytes){.data = NULL};
 }
 
 struct bytes present_head(struct api *api, const struct core_object *object,

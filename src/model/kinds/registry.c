@@ -245,7 +245,8 @@ const struct model_kind_info *model_key_kind(const char *text)
     size_t group_chars = text[resource_chars] == '.' ? strcspn(text + resource_chars + 1, "/") : 0;
     const char *group = text + resource_chars + (group_chars > 0);
     for (size_t i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
-        if (strncmp(kinds[i]->plural, text, resource_chars) == 0 &&
+        if (kinds[i]->plural[0] == text[0] && /* Avoids most of the calls. */
+            strncmp(kinds[i]->plural, text, resource_chars) == 0 &&
             kinds[i]->plural[resource_chars] == '\0' &&
             strncmp(kinds[i]->group, group, group_chars) == 0 &&
             kinds[i]->group[group_chars] == '\0')

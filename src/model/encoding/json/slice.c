@@ -40,24 +40,53 @@ static bool has_at(struct bytes text, size_t at, char c)
     return at < text.size_bytes && text.data[at] == (uint8_t)c;
 }
 
+/* Reads the next key, and moves to the start of its value. */
+static bool next_key(struct slice_cursor *cursor)
+{
+    const struct bytes object = cursor->object;
+    const size_t at = cursor->offset;
+    if (!has_at(object, at, at == 0 ? '{' : ',') || !has_at(object, at + 1, '"'))
+        return false;
+    size_t colon = skip_string(object, at + 1);
+    if (!has_at(object, colon, ':'))
+        return false;
+    cursor->key = (struct bytes){object.data + at + 2, colon - at - 3};
+    cursor->offset = colon + 1;
+    return true;
+}
+
+static void skip_value(struct slice_cursor *cursor)
+{
+    cursor->offset += value_at(cursor->object, cursor->offset).size_bytes;
+}
+
+bool slice_next_member(struct slice_cursor *cursor)
+{
+    if (!next_key(cursor))
+        return false;
+    skip_value(cursor);
+    return true;
+}
+
+struct bytes slice_from_member(struct bytes object, const char *key)
+{
+    const size_t key_bytes = strlen(key);
+    for (struct slice_cursor cursor = {.object = object}; next_key(&cursor); skip_value(&cursor))
+        if (cursor.key.size_bytes == key_bytes && memcmp(cursor.key.data, key, key_bytes) == 0)
+            return (struct bytes){object.data + cursor.offset, object.size_bytes - cursor.offset};
+    return (struct bytes){.data = NULL};
+}
+
 struct bytes slice_member(struct bytes object, const char *key)
 {
-    size_t key_bytes = strlen(key);
-    for (size_t at = 0; has_at(object, at, at == 0 ? '{' : ',') && has_at(object, at + 1, '"');) {
-        size_t colon = skip_string(object, at + 1);
-        if (!has_at(object, colon, ':'))
-            break;
-        struct bytes value = value_at(object, colon + 1);
-        if (colon == at + key_bytes + 3 && memcmp(object.data + at + 2, key, key_bytes) == 0)
-            return value;
-        at = colon + 1 + value.size_bytes;
-    }
-    return (struct bytes){.data = NULL};
+    struct bytes rest = slice_from_member(object, key);
+    return rest.data != NULL ? value_at(rest, 0) : rest;
 }
 
 struct bytes slice_annotation(struct bytes canonical, const char *name)
 {
-    return slice_member(slice_member(slice_member(canonical, "metadata"), "annotations"), name);
+    return slice_member(slice_from_member(slice_from_member(canonical, "metadata"), "annotations"),
+                        name);
 }
 
 struct bytes slice_item(struct bytes list, size_t index)

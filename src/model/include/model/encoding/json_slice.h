@@ -14,6 +14,19 @@
 
 /* Returns a member of an object. `key` must not need JSON escaping. */
 struct bytes slice_member(struct bytes object, const char *key);
+/* Returns the text from the start of a member's value to the end of `object`, without scanning the
+ * value. Use the result only as the `object` of another call. */
+struct bytes slice_from_member(struct bytes object, const char *key);
+
+/* A position in an object. To start, set only `object`. */
+struct slice_cursor {
+    struct bytes object;
+    struct bytes key; /* Of the current member, without quotes and still escaped. */
+    size_t offset;    /* Of the byte after the current member. */
+};
+/* Moves to the next member. Returns false if there is none. */
+bool slice_next_member(struct slice_cursor *cursor);
+
 /* Returns the value of the annotation `name`. `canonical` is a whole Kubernetes object. */
 struct bytes slice_annotation(struct bytes canonical, const char *name);
 /* Returns item `index` of a list. */
