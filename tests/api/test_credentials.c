@@ -354,6 +354,43 @@ START_TEST(a_revoked_or_expired_credential_is_rejected_and_its_watches_close)
 }
 END_TEST
 
+/* The API proxy reuses a channel until a response announces that it closes. */
+START_TEST(a_reused_channel_closes_when_its_credential_is_revoked)
+{
+    static const char *const urls[] = {PODS, "/healthz"}, *const statuses[] = {" 401 ", " 200 "};
+    char token[65], header[200];
+    struct rig_connection channel;
+    give("bob", "view", "", token);
+    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", token);
+    rig_connect_as(&rig, &channel, RIG_GUARDED);
+    put_request(&channel, "GET", "/api", header, "");
+    again("DELETE", ACCESS "/bob", NULL, 200);
+    ck_assert(!channel.close_asked && !channel.aborted);
+    buf_clear(&channel.output);
+    put_request(&channel, "GET", urls[_i], header, "");
+    ck_assert_ptr_nonnull(strstr(buf_text(&channel.output), statuses[_i]));
+    ck_assert_ptr_nonnull(strstr(buf_text(&channel.output), "Connection: close\r\n"));
+    ck_assert(channel.close_asked);
+    rig_hang_up(&channel);
+}
+END_TEST
+
+START_TEST(a_response_before_the_end_of_the_body_announces_the_close)
+{
+    char token[65], request[256];
+    struct rig_connection channel;
+    give("bob", "view", "", token);
+    (void)snprintf(
+        request, sizeof(request),
+        "POST " PODS " HTTP/1.1\r\nAuthorization: Bearer %s0\r\nContent-Length: 9\r\n\r\n", token);
+    rig_connect_as(&rig, &channel, RIG_GUARDED);
+    rig_put(&channel, request, strlen(request));
+    ck_assert_ptr_nonnull(strstr(buf_text(&channel.output), "Connection: close\r\n"));
+    ck_assert(channel.close_asked);
+    rig_hang_up(&channel);
+}
+END_TEST
+
 START_TEST(credentials_are_listed_without_their_secrets)
 {
     char token[65];
@@ -522,6 +559,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, anonymous_clients_get_only_health_and_version);
     tcase_add_test(tcase, roles_are_enforced_on_every_path);
+    tcase_add_loop_test(tcase, a_reused_channel_closes_when_its_credential_is_revoked, 0, 2);
+    tcase_add_test(tcase, a_response_before_the_end_of_the_body_announces_the_close);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);
     tcase_add_test(tcase, rejections_are_worded_as_in_kubernetes);
     tcase_add_loop_test(tcase, edit_role_cannot_create_privileged_pods, 0,

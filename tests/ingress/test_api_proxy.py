@@ -31,8 +31,8 @@ def request(path, headers=b"", method=b"GET"):
     return method + b" " + path + b" HTTP/1.1\r\nHost: x\r\n" + headers + b"\r\n"
 
 
-def response(status, body=b""):
-    return b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)
+def response(status, body=b"", headers=b""):
+    return b"HTTP/1.1 %d X\r\n%sContent-Length: %d\r\n\r\n%s" % (status, headers, len(body), body)
 
 
 def read_head(link):
@@ -109,13 +109,18 @@ class ApiProxy(unittest.TestCase):
             if head := read_head(channel):
                 return channel, head
 
-    def authenticate(self, link):
-        link.sendall(request(b"/api", TOKEN))
+    def exchange(self, link, headers=TOKEN, reply=CONTINUE + response(200)):
+        """Sends a request that must arrive on a new channel, and returns that channel."""
+        link.sendall(request(b"/api", headers))
         channel, head = self.accept()
-        self.assertIn(TOKEN, head)
-        channel.sendall(CONTINUE + response(200))
+        self.assertIn(headers, head)
+        channel.sendall(reply)
         self.assertIn(b" 200 ", read_head(link))
-        self.assertEqual(channel.recv(1), b"", "a channel carries one request")
+        return channel
+
+    def authenticate(self, link):
+        channel = self.exchange(link, reply=CONTINUE + response(200, headers=b"Connection: close\r\n"))
+        self.assertEqual(channel.recv(1), b"")
 
     def curl(self, *arguments):
         return self.enterContext(subprocess.Popen(
@@ -158,6 +163,37 @@ class ApiProxy(unittest.TestCase):
         self.assertEqual(channel.recv(2), b"ab")
         channel.sendall(response(201))
         self.assertEqual(curl.stdout.read(), b" 201 2")
+
+    def test_a_channel_is_reused_until_it_is_idle(self):
+        link = self.connect()
+        link.sendall(request(b"/api", TOKEN) + request(b"/a", TOKEN + b"Content-Length: 2\r\n", b"PUT") + b"ab")
+        channel, _ = self.accept()
+        channel.sendall(CONTINUE + response(200))
+        self.assertNotIn(b"Expect", read_head(channel))
+        self.assertEqual(channel.recv(2), b"ab")
+        channel.sendall(response(201))
+        self.assertIn(b" 200 ", read_head(link))
+        self.assertIn(b" 201 ", read_head(link))
+        self.assertEqual(channel.recv(1), b"")
+
+    def test_a_channel_serves_one_connection_and_one_user(self):
+        link = self.connect()
+        for headers in (TOKEN, b"", b"Authorization: Bearer other\r\n", TOKEN * 2, TOKEN + b"Impersonate-User: a\r\n",
+                        TOKEN + b"Impersonate-Group: a\r\n"):
+            self.exchange(link, headers)
+        for _ in range(40):  # A new connection may get the memory of a closed one.
+            with self.connect() as other:
+                self.exchange(other)
+
+    def test_a_channel_is_not_reused_without_authentication_or_after_stray_bytes(self):
+        link = self.connect()
+        self.exchange(link, reply=response(200))
+        self.exchange(link, reply=CONTINUE + response(200) + response(500))
+        channel = self.exchange(link)
+        with contextlib.suppress(ConnectionError):
+            channel.sendall(response(500))
+            self.assertEqual(channel.recv(1), b"")
+        self.exchange(link)
 
     def test_malformed_requests_stop_at_the_proxy(self):
         for headers in b"A: b\nC: d\r\n", b"A : b\r\n", b"Content-Length: 1\r\nTransfer-Encoding: chunked\r\n":

@@ -178,18 +178,21 @@ static void end_request(struct api_connection *connection)
         limits_route(connection);
 }
 
-/* Starts a request once its headers are read. An unauthenticated request gets an immediate response
- * that closes the connection; its body is never read. Only an authenticated request gets "100
- * Continue", which the API proxy relies on (docs/adr/0055). */
+/* Starts a request once its headers are read. An unauthenticated request gets an immediate
+ * response, and its body is never read. Only an authenticated request gets "100 Continue", which
+ * the API proxy relies on (docs/adr/0055). */
 static void begin_request(struct api_connection *connection, bool expects_continue)
 {
     static const char proceed[] = "HTTP/1.1 100 Continue\r\n\r\n";
     connection->busy_since_boot_ms =
         connection->api->host.now(connection->api->host.context).boot_ms;
     limits_enter(connection, PHASE_BODY);
+    const bool was_authenticated = connection->user.role != ACCESS_NOBODY;
     access_authenticate(connection);
     if (connection->transport.needs_auth && connection->user.role == ACCESS_NOBODY) {
-        connection->request.keep_alive = connection->request.keep_alive && connection->body.done;
+        /* The API proxy must not keep a channel whose credentials were revoked. */
+        if (was_authenticated)
+            connection->request.keep_alive = false;
         end_request(connection);
         return;
     }

@@ -146,7 +146,9 @@ bool limits_admit(const struct api_connection *connection)
     size_t own_count = 0, all_count = 0;
     for (const struct api_connection *other = connection->api->connections; other != NULL;
          other = other->next) {
-        if (!is_tenant(other))
+        /* The API proxy limits its idle channels. */
+        if (!is_tenant(other) || (other->transport.needs_auth && other->phase == PHASE_IDLE &&
+                                  !other->closing && queued_bytes(other) == 0))
             continue;
         struct bytes name = tenant_of(&other->user);
         own_count += bytes_equal(name, tenant);

@@ -12,6 +12,8 @@
 /* Limits on added response headers, so that the API proxy and the CLI can parse the response. */
 #define EXTRA_HEADERS_BYTES_MAX (HTTP1_HEAD_BYTES_MAX / 2)
 #define EXTRA_HEADERS_MAX       80
+/* Up to this size, copying a body is cheaper than a second write. */
+#define SMALL_BODY_BYTES_MAX ((size_t)32 << 10)
 
 static void put(struct api_connection *connection, const struct buf *data)
 {
@@ -42,23 +44,30 @@ void respond_header(struct api_connection *connection, const char *name, const c
     buf_append_text(headers, "\r\n");
 }
 
-static void put_head(struct api_connection *connection, int status, const char *content_type,
-                     const char *length)
+/* Sends the head and `body`. A small response takes one write, which wakes the client only once. */
+static void put_response(struct api_connection *connection, int status, const char *content_type,
+                         const char *length, struct bytes body)
 {
-    struct buf head = BUF_INIT;
-    buf_printf(&head, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s%s\r\n", status,
+    struct request *request = &connection->request;
+    struct buf text = BUF_INIT;
+    const bool is_small = body.size_bytes <= SMALL_BODY_BYTES_MAX;
+    /* After an early response, the rest of the body must not be read as the next request. */
+    request->keep_alive = request->keep_alive && connection->body.done;
+    buf_printf(&text, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s%s\r\n", status,
                http1_reason((unsigned)status), content_type, length,
-               buf_text(&connection->warnings),
-               connection->request.keep_alive ? "" : "Connection: close\r\n");
+               buf_text(&connection->warnings), request->keep_alive ? "" : "Connection: close\r\n");
     buf_clear(&connection->warnings);
-    put(connection, &head);
-    buf_fini(&head);
+    if (is_small)
+        buf_append(&text, body.data, body.size_bytes);
+    put(connection, &text);
+    if (!is_small)
+        connection_send(connection, body);
+    buf_fini(&text);
 }
 
 /* Completes the request, then starts the next one or closes the connection. */
 static void finish(struct api_connection *connection)
 {
-    /* After an early response, the rest of the body must not be read as the next request. */
     bool keep_alive = connection->request.keep_alive && connection->body.done;
     connection->pending = (struct pending){.state = NULL};
     request_clear(&connection->request);
@@ -76,9 +85,9 @@ void respond(struct api_connection *connection, int status, const char *content_
 {
     char length[64];
     (void)snprintf(length, sizeof(length), "Content-Length: %zu\r\n", body.size_bytes);
-    put_head(connection, status, content_type, length);
-    if (connection->request.method != HTTP1_HEAD)
-        connection_send(connection, body);
+    if (connection->request.method == HTTP1_HEAD)
+        body.size_bytes = 0;
+    put_response(connection, status, content_type, length, body);
     finish(connection);
 }
 
@@ -117,7 +126,8 @@ void respond_success(struct api_connection *connection)
 void respond_begin(struct api_connection *connection, int status, const char *content_type)
 {
     connection->chunked = true;
-    put_head(connection, status, content_type, "Transfer-Encoding: chunked\r\n");
+    put_response(connection, status, content_type, "Transfer-Encoding: chunked\r\n",
+                 (struct bytes){.data = NULL});
 }
 
 void respond_chunk(struct api_connection *connection, struct bytes data)

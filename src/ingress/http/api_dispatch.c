@@ -32,6 +32,7 @@ struct dispatch {
     struct http *http;
     int control_fd;
     struct anon_pool pool;
+    struct idle_channels idle;
     size_t connections_count;
     /* Requests waiting for a channel, from authenticated and unauthenticated connections. */
     struct request_queue authenticated, pooled;
@@ -69,6 +70,7 @@ static void on_closed(struct stream_owner *owner)
 {
     struct connection *connection = (struct connection *)(void *)owner;
     anon_pool_remove(&connection->dispatch->pool, &connection->member);
+    idle_channels_close(&connection->dispatch->idle, owner);
     connection->dispatch->connections_count--;
     mem_free(connection);
 }
@@ -143,23 +145,34 @@ static void leave_slot(struct downstream *client)
     request_channels(dispatch);
 }
 
-void dispatch_begin(struct downstream *client)
+static void enqueue(struct downstream *client)
 {
     struct dispatch *dispatch = client->http->dispatch;
     bool pooled = connection_of(client->stream)->member.weight > 0;
     client->sent.size_bytes -= 2; /* Reopen the head by removing its final empty line. */
     buf_append_text(&client->sent, "Expect: 100-continue\r\n\r\n");
-    client->state = CLIENT_CONNECT;
-    client->deadline_ms = UINT64_MAX;
-    client->target = &dispatch->target;
-    client->idempotent = false; /* API requests are never retried. */
-    client->unverified = true;
     if (!client->request_body.done)
         stream_pause(client->stream);
     client->queue = pooled ? &dispatch->pooled : &dispatch->authenticated;
     TAILQ_INSERT_TAIL(&client->queue->clients, client, in_queue);
     client->queue->count++;
     request_channels(dispatch);
+}
+
+void dispatch_begin(struct downstream *client, const struct http1_head *head)
+{
+    struct dispatch *dispatch = client->http->dispatch;
+    client->state = CLIENT_CONNECT;
+    client->deadline_ms = UINT64_MAX;
+    client->target = &dispatch->target;
+    client->idempotent = false; /* API requests are never retried. */
+    client->channel_user = channel_user_of(stream_owner(client->stream), head);
+    struct stream *channel = idle_channels_take(&dispatch->idle, &client->channel_user);
+    client->unverified = channel == NULL;
+    if (channel != NULL)
+        exchange_attach(client, channel);
+    else
+        enqueue(client);
 }
 
 /* Picks the next request, alternating between the queues, so that authenticated clients do not
@@ -189,7 +202,7 @@ void dispatch_take_channel(struct dispatch *dispatch, int fd)
         client->holds_slot = client->queue == &dispatch->pooled;
         dispatch->unverified_count += client->holds_slot;
         leave_queue(client);
-        exchange_attach(client, fd);
+        exchange_attach(client, stream_open(dispatch->http->loop, fd, &(struct stream_events){0}));
     }
     request_channels(dispatch);
 }
@@ -207,11 +220,14 @@ void dispatch_verified(struct downstream *client, bool authenticated)
     }
 }
 
-void dispatch_end(struct downstream *client)
+void dispatch_end(struct downstream *client, bool finished)
 {
     leave_queue(client);
     leave_slot(client);
-    stream_close(client->upstream);
+    if (finished && !client->unverified && !client->upgrades)
+        idle_channels_put(&client->http->dispatch->idle, &client->channel_user, client->upstream);
+    else
+        stream_close(client->upstream);
     client->upstream = NULL;
     client->target = NULL;
 }
@@ -221,5 +237,6 @@ void dispatch_sweep(struct dispatch *dispatch)
     struct anon_pool_member *victim;
     while ((victim = anon_pool_surplus(&dispatch->pool, uv_now(dispatch->http->loop))) != NULL)
         evict(victim);
+    idle_channels_sweep(&dispatch->idle);
     request_channels(dispatch);
 }

@@ -257,7 +257,7 @@ static void route_request(struct downstream *client, const struct http1_head *he
         buf_append(&client->input, input.data + head->size_bytes,
                    input.size_bytes - head->size_bytes);
     if (http->dispatch != NULL)
-        dispatch_begin(client);
+        dispatch_begin(client, head);
     else if (challenge != NULL)
         respond_to_challenge(client, challenge);
     else if (is_evasive)

@@ -88,7 +88,7 @@ static void mirror(struct downstream *client)
 void exchange_end(struct downstream *client, bool finished)
 {
     if (client->http->dispatch != NULL)
-        dispatch_end(client);
+        dispatch_end(client, finished);
     leave_pod(client, finished);
     access_control_end(client);
     if (client->target == NULL)
@@ -167,11 +167,14 @@ static void send_request(struct downstream *client)
     client->state = CLIENT_EXCHANGE;
     client->was_sent = true;
     renew_deadline(client);
-    stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
+    struct stream *upstream = client->upstream; /* `send_body` may free the client. */
+    stream_cork(upstream);
+    stream_write(upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
     forget_sent(client);
     stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
     if (!client->unverified)
         send_body(client);
+    stream_uncork(upstream);
 }
 
 /* Chooses a pod, falling back to the main version if the canary has no usable pod. */
@@ -224,10 +227,11 @@ void exchange_begin(struct downstream *client)
     client->deadline_ms = now_ms(client) + CONNECT_MS;
 }
 
-void exchange_attach(struct downstream *client, int fd)
+void exchange_attach(struct downstream *client, struct stream *channel)
 {
     const struct stream_events events = events_of(client);
-    client->upstream = stream_open(client->http->loop, fd, &events);
+    client->upstream = channel;
+    stream_set_events(channel, &events);
     send_request(client);
 }
 
@@ -372,6 +376,8 @@ static void take_response(struct downstream *client)
                            : client->is_1_0 ? HTTP1_KEEP_ALIVE
                                             : HTTP1_PERSIST,
                            &out);
+    struct stream *connection = client->connection; /* `pass_body` may free the client. */
+    stream_cork(connection);
     stream_write(client->stream, (struct bytes){out.data, out.size_bytes});
     buf_fini(&out);
     response = client->response;
@@ -383,6 +389,7 @@ static void take_response(struct downstream *client)
     } else {
         pass_body(client, rest);
     }
+    stream_uncork(connection);
     buf_fini(&response);
 }
 

@@ -11,6 +11,7 @@
 
 #include <bsd/sys/queue.h>
 
+#include "api_channels.h"
 #include "backends.h"
 #include "base/cidr.h"
 #include "base/tree.h"
@@ -140,6 +141,7 @@ struct downstream {
     char *realm;              /* For the response if that password is wrong. */
 
     /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
+    struct channel_user channel_user;
     TAILQ_ENTRY(downstream) in_queue;
     struct request_queue *queue; /* The queue in which the request waits for a channel, or NULL. */
     bool unverified;             /* The body is held until the agent accepts the credentials. */
@@ -286,8 +288,8 @@ void mirror_request(const struct downstream *client, struct target *version);
 void exchange_choose(struct downstream *client, struct target *version);
 /* Starts the request. Its head is in `sent`, and the start of its body is in `input`. */
 void exchange_begin(struct downstream *client);
-/* Sends the request over the channel `fd` instead of to a pod. Takes the descriptor. */
-void exchange_attach(struct downstream *client, int fd);
+/* Sends the request over a channel to the agent instead of to a pod. Takes the channel. */
+void exchange_attach(struct downstream *client, struct stream *channel);
 /* Forwards more body or tunnel data. */
 void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);

@@ -50,6 +50,7 @@ void stream_close(struct stream *stream)
 {
     if (stream == NULL || stream->closed)
         return;
+    stream_uncork(stream);
     stream->closed = true;
     if (stream->accepted)
         stream_untrack(stream);
@@ -142,7 +143,7 @@ static void flush_tls(struct stream *stream)
         SSL_set0_wbio(stream->ssl, bio_new());
 }
 
-void stream_write(struct stream *stream, struct bytes data)
+static void write_now(struct stream *stream, struct bytes data)
 {
     if (stream->closed || data.size_bytes == 0)
         return;
@@ -160,6 +161,32 @@ void stream_write(struct stream *stream, struct bytes data)
     (void)SSL_write_ex(stream->ssl, data.data, data.size_bytes, &written_bytes);
     flush_tls(stream);
     charge_tls(stream, before_bytes);
+}
+
+void stream_cork(struct stream *stream)
+{
+    if (stream != NULL)
+        stream->is_corked = stream->part == NULL;
+}
+
+void stream_uncork(struct stream *stream)
+{
+    if (stream == NULL || !stream->is_corked)
+        return;
+    stream->is_corked = false;
+    write_now(stream, (struct bytes){stream->corked.data, stream->corked.size_bytes});
+    buf_fini(&stream->corked);
+}
+
+void stream_write(struct stream *stream, struct bytes data)
+{
+    /* The limit keeps the result of `stream_is_full` about right. */
+    if (stream->is_corked && stream->corked.size_bytes + data.size_bytes <= FULL_BYTES) {
+        buf_append(&stream->corked, data.data, data.size_bytes);
+        return;
+    }
+    stream_uncork(stream);
+    write_now(stream, data);
 }
 
 bool stream_is_full(const struct stream *stream)
@@ -273,6 +300,7 @@ void stream_finish(struct stream *stream)
 {
     if (stream->closed || stream->finishing)
         return;
+    stream_uncork(stream);
     stream->finishing = true;
     stream->events = (struct stream_events){0};
     if (stream->part != NULL) {

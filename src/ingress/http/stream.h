@@ -38,6 +38,11 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
 void stream_set_events(struct stream *stream, const struct stream_events *events);
 
 void stream_write(struct stream *stream, struct bytes data);
+/* Small writes between these two calls share one TLS record and one system call. Make both calls in
+ * the same event loop callback; the stream may be closed in between. They ignore NULL and virtual
+ * streams. */
+void stream_cork(struct stream *stream);
+void stream_uncork(struct stream *stream);
 /* Returns true if output is backed up because the peer is slow. */
 bool stream_is_full(const struct stream *stream);
 /* Returns the number of streams in this process with output that the kernel has not accepted

@@ -23,6 +23,8 @@ struct stream {
     SSL *ssl;                   /* May be NULL. */
     int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
     int timeout_ms;
+    bool is_corked;
+    struct buf corked; /* Output that waits for `stream_uncork`. */
     size_t unsent_bytes, writes_count, read_bytes_max;
     /* Only for accepted streams: */
     bool accepted;
