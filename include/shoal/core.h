@@ -35,7 +35,7 @@ enum core_profile {
 };
 
 /* The version of the wire schema that this build implements (proto/README.md, section 5). */
-#define CORE_SCHEMA 11
+#define CORE_SCHEMA 12
 
 #define CORE_SEEDS_MAX          32
 #define CORE_PRESSURE_BYTES_MAX 160
@@ -218,7 +218,8 @@ enum core_ack {
     CORE_ACK_MAJORITY,
     CORE_ACK_ALL, /* A majority, and every live member. */
     /* The write is on this node's disk and visible on every live member, so that clients can read
-     * it on any node. After `ack_timeout_ms`, this node's disk alone is enough. */
+     * it on any node. After `ack_timeout_ms`, this node's disk alone is enough. A write with
+     * CORE_COMMIT_LOCAL also waits that long for the disks of the live members. */
     CORE_ACK_SHOWN,
 };
 #define CORE_ACK_TIMEOUT_MS 10000

@@ -14,6 +14,7 @@
 #include "crash_quarantine.h"
 #include "problems.h"
 #include "seal/random.h"
+#include "shoal/durability.h"
 #include "state_internal.h"
 #include "step.h"
 #include "submit.h"
@@ -21,8 +22,6 @@
 
 /* Delay before a batch is retried after a failed commit, such as on a full disk. */
 #define COMMIT_RETRY_MS 1000
-/* How long changes to peers' member records are batched before a commit. Nothing waits for them. */
-#define COMMIT_GATHER_MS 100
 /* Large commits are slow, so the retry delay grows by COMMIT_RETRY_MS for every RETRY_BYTES in the
  * batch. */
 #define RETRY_BYTES ((size_t)64 << 20)
@@ -31,6 +30,14 @@ static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
     [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_ASSIGNMENT] = DISK_ASSIGNMENTS,
     [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_META] = DISK_META,
+};
+
+/* How long a change may wait for others to share its commit, unless the core is waiting for it.
+ * Objects that nothing waits for come from peers (docs/adr/0127). */
+static const uint64_t gather_ms_by_table[sizeof(disk_tables) / sizeof(disk_tables[0])] = {
+    [EFFECT_TABLE_MEMBER] = 100,
+    [EFFECT_TABLE_OBJECT] = 10,
+    [EFFECT_TABLE_HISTORY] = 10,
 };
 
 /* ---- Identity */
@@ -149,6 +156,22 @@ int state_restore(struct agent *agent, struct error *error)
     return 0;
 }
 
+static void on_gathered(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    agent->state->filling_urgent = true;
+    state_commit(agent);
+}
+
+static void commit_within(struct agent *agent, uint64_t delay_ms)
+{
+    uv_timer_t *timer = &agent->state->commit_gather;
+    if (delay_ms == 0 || agent->closing)
+        agent->state->filling_urgent = true;
+    else if (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms)
+        (void)uv_timer_start(timer, on_gathered, delay_ms, 0);
+}
+
 void state_persist(struct agent *agent, const struct effect *effect)
 {
     if (effect->table == EFFECT_TABLE_KEYS) {
@@ -161,8 +184,8 @@ void state_persist(struct agent *agent, const struct effect *effect)
         disk_batch_delete(agent->state->filling, disk_tables[effect->table], effect->key);
     }
     agent->state->filling_sequence = effect->sequence;
-    agent->state->filling_urgent =
-        agent->state->filling_urgent || effect->table != EFFECT_TABLE_MEMBER;
+    commit_within(agent,
+                  effect->table == EFFECT_TABLE_KEYS ? 0 : gather_ms_by_table[effect->table]);
 }
 
 void state_put_meta(struct agent *agent, const char *key, const char *value)
@@ -265,25 +288,14 @@ static void start_commit(struct agent *agent)
            0);
 }
 
-static void on_gathered(uv_timer_t *timer)
-{
-    struct agent *agent = timer->data;
-    agent->state->filling_urgent = true;
-    state_commit(agent);
-}
-
-/* Commits pending changes. Member records arrive in bursts and need not be durable, so their commit
- * is delayed. */
 void state_commit(struct agent *agent)
 {
     if (agent->state->committing || (disk_batch_count(agent->state->filling) == 0 &&
                                      agent->state->filling_ring.size_bytes == 0))
         return;
-    if (!agent->state->filling_urgent && !agent->closing) {
-        if (!uv_is_active((uv_handle_t *)&agent->state->commit_gather))
-            (void)uv_timer_start(&agent->state->commit_gather, on_gathered, COMMIT_GATHER_MS, 0);
+    if (!agent->state->filling_urgent && !agent->closing &&
+        !core_awaits_objects_on_disk(agent->core))
         return;
-    }
     agent->state->filling_urgent = false;
     (void)uv_timer_stop(&agent->state->commit_gather);
     struct disk_batch *batch = agent->state->filling;

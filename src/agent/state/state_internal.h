@@ -10,7 +10,7 @@ struct state {
     /* Key rings to write to the ring file; empty if unchanged. */
     struct buf filling_ring, writing_ring;
     uint64_t filling_sequence, writing_sequence;
-    /* The batch has changes other than member records, so it is committed without delay. */
+    /* The batch has a change that may not wait any longer. */
     bool filling_urgent;
     bool committing;
     struct error disk_error; /* ERROR_NONE if the last commit succeeded. */

@@ -218,7 +218,8 @@ struct core {
 
     uint64_t persist_sequence;
     uint64_t persisted_sequence;
-    boot_ms_t disk_moved_boot_ms; /* When the disk was last idle or completed a write. */
+    uint64_t controller_write_sequence; /* Of the last object that a controller wrote. */
+    boot_ms_t disk_moved_boot_ms;       /* When the disk was last idle or completed a write. */
     struct pending_reply *replies;
     size_t replies_count, replies_capacity;
     struct ack *acks; /* Replies that wait for other nodes' disks. */
@@ -557,6 +558,9 @@ bool acks_full(const struct core *core);
 void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
               const struct buf *record);
 /* Sends due queries and replies, and handles timeouts. Runs after every step. */
+/* Omits the query to `node` if the request needs only its memory. The caller must hold back the
+ * reply until that node has the write. */
+void acks_skip_query(struct core *core, uint64_t request, uint64_t node);
 void acks_settle(struct core *core);
 boot_ms_t acks_deadline(const struct core *core);
 void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_query *query);

@@ -7,6 +7,7 @@
 #include "model/object/revision.h"
 #include "model/object/status_register.h"
 #include "pod_objects.h"
+#include "shoal/durability.h"
 #include "writes/deletion_scope.h"
 
 /* ---- Inputs and outputs of the controllers */
@@ -152,6 +153,7 @@ static bool write_object(void *context, const struct control_write *write)
     record_changed(core, &change);
     if (write->by_name)
         deletion_scope_discard_duplicates(core, write->key, uid, core_hlc(core));
+    core->controller_write_sequence = core->persist_sequence;
     /* A write that changes nothing wakes no workload, which could queue the same write again. */
     if (change.verdict != STORE_DUPLICATE)
         control_submitted(core->control, uid, core->now.boot_ms);
@@ -273,6 +275,13 @@ static void persist(struct core *core, const struct store_change *change)
         const struct store_persist *one = &change->persists[i];
         effects_persist(core->effects, core->persist_sequence, one->table, one->key, one->payload);
     }
+}
+
+bool core_awaits_objects_on_disk(const struct core *core)
+{
+    return core->replies_count + core->acks_count + core->confirmations_count > 0 ||
+           core->controller_write_sequence > core->persisted_sequence ||
+           core->culprits_sequence > core->persisted_sequence;
 }
 
 static void spread(struct core *core, const struct store_change *change)

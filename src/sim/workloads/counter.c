@@ -72,12 +72,16 @@ static void increment(struct sim *sim, struct client *client)
     client->request = sim->requests + 1;
     client->incarnation = client->node->incarnation;
     int length = snprintf(body, sizeof(body), PREFIX "%" PRIu64 "\"}}", client->value);
-    request_send(sim, client->node,
-                 (struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
-                                       .key = KEY,
-                                       .body = {(const uint8_t *)body, (size_t)length},
-                                       .precondition_hlc = exists ? object.version.hlc : 0,
-                                       .commit = CORE_COMMIT_COORDINATED});
+    request_send(
+        sim, client->node,
+        (struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
+                              .key = KEY,
+                              .body = {(const uint8_t *)body, (size_t)length},
+                              .precondition_hlc = exists ? object.version.hlc : 0,
+                              /* The API's default, or an explicit level. */
+                              .ack = client->value % 2 == 0 ? CORE_ACK_SHOWN : CORE_ACK_LOCAL,
+                              .ack_timeout_ms = 100,
+                              .commit = CORE_COMMIT_COORDINATED});
 }
 
 bool counter_reply(struct sim *sim, const struct effect *effect)

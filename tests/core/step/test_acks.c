@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "cluster.h"
+#include "shoal/durability.h"
 #include "wire_messages.h"
 
 #define KEY  "deployments.apps/default/web"
@@ -79,6 +80,103 @@ START_TEST(majority_takes_milliseconds_in_a_healthy_cluster)
     request = cluster_write(&c, 2, CORE_DELETE, KEY, "", CORE_ACK_ALL, 0);
     cluster_run(&c, 10);
     expect_response(request, ERROR_NONE);
+}
+END_TEST
+
+/* Writes as the API does by default, but with a timeout that no test reaches. */
+static uint64_t apply_shown(size_t peer, const char *key, const char *body)
+{
+    cluster_step(&c, peer,
+                 &(struct event){.kind = EVENT_REQUEST,
+                                 .request = {.id = ++c.requests,
+                                             .verb = CORE_APPLY,
+                                             .key = key,
+                                             .body = {(const uint8_t *)body, strlen(body)},
+                                             .ack = CORE_ACK_SHOWN,
+                                             .commit = CORE_COMMIT_COORDINATED}});
+    return c.requests;
+}
+
+/* The loop gives the writer each position in the preference list. */
+START_TEST(shown_waits_for_the_local_disk_and_for_the_memory_of_peers)
+{
+    const size_t writer = (size_t)_i;
+    start(5);
+    for (size_t i = 0; i < 5; i++)
+        c.peers[i].disk_stuck = i != writer;
+    uint64_t request = apply_shown(writer, KEY, BODY);
+    for (int ms = 0; ms < 20 && cluster_response(&c, request) == NULL; ms++)
+        cluster_run(&c, 1);
+    expect_response(request, ERROR_NONE);
+    for (size_t i = 0; i < 5; i++)
+        ck_assert(cluster_has(&c, i, KEY));
+    c.peers[writer].disk_stuck = true;
+    request = apply_shown(writer, KEY, "{}");
+    cluster_run(&c, 200);
+    ck_assert_ptr_null(cluster_response(&c, request));
+}
+END_TEST
+
+/* A write that changes nothing waits for the same version as the first one. */
+START_TEST(a_confirmation_from_memory_does_not_count_toward_a_majority)
+{
+    start(5);
+    for (size_t i = 1; i < 5; i++)
+        c.peers[i].disk_stuck = true;
+    uint64_t majority = apply(CORE_ACK_MAJORITY), shown = apply_shown(0, KEY, BODY);
+    cluster_run(&c, 200);
+    expect_response(shown, ERROR_NONE);
+    ck_assert_ptr_null(cluster_response(&c, majority));
+}
+END_TEST
+
+static size_t direct_sends_count;
+
+/* Counts the payloads that carry a record and ask for a response. Gossip does not. */
+static void count_direct_sends(const struct effects *effects)
+{
+    struct wire_arena arena;
+    struct wire_message message;
+    wire_arena_init(&arena, 1 << 20);
+    for (size_t i = 0; i < effects->count; i++) {
+        struct bytes rest = effects->items[i].payload;
+        size_t size_bytes = 0;
+        while (effects->items[i].kind == EFFECT_DATAGRAM &&
+               wire_message_decode(rest, &arena, &message, &size_bytes) == WIRE_OK) {
+            direct_sends_count +=
+                message.type == WIRE_MESSAGE_STORED_QUERY ||
+                (message.type == WIRE_MESSAGE_COMMIT && message.as.commit.has_record);
+            rest = (struct bytes){rest.data + size_bytes, rest.size_bytes - size_bytes};
+        }
+    }
+    wire_arena_fini(&arena);
+}
+
+START_TEST(shown_sends_the_record_to_each_peer_once)
+{
+    start(3);
+    direct_sends_count = 0;
+    c.watched = (size_t)_i;
+    c.step_ended = count_direct_sends;
+    uint64_t request = apply_shown(c.watched, KEY, BODY);
+    cluster_run(&c, 20);
+    expect_response(request, ERROR_NONE);
+    ck_assert_uint_eq(direct_sends_count, 2);
+}
+END_TEST
+
+START_TEST(only_an_awaited_write_hurries_the_disk)
+{
+    static const char key[] = "configmaps/default/settings";
+    start(3);
+    c.peers[0].disk_stuck = c.peers[1].disk_stuck = true;
+    (void)apply_shown(0, key, "{}");
+    cluster_run(&c, 20);
+    ck_assert(core_awaits_objects_on_disk(c.peers[0].core));
+    ck_assert(cluster_has(&c, 1, key) && !core_awaits_objects_on_disk(c.peers[1].core));
+    (void)cluster_write(&c, 0, CORE_APPLY, key, "{}", CORE_ACK_ALL, 0);
+    cluster_run(&c, 20);
+    ck_assert(core_awaits_objects_on_disk(c.peers[1].core));
 }
 END_TEST
 
@@ -315,6 +413,10 @@ int main(void)
     tcase_add_test(tcase, majority_waits_for_disks_not_for_messages);
     tcase_add_test(tcase, majority_takes_milliseconds_in_a_healthy_cluster);
     tcase_add_test(tcase, majority_does_not_need_the_local_disk);
+    tcase_add_loop_test(tcase, shown_waits_for_the_local_disk_and_for_the_memory_of_peers, 0, 5);
+    tcase_add_test(tcase, a_confirmation_from_memory_does_not_count_toward_a_majority);
+    tcase_add_loop_test(tcase, shown_sends_the_record_to_each_peer_once, 0, 3);
+    tcase_add_test(tcase, only_an_awaited_write_hurries_the_disk);
     tcase_add_test(tcase, dead_members_are_counted);
     tcase_add_test(tcase, departed_members_are_not_counted);
     tcase_add_test(tcase, no_majority_on_either_side_of_an_even_split);

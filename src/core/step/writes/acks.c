@@ -30,7 +30,7 @@
  * time. */
 #define DEAD_COUNTS_MS UINT64_C(86400000)
 
-/* A member that has the write on disk. `known` is the cluster size as that member sees it. */
+/* A member that has confirmed the write. `known` is the cluster size as that member sees it. */
 struct holder {
     uint64_t node;
     uint32_t known;
@@ -46,6 +46,7 @@ struct ack {
     boot_ms_t deadline_boot_ms, query_boot_ms;
     uint64_t query_again_ms;
     uint64_t queried_up_to; /* Node ID after which the next batch of queries starts. */
+    bool in_memory;         /* Peers need not have the write on disk. */
     bool own_stored;        /* The write is on the local disk. */
     bool changed;           /* A confirmation arrived since the last check. */
     struct wire_version version;
@@ -61,6 +62,7 @@ struct confirmation {
     uint64_t sequence;
     struct wire_version version;
     uint8_t uid[16];
+    bool in_memory;
 };
 
 struct tally {
@@ -109,6 +111,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
         .request = request->id,
         .sequence = core->persist_sequence,
         .level = request->ack,
+        .in_memory = request->ack == CORE_ACK_SHOWN && request->commit != CORE_COMMIT_LOCAL,
         .timeout_ms = timeout_ms,
         .deadline_boot_ms = core->now.boot_ms + timeout_ms,
         .query_boot_ms = request->ack == CORE_ACK_SHOWN &&
@@ -123,8 +126,10 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
     memcpy(ack->uid, object->uid, sizeof(ack->uid));
     buf_append(&ack->payload, payload->data, payload->size_bytes);
     buf_fini(payload);
-    struct wire_stored_query query = {
-        .key = object->key, .version = ack->version, .deleted = object->deleted};
+    struct wire_stored_query query = {.key = object->key,
+                                      .version = ack->version,
+                                      .deleted = object->deleted,
+                                      .in_memory = ack->in_memory};
     memcpy(query.uid, object->uid, sizeof(query.uid));
     buf_append(&ack->query, record->data, record->size_bytes);
     wire_put_stored_query(&ack->query, &query);
@@ -298,13 +303,24 @@ static void add_holder(struct ack *ack, size_t at, struct holder holder)
     ack->holders_count++;
 }
 
+void acks_skip_query(struct core *core, uint64_t request, uint64_t node)
+{
+    for (size_t i = 0; i < core->acks_count && node != core->node; i++) {
+        struct ack *ack = &core->acks[i];
+        size_t at = 0;
+        if (ack->request == request && ack->in_memory && find_holder(ack, node, &at) == NULL)
+            add_holder(ack, at, (struct holder){.node = node});
+    }
+}
+
 void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored *stored)
 {
     for (size_t i = 0; i < core->acks_count; i++) {
         struct ack *ack = &core->acks[i];
         size_t at = 0;
         if (ack->version.hlc != stored->version.hlc || ack->version.node != stored->version.node ||
-            memcmp(ack->uid, stored->uid, sizeof(ack->uid)) != 0 || node == core->node)
+            memcmp(ack->uid, stored->uid, sizeof(ack->uid)) != 0 || node == core->node ||
+            (stored->in_memory && !ack->in_memory))
             continue;
         struct holder *holder = find_holder(ack, node, &at);
         if (holder != NULL)
@@ -321,7 +337,9 @@ static void confirm(struct core *core, const struct confirmation *confirmation, 
 {
     struct address address;
     struct buf packet = BUF_INIT;
-    struct wire_stored stored = {.version = confirmation->version, .known_members = known};
+    struct wire_stored stored = {.version = confirmation->version,
+                                 .known_members = known,
+                                 .in_memory = confirmation->in_memory};
     memcpy(stored.uid, confirmation->uid, sizeof(stored.uid));
     if (!swim_address(core, confirmation->node, &address))
         return;
@@ -341,7 +359,8 @@ void acks_take_query(struct core *core, uint64_t node, const struct wire_stored_
         return;
     struct confirmation confirmation = {
         .node = node,
-        .sequence = core->persist_sequence,
+        .sequence = query->in_memory ? 0 : core->persist_sequence,
+        .in_memory = query->in_memory,
         .version = {.hlc = query->version.hlc, .node = query->version.node},
     };
     memcpy(confirmation.uid, query->uid, sizeof(confirmation.uid));

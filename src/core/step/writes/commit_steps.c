@@ -103,6 +103,16 @@ static void accept(struct core *core, struct commit *commit, uint64_t hlc, uint6
     buf_fini(&record);
 }
 
+/* Accepts the proposal as its coordinator has. The reply then waits for the first two nodes of the
+ * list to have the write, so the acknowledgment need not send it to them again. */
+static void accept_decided(struct core *core, struct commit *commit, uint64_t holder)
+{
+    accept(core, commit, commit->proposal.record.version.hlc, holder);
+    for (size_t i = 0; i < commit->list.count; i++)
+        if ((FIRST_TWO & 1u << i) != 0)
+            acks_skip_query(core, commit->request.id, commit->list.nodes[i].node);
+}
+
 static enum store_outcome outcome_of(const struct core *core, const struct commit *commit,
                                      uint64_t hlc)
 {
@@ -158,7 +168,7 @@ static void propose(struct core *core, struct commit *commit)
     ASSERT(commit->stamps_count < STAMPS_MAX);
     commit->stamps[commit->stamps_count++] = hlc;
     if (commit->list.nodes[0].node == core->node)
-        accept(core, commit, hlc, 0);
+        accept_decided(core, commit, 0);
     else
         begin_round(core, commit, COMMIT_PROPOSING, COORDINATOR);
 }
@@ -246,7 +256,7 @@ static void after_verdict(struct core *core, struct commit *commit)
     struct error error = ERROR_INIT;
     switch (commit->verdict) {
     case WIRE_COMMIT_VERDICT_ACCEPTED:
-        accept(core, commit, commit->proposal.record.version.hlc, commit->responder);
+        accept_decided(core, commit, commit->responder);
         return;
     case WIRE_COMMIT_VERDICT_REJECTED:
         after_rejection(core, commit);

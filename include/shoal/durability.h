@@ -1,0 +1,12 @@
+/* Lets the agent group the core's disk writes into fewer commits (docs/adr/0127). */
+#ifndef SHOAL_DURABILITY_H
+#define SHOAL_DURABILITY_H
+
+#include "shoal/core.h"
+
+/* Returns true if a client, a peer or a controller may be waiting for an object to reach this
+ * node's disk. The result affects only latency: the core relies on a write only after
+ * EVENT_PERSISTED. */
+bool core_awaits_objects_on_disk(const struct core *core);
+
+#endif
