@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "json.h"
+#include "model/encoding/json_parser.h"
 
 /* Returns the offset after the string that starts at `at`. */
 static size_t skip_string(struct bytes text, size_t at)
@@ -128,6 +129,8 @@ json_t *slice_parse(struct bytes value)
 {
     if (value.size_bytes == 0)
         return NULL;
+    if (value.data[0] == '{')
+        return model_body_parse(value);
     model_json_prepare();
     return json_loadb((const char *)value.data, value.size_bytes, JSON_DECODE_ANY, NULL);
 }
