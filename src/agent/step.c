@@ -333,7 +333,9 @@ static void on_core_timer(uv_timer_t *timer)
  * can call `core_step` many times, and each call would run them. */
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
-    bool is_busy = iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
+    /* Reading the CPU time is a system call, and reading the elapsed time is not. */
+    bool is_busy = (uv_hrtime() - agent->iterations.began_ns) / 1000 > BUSY_ITERATION_US &&
+                   iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
     if (is_busy && agent->stepper->control_paused_boot_ms == 0)
         agent->stepper->control_paused_boot_ms = now_boot_ms;
     else if (!is_busy ||

@@ -293,9 +293,12 @@ void state_commit(struct agent *agent)
     if (agent->state->committing || (disk_batch_count(agent->state->filling) == 0 &&
                                      agent->state->filling_ring.size_bytes == 0))
         return;
-    if (!agent->state->filling_urgent && !agent->closing &&
-        !core_awaits_objects_on_disk(agent->core))
+    if (!agent->state->filling_urgent && !agent->closing) {
+        /* The timer runs after all input that is ready, which may hold more writes. */
+        if (core_awaits_objects_on_disk(agent->core))
+            (void)uv_timer_start(&agent->state->commit_gather, on_gathered, 0, 0);
         return;
+    }
     agent->state->filling_urgent = false;
     (void)uv_timer_stop(&agent->state->commit_gather);
     struct disk_batch *batch = agent->state->filling;
