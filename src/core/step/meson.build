@@ -41,6 +41,7 @@ step_lib = static_library('step', files(
     'writes/deferred.c',
     'writes/deletion_scope.c',
     'writes/finalizers.c',
+    'writes/outbox.c',
     'writes/requests.c',
   ),
   include_directories: shoal_inc,

@@ -483,6 +483,8 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     dispatch(core, event);
     if (core->started)
         settle(core);
+    if (event->kind == EVENT_TIMER)
+        commit_outbox_flush(core);
     commits_leave_trail(core);
     if (core->watched)
         protocol_trace_effects(core, first);

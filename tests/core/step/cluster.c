@@ -101,14 +101,14 @@ static void tell_pods(struct cluster *cluster, size_t index)
 void cluster_step(struct cluster *cluster, size_t index, const struct event *event)
 {
     struct peer *peer = &cluster->peers[index];
-    bool watched = cluster->step_begins != NULL && index == cluster->watched;
+    bool watched = index == cluster->watched;
     effects_clear(&cluster->effects);
     peer->wakes += peer->woken_ms != cluster->now_ms;
     peer->woken_ms = cluster->now_ms;
-    if (watched)
+    if (watched && cluster->step_begins != NULL)
         cluster->step_begins();
     core_step(peer->core, cluster_now(cluster, index), event, &cluster->effects);
-    if (watched)
+    if (watched && cluster->step_ended != NULL)
         cluster->step_ended(&cluster->effects);
     for (size_t i = 0; i < cluster->effects.count; i++) {
         const struct effect *effect = &cluster->effects.items[i];

@@ -1,5 +1,6 @@
 /* Tests which disks hold a write by the time it is acknowledged (proto/state.md 9). */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -162,6 +163,43 @@ START_TEST(shown_sends_the_record_to_each_peer_once)
     cluster_run(&c, 20);
     expect_response(request, ERROR_NONE);
     ck_assert_uint_eq(direct_sends_count, 2);
+}
+END_TEST
+
+static size_t commit_datagrams_count;
+
+static void count_commit_datagrams(const struct effects *effects)
+{
+    struct wire_arena arena;
+    struct wire_message first;
+    size_t size_bytes = 0;
+    wire_arena_init(&arena, 1 << 20);
+    for (size_t i = 0; i < effects->count; i++)
+        commit_datagrams_count += effects->items[i].kind == EFFECT_DATAGRAM &&
+                                  wire_message_decode(effects->items[i].payload, &arena, &first,
+                                                      &size_bytes) == WIRE_OK &&
+                                  first.type == WIRE_MESSAGE_COMMIT;
+    wire_arena_fini(&arena);
+}
+
+/* Large bodies need more datagrams than the outbox holds. No write may need a retransmission. */
+START_TEST(concurrent_writes_share_datagrams)
+{
+    const uint64_t writes_count = 40;
+    const bool are_large = _i == 1;
+    char key[64], body[800];
+    start(3);
+    commit_datagrams_count = 0;
+    c.step_ended = count_commit_datagrams;
+    (void)snprintf(body, sizeof(body), "{\"data\":{\"a\":\"%*s\"}}", are_large ? 700 : 1, "");
+    for (unsigned i = 0; i < writes_count; i++) {
+        (void)snprintf(key, sizeof(key), "configmaps/default/c%u", i);
+        (void)apply_shown(0, key, body);
+    }
+    cluster_run(&c, 30);
+    for (uint64_t request = 1; request <= writes_count; request++)
+        expect_response(request, ERROR_NONE);
+    ck_assert(are_large || commit_datagrams_count < writes_count);
 }
 END_TEST
 
@@ -417,6 +455,7 @@ int main(void)
     tcase_add_test(tcase, a_confirmation_from_memory_does_not_count_toward_a_majority);
     tcase_add_loop_test(tcase, shown_sends_the_record_to_each_peer_once, 0, 3);
     tcase_add_test(tcase, only_an_awaited_write_hurries_the_disk);
+    tcase_add_loop_test(tcase, concurrent_writes_share_datagrams, 0, 2);
     tcase_add_test(tcase, dead_members_are_counted);
     tcase_add_test(tcase, departed_members_are_not_counted);
     tcase_add_test(tcase, no_majority_on_either_side_of_an_even_split);

@@ -44,6 +44,7 @@ static uint64_t send_request(size_t peer, struct core_request request, const cha
     request.key = request.key != NULL ? request.key : KEY;
     request.body = (struct bytes){(const uint8_t *)body, strlen(body)};
     cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_TIMER}); /* Sends its first messages. */
     return request.id;
 }
 

@@ -61,6 +61,7 @@ void commits_free(struct commits *commits)
 {
     for (size_t i = 0; i < commits->count; i++)
         commit_free(commits, commits->items[i]);
+    commit_outbox_fini(&commits->outbox);
     mem_free(commits->items);
     mem_free(commits);
 }
@@ -175,8 +176,8 @@ static void transmit(struct core *core, struct commit *commit)
         message.target_generation = commit->list.nodes[i].generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
-        send_to_node(core, next_hop(core, commit, message.target),
-                     (struct bytes){payload.data, payload.size_bytes});
+        commit_outbox_add(core, next_hop(core, commit, message.target),
+                          (struct bytes){payload.data, payload.size_bytes});
     }
     for (uint32_t i = 0; i < commit->sends_count && delay_ms < RESEND_MAX_MS; i++)
         delay_ms *= 2;
@@ -236,8 +237,8 @@ void commits_reply(struct core *core, uint64_t request, enum error_code code, st
 
 void commits_enter_trail(struct core *core, const char *key)
 {
-    if (!core->commits->is_in_trail)
-        core_enter_request(core, key, core->now.wall_ms);
+    commits_leave_trail(core); /* One step can handle the writes of several tenants. */
+    core_enter_request(core, key, core->now.wall_ms);
     core->commits->is_in_trail = true;
 }
 
@@ -302,7 +303,7 @@ void commits_settle(struct core *core)
 
 boot_ms_t commits_deadline(const struct core *core)
 {
-    boot_ms_t deadline = BOOT_MS_NEVER;
+    boot_ms_t deadline = core->commits->outbox.count > 0 ? core->now.boot_ms : BOOT_MS_NEVER;
     for (size_t i = 0; i < core->commits->count; i++) {
         const struct commit *commit = core->commits->items[i];
         if (commit->phase >= COMMIT_DECIDED)

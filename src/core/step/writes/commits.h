@@ -5,6 +5,7 @@
 #define SHOAL_STEP_WRITES_COMMITS_H
 
 #include "core_internal.h"
+#include "outbox.h"
 #include "store/proposals.h"
 
 /* The coordinator, its successor, and one more node that is read after a membership change. */
@@ -68,6 +69,7 @@ struct commit {
 };
 
 struct commits {
+    struct commit_outbox outbox;
     struct commit **items;
     size_t count, capacity;
     size_t body_bytes;

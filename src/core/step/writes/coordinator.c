@@ -96,7 +96,7 @@ static void send_commit(struct core *core, const struct wire_commit *commit)
 {
     struct buf payload = BUF_INIT;
     wire_put_commit(&payload, commit);
-    send_to_node(core, commit->target, (struct bytes){payload.data, payload.size_bytes});
+    commit_outbox_add(core, commit->target, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
 }
 
@@ -104,7 +104,7 @@ static void send_result(struct core *core, uint64_t node, const struct wire_comm
 {
     struct buf payload = BUF_INIT;
     wire_put_commit_result(&payload, result);
-    send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
+    commit_outbox_add(core, node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
 }
 

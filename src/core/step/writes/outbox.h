@@ -1,0 +1,29 @@
+/* Collects the messages of the commit protocol until the next EVENT_TIMER, which is due at once.
+ * The agent first delivers all input that is ready, so concurrent writes share datagrams and wake
+ * each peer once (docs/adr/0127). */
+#ifndef SHOAL_STEP_WRITES_OUTBOX_H
+#define SHOAL_STEP_WRITES_OUTBOX_H
+
+#include "base/buf.h"
+
+/* A full outbox is flushed, so that the first message does not wait for a long burst. */
+#define OUTBOX_DATAGRAMS_MAX 16
+
+struct core;
+
+/* A zeroed struct is empty. */
+struct commit_outbox {
+    struct {
+        uint64_t node;
+        struct buf payload;
+    } datagrams[OUTBOX_DATAGRAMS_MAX];
+    size_t count;
+};
+
+void commit_outbox_fini(struct commit_outbox *outbox);
+/* Copies an encoded message for `node`. Messages may overtake each other, as in the network. One
+ * that needs a stream is sent at once. */
+void commit_outbox_add(struct core *core, uint64_t node, struct bytes message);
+void commit_outbox_flush(struct core *core);
+
+#endif
