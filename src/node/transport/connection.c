@@ -15,17 +15,22 @@
 
 /* ---- Closing */
 
-static void on_handle_closed(uv_handle_t *handle)
+void connection_release(struct connection *connection)
 {
-    struct connection *connection = handle->data;
     struct net *net = connection->net;
     connection->handles_count--;
     if (connection->handles_count == 0) {
         buf_fini(&connection->in);
+        buf_fini(&connection->unsealed);
         seal_stream_fini(&connection->stream);
         mem_free(connection);
     }
     net_handle_closed(net);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    connection_release(handle->data);
 }
 
 void connection_drop_handshake(struct connection *connection)
@@ -137,7 +142,8 @@ struct connection *connection_new(struct net *net, bool outgoing)
     connection->outgoing = outgoing;
     connection->handles_count = 2;
     connection->last_active_ms = uv_now(net->loop);
-    buf_init(&connection->in, SEAL_CHUNK_BYTES_MAX + READ_BYTES);
+    /* connection_discard() adds a read to the one that a pause has left. */
+    buf_init(&connection->in, SEAL_CHUNK_BYTES_MAX + 2 * BULK_READ_BYTES);
     int failed = uv_tcp_init(net->loop, &connection->tcp);
     ASSERT(failed == 0); /* Cannot fail without flags. */
     failed = uv_timer_init(net->loop, &connection->timer);

@@ -39,7 +39,7 @@ enum connection_state {
 };
 
 /* Invariant: `handshake` is set if and only if the state is CONNECTION_HANDSHAKE. Unless reading is
- * paused, `in` holds less than one frame. */
+ * paused or `is_opening` is set, `in` holds less than one frame. */
 struct connection {
     TAILQ_ENTRY(connection) entry;
     struct net *net;
@@ -57,7 +57,13 @@ struct connection {
     struct seal_handshake *handshake;
     struct seal_stream stream;
     struct buf in;
-    size_t queued_bytes; /* Encrypted bytes that the kernel has not accepted yet. */
+    size_t queued_bytes; /* Bytes that the kernel has not accepted yet. */
+    /* See connection_bulk.c. */
+    uint64_t carried_bytes; /* The total of both directions. */
+    bool is_sealing;        /* A thread owns `stream.out`. */
+    bool is_opening;        /* A thread owns `stream.in`, `in` and `opened_bytes`. */
+    struct buf unsealed;    /* What was written while `is_sealing` was set. */
+    size_t opened_bytes;    /* The frames at the start of `in` that are already decrypted. */
     uint64_t last_active_ms;
     uv_tcp_t tcp;
     uv_timer_t timer;

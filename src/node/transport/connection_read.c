@@ -82,22 +82,26 @@ static size_t feed_handshake(struct connection *connection, struct bytes in)
 static size_t take_frame(struct connection *connection, struct bytes in)
 {
     struct net *net = connection->net;
-    size_t plain_bytes = 0;
+    struct bytes plain = {net->plain, 0};
     size_t used_bytes = 0;
     enum seal_chunk chunk = SEAL_CHUNK_PART;
-    enum seal_verdict verdict =
-        seal_stream_open(&connection->stream, in, net->plain, &plain_bytes, &chunk, &used_bytes);
+    enum seal_verdict verdict = SEAL_OK;
+    if (connection->opened_bytes > 0)
+        used_bytes = connection_take_opened(connection, in.data, &chunk, &plain);
+    else
+        verdict = seal_stream_open(&connection->stream, in, net->plain, &plain.size_bytes, &chunk,
+                                   &used_bytes);
     if (verdict == SEAL_MORE)
         return 0;
     if (verdict == SEAL_OK &&
-        (connection->fin_received || (chunk == SEAL_CHUNK_FIN && plain_bytes > 0)))
+        (connection->fin_received || (chunk == SEAL_CHUNK_FIN && plain.size_bytes > 0)))
         verdict = SEAL_BAD_FLAGS; /* A FIN chunk must be empty and come last. */
     if (verdict != SEAL_OK) {
         connection_reject(connection, verdict);
         return 0;
     }
     connection->fin_received = chunk == SEAL_CHUNK_FIN;
-    connection->handler->on_chunk(connection, chunk, (struct bytes){net->plain, plain_bytes});
+    connection->handler->on_chunk(connection, chunk, plain);
     return used_bytes;
 }
 
@@ -127,7 +131,9 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 {
     struct connection *connection = handle->data;
     (void)suggested_bytes;
-    *ret_buffer = uv_buf_init((char *)connection->net->read, READ_BYTES);
+    *ret_buffer =
+        uv_buf_init((char *)connection->net->read,
+                    connection_is_bulk(connection, BULK_READ_BYTES) ? BULK_READ_BYTES : READ_BYTES);
 }
 
 /* Lists the possible causes of a rejected handshake, because the peer gives no reason. */
@@ -183,6 +189,12 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
     struct bytes fresh = {(const uint8_t *)buffer->base, (size_t)size_bytes};
     connection->net->stats.stream_bytes_in += fresh.size_bytes;
     connection->last_active_ms = uv_now(connection->net->loop);
+    connection->carried_bytes += fresh.size_bytes;
+    if (connection_is_bulk(connection, connection->in.size_bytes + fresh.size_bytes)) {
+        buf_append(&connection->in, fresh.data, fresh.size_bytes);
+        connection_open_in_pool(connection);
+        return;
+    }
     if (connection->in.size_bytes == 0) {
         size_t done_bytes = process(connection, fresh);
         buf_append(&connection->in, fresh.data + done_bytes, fresh.size_bytes - done_bytes);
@@ -200,7 +212,7 @@ static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buf
 void connection_start_reading(struct connection *connection)
 {
     int status = uv_read_start((uv_stream_t *)&connection->tcp, on_alloc, on_read);
-    if (status < 0)
+    if (status < 0 && status != UV_EALREADY)
         connection_fail_soon(connection, -status, "cannot read from");
 }
 
@@ -222,14 +234,20 @@ void connection_pause(struct connection *connection)
         (void)uv_read_stop((uv_stream_t *)&connection->tcp);
 }
 
-static void on_resume(uv_timer_t *timer)
+void connection_deliver(struct connection *connection)
 {
-    struct connection *connection = timer->data;
+    if (connection->is_opening)
+        return;
     size_t done_bytes =
         process(connection, (struct bytes){connection->in.data, connection->in.size_bytes});
     buf_consume(&connection->in, done_bytes);
     if (connection->state == CONNECTION_OPEN && !connection->paused)
         connection_start_reading(connection);
+}
+
+static void on_resume(uv_timer_t *timer)
+{
+    connection_deliver(timer->data);
 }
 
 void connection_resume(struct connection *connection)
@@ -243,7 +261,7 @@ void connection_resume(struct connection *connection)
 
 void connection_discard(struct connection *connection)
 {
-    if (connection->paused && connection->state == CONNECTION_OPEN)
+    if (connection->paused && connection->state == CONNECTION_OPEN && !connection->is_opening)
         connection_start_reading(connection);
     connection->paused = false;
 }

@@ -43,9 +43,8 @@ void connection_submit(struct connection *connection, struct write *write)
     }
 }
 
-void connection_write(struct connection *connection, struct bytes data, enum seal_chunk last)
+struct write *connection_seal(struct seal_stream *stream, struct bytes data, enum seal_chunk last)
 {
-    ASSERT(connection->state == CONNECTION_OPEN && !connection->fin_sent);
     size_t chunks_count = data.size_bytes / SEAL_CHUNK_PLAIN_BYTES_MAX + 1;
     if (data.size_bytes > 0 && data.size_bytes % SEAL_CHUNK_PLAIN_BYTES_MAX == 0)
         chunks_count--;
@@ -57,12 +56,21 @@ void connection_write(struct connection *connection, struct bytes data, enum sea
         bool is_last = i + 1 == chunks_count;
         struct bytes plain = {data.data == NULL ? NULL : data.data + offset,
                               is_last ? data.size_bytes - offset : SEAL_CHUNK_PLAIN_BYTES_MAX};
-        at += seal_stream_seal(&connection->stream, is_last ? last : SEAL_CHUNK_PART, plain,
-                               write->data + at);
+        at += seal_stream_seal(stream, is_last ? last : SEAL_CHUNK_PART, plain, write->data + at);
     }
     ASSERT(at == write->size_bytes);
+    return write;
+}
+
+void connection_write(struct connection *connection, struct bytes data, enum seal_chunk last)
+{
+    ASSERT(connection->state == CONNECTION_OPEN && !connection->fin_sent);
     connection->fin_sent = last == SEAL_CHUNK_FIN;
-    connection_submit(connection, write);
+    if (connection->is_sealing || connection_is_bulk(connection, data.size_bytes))
+        connection_seal_in_pool(connection, data);
+    else
+        connection_submit(connection, connection_seal(&connection->stream, data, last));
+    connection->carried_bytes += data.size_bytes;
 }
 
 bool connection_finish(struct connection *connection)

@@ -9,6 +9,8 @@
 #include "transport/tunnel.h"
 
 #define READ_BYTES (64 << 10)
+/* The reads of a bulk transfer are larger, so that each is worth passing to a thread. */
+#define BULK_READ_BYTES (512 << 10)
 /* Limit for partially received messages across all connections. */
 #define ASSEMBLING_BYTES_MAX ((size_t)64 << 20)
 
@@ -16,8 +18,8 @@ struct udp;
 
 TAILQ_HEAD(connection_list, connection);
 
-/* Invariant: `handles_count` is the number of open libuv handles of `net` and its connections.
- * Every connection is in `connections` until it starts to close. */
+/* Invariant: `handles_count` is the number of open libuv handles and batches of `net` and its
+ * connections. Every connection is in `connections` until it starts to close. */
 struct net {
     uv_loop_t *loop;
     struct net_config config; /* With defaults applied and pointers set to NULL. */
@@ -44,7 +46,7 @@ struct net {
     size_t assembling_bytes;
     void (*on_closed)(void *context);
     void *on_closed_context;
-    uint8_t read[READ_BYTES];                  /* Read buffer shared by all connections. */
+    uint8_t read[BULK_READ_BYTES];             /* Read buffer shared by all connections. */
     uint8_t plain[SEAL_CHUNK_PLAIN_BYTES_MAX]; /* The decrypted chunk being delivered. */
 };
 

@@ -1,7 +1,9 @@
 /* Tests tunnels, including backpressure and half-close. */
 #include "net_fixture.h"
+#include "net_internal.h"
 
 #define ECHO_BYTES  ((size_t)64 << 20)
+#define BULK_BYTES  ((size_t)12 << 20)
 #define PIECE_BYTES ((size_t)100000)
 
 /* One end of a tunnel and its recorded events. */
@@ -193,6 +195,105 @@ START_TEST(sixty_four_mebibytes_echo_through_small_queues)
 }
 END_TEST
 
+#define POOL_THREADS 4
+static uv_sem_t pool_gate;
+
+static void wait_at_gate(uv_work_t *work)
+{
+    (void)work;
+    uv_sem_wait(&pool_gate);
+}
+
+static bool has_batch(void)
+{
+    const struct connection *connection = TAILQ_FIRST(&server.net->connections);
+    return connection->is_sealing || connection->is_opening;
+}
+
+/* Blocks the thread pool, and transfers data until the server has a batch waiting for it. */
+static void stall_in_pool(struct end *sender)
+{
+    static uv_work_t works[POOL_THREADS];
+    ck_assert_int_eq(uv_sem_init(&pool_gate, 0), 0);
+    for (size_t i = 0; i < POOL_THREADS; i++)
+        ck_assert_int_eq(uv_queue_work(&fixture_loop, &works[i], wait_at_gate, NULL), 0);
+    open_client_and_server();
+    open_near(0, &server.address);
+    run_until(far_end.opened_count == 1);
+    sender->to_send_bytes = BULK_BYTES;
+    pump(sender);
+    run_until(has_batch());
+}
+
+static void unblock_pool(void)
+{
+    for (size_t i = 0; i < POOL_THREADS; i++)
+        uv_sem_post(&pool_gate);
+}
+
+START_TEST(small_writes_and_the_end_follow_a_batch_in_order)
+{
+    stall_in_pool(&far_end);
+    const uint8_t last = byte_at(far_end.sent_bytes++);
+    far_end.to_send_bytes = 0;
+    ck_assert_int_eq(net_tunnel_write(far_end.tunnel, (struct bytes){&last, 1}, &fixture_error), 0);
+    net_tunnel_close(far_end.tunnel);
+    unblock_pool();
+    run_until(near_end.eof_count == 1);
+    ck_assert_uint_eq(near_end.received_bytes, far_end.sent_bytes);
+    ck_assert(near_end.in_order);
+    close_client_and_server();
+}
+END_TEST
+
+START_TEST(a_batch_is_delivered_across_pauses)
+{
+    stall_in_pool(&near_end);
+    net_tunnel_pause(far_end.tunnel);
+    far_end.pauses_after_data = true;
+    unblock_pool();
+    while (far_end.received_bytes < BULK_BYTES) {
+        size_t before_bytes = far_end.received_bytes;
+        net_tunnel_resume(far_end.tunnel);
+        run_until(far_end.received_bytes > before_bytes);
+        ck_assert_uint_le(far_end.received_bytes - before_bytes, 65535);
+    }
+    ck_assert(far_end.in_order);
+    close_client_and_server();
+}
+END_TEST
+
+START_TEST(a_forged_chunk_in_a_batch_is_rejected)
+{
+    stall_in_pool(&near_end);
+    const size_t before_bytes = far_end.received_bytes;
+    TAILQ_FIRST(&server.net->connections)->in.data[10] ^= 1;
+    unblock_pool();
+    run_until(far_end.closed_count == 1);
+    ck_assert_int_eq(far_end.error.code, ERROR_DENIED);
+    ck_assert_uint_eq(far_end.received_bytes, before_bytes);
+    close_client_and_server();
+}
+END_TEST
+
+START_TEST(a_tunnel_may_end_during_a_batch)
+{
+    const bool aborts = _i >= 2;
+    stall_in_pool(_i % 2 == 0 ? &near_end : &far_end);
+    net_tunnel_pause(far_end.tunnel);
+    if (aborts)
+        net_tunnel_abort(far_end.tunnel);
+    else
+        net_tunnel_close(far_end.tunnel);
+    if (_i % 2 == 1)
+        net_tunnel_shutdown(near_end.tunnel);
+    unblock_pool();
+    run_until(near_end.closed_count == 1);
+    ck_assert(near_end.failed == aborts);
+    close_client_and_server();
+}
+END_TEST
+
 START_TEST(early_writes_are_queued)
 {
     open_client_and_server();
@@ -367,6 +468,10 @@ int main(void)
 {
     TCase *cases = tcase_create("tunnel");
     tcase_add_test(cases, sixty_four_mebibytes_echo_through_small_queues);
+    tcase_add_test(cases, small_writes_and_the_end_follow_a_batch_in_order);
+    tcase_add_test(cases, a_batch_is_delivered_across_pauses);
+    tcase_add_loop_test(cases, a_tunnel_may_end_during_a_batch, 0, 4);
+    tcase_add_test(cases, a_forged_chunk_in_a_batch_is_rejected);
     tcase_add_test(cases, early_writes_are_queued);
     tcase_add_test(cases, close_returns_immediately_and_still_delivers);
     tcase_add_test(cases, a_tunnel_may_be_closed_from_inside_its_callback);
