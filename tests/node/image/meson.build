@@ -6,6 +6,6 @@ foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'],
                ['overlay', 'integration'], ['tools', 'integration']]
   test('node/image/' + row[0],
     executable('test_image_' + row[0], 'test_' + row[0] + '.c', dependencies: image_test_deps,
-      link_with: image_fixture, c_args: gnu_source),
+      link_with: image_fixture, c_args: gnu_source, link_args: row[0] == 'pull' ? ['-Wl,--wrap=syncfs'] : []),
     suite: row[1], timeout: 180)
 endforeach

@@ -1,5 +1,8 @@
 /* Tests pulls from sources that work, disconnect or send wrong data. */
+#include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/architecture.h"
@@ -366,6 +369,121 @@ START_TEST(the_layers_of_an_unfinished_pull_are_unpacked_again_after_a_restart)
 }
 END_TEST
 
+/* Like the kernel, reports a failed write to only one caller. */
+static bool has_write_failed;
+
+int __wrap_syncfs(int fd);
+int __wrap_syncfs(int fd)
+{
+    (void)fd;
+    if (!has_write_failed)
+        return 0;
+    has_write_failed = false;
+    errno = EIO;
+    return -1;
+}
+
+static struct buf other_archive(void)
+{
+    struct parcel parcel = {.count = 0};
+    struct buf layer = MAKE_TAR(FILE_OF("other", "text"));
+    (void)oci_layout(
+        &parcel,
+        &(struct recipe){.layers = &layer, .layers_count = 1, .ref_name = "shoal.example/other:1"});
+    struct buf tar = parcel_tar(&parcel);
+    parcel_fini(&parcel);
+    buf_fini(&layer);
+    return tar;
+}
+
+START_TEST(a_failed_sync_fails_all_unfinished_work_and_keeps_stored_images)
+{
+    struct image_store *store = fixture_store();
+    struct image_load *load = NULL;
+    struct image_load_result result;
+    struct buf tar = other_archive();
+    int fd = -1;
+    must_load(store, other_archive());
+    ck_assert_int_eq(image_load_begin(store, NULL, &load, &fd, &fixture_error), 0);
+    ck_assert_int_eq(write(fd, tar.data, tar.size_bytes), (ssize_t)tar.size_bytes);
+    (void)close(fd);
+    publish(PACK_GZIP);
+    has_write_failed = true;
+    expect_error(pull(store, NAME), ERROR_IO, "cannot sync");
+    expect_error(image_load_finish(load, &result, &fixture_error), ERROR_IO, "write error");
+    expect_objects(6, 1);
+    image_free(must_find(store, "shoal.example/other:1"));
+    ck_assert_int_eq(pull(store, NAME), 0);
+    buf_fini(&tar);
+    image_store_close(store);
+}
+END_TEST
+
+/* Lets a load receive the error while the pull unpacks its layer. */
+static int get_blob_and_fail_a_load(void *context, const struct image_reference *reference,
+                                    const char *digest, uint64_t size_bytes, uint64_t offset_bytes,
+                                    const struct image_sink *sink, struct error *error)
+{
+    int result = get_blob(NULL, reference, digest, size_bytes, offset_bytes, sink, error);
+    if (strcmp(digest, registry.made.layer_blob) == 0) {
+        struct buf tar = other_archive();
+        has_write_failed = true;
+        expect_error(load_bytes(context, &tar, NULL, NULL), ERROR_IO, "cannot sync");
+        buf_fini(&tar);
+    }
+    return result;
+}
+
+START_TEST(a_layer_that_was_being_unpacked_during_a_failed_sync_is_discarded)
+{
+    struct image_store *store = fixture_store();
+    const struct image_source failing = {
+        .context = store, .manifest = get_manifest, .blob = get_blob_and_fail_a_load};
+    struct image_progress progress = {.total_bytes = 0};
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    struct buf layer = MAKE_TAR(FILE_OF("a", "text"));
+    registry.made =
+        oci_add(&registry.parcel, &(struct recipe){.layers = &layer, .layers_count = 1});
+    registry.manifest = registry.made.manifest;
+    expect_error(image_store_pull(store, NAME, &failing, NULL, &progress, digest, &fixture_error),
+                 ERROR_IO, "write error");
+    expect_objects(1, 0);
+    ck_assert_int_eq(pull(store, NAME), 0);
+    buf_fini(&layer);
+    image_store_close(store);
+}
+END_TEST
+
+/* Like a mount, the descriptor follows its directory through a rename. */
+START_TEST(an_older_index_does_not_delete_the_files_of_a_running_pod)
+{
+    struct image_store *store = fixture_store();
+    int store_fd = open(fixture_path("store"), O_RDONLY | O_CLOEXEC);
+    ck_assert_int_eq(linkat(store_fd, "index.json", store_fd, "backup", 0), 0);
+    must_load(store, other_archive());
+    struct image *image = must_find(store, "shoal.example/other:1");
+    int layer_fd = open(image->lowerdirs.items[0], O_RDONLY | O_CLOEXEC);
+    ck_assert_int_eq(image_store_pin(store, "pod", image->id, &fixture_error), 0);
+    image_store_close(store);
+    ck_assert_int_eq(renameat(store_fd, "backup", store_fd, "index.json"), 0);
+    store = fixture_store();
+    ck_assert_int_eq(faccessat(layer_fd, "other", F_OK, 0), 0);
+    ck_assert_int_eq(access(image->lowerdirs.items[0], F_OK), -1); /* No pull can reuse it. */
+    must_load(store, other_archive());
+    image_store_close(store);
+    store = fixture_store();
+    ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
+    ck_assert_int_eq(faccessat(layer_fd, "other", F_OK, 0), 0);
+    ck_assert_int_eq(image_store_unpin(store, "pod", &fixture_error), 0);
+    ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
+    ck_assert_int_eq(faccessat(layer_fd, "other", F_OK, 0), -1);
+    (void)close(layer_fd);
+    (void)close(store_fd);
+    image_free(image);
+    image_store_close(store);
+}
+END_TEST
+
 struct puller {
     struct image_store *store;
     char name[64];
@@ -562,6 +680,9 @@ int main(void)
     tcase_add_loop_test(cases, a_retry_succeeds_after_corrupt_data, 0, COUNT(lies));
     tcase_add_test(cases, partial_pulls_are_kept_and_can_be_cleaned);
     tcase_add_test(cases, the_layers_of_an_unfinished_pull_are_unpacked_again_after_a_restart);
+    tcase_add_test(cases, a_failed_sync_fails_all_unfinished_work_and_keeps_stored_images);
+    tcase_add_test(cases, a_layer_that_was_being_unpacked_during_a_failed_sync_is_discarded);
+    tcase_add_test(cases, an_older_index_does_not_delete_the_files_of_a_running_pod);
     tcase_add_test(cases, concurrent_pulls_share_downloads);
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);

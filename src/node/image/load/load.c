@@ -36,6 +36,7 @@ struct image_load {
     struct image_load_options options;
     char dir_name[48];
     struct bundle bundle;
+    unsigned sync_failures_count; /* Of the store, when the load began. */
     int extract_result;
     struct error extract_error;
     /* For an upload: the thread that extracts, and its end of the socket. Otherwise `fd` is -1. */
@@ -48,6 +49,7 @@ static struct image_load *load_new(struct image_store *store,
 {
     struct image_load *load = MEM_NEW(struct image_load);
     *load = (struct image_load){.store = store, .options = store_options(options), .fd = -1};
+    load->sync_failures_count = atomic_load(&store->sync_failures_count);
     store_tmp_name(store, "load", load->dir_name);
     int dir_fd = files_open_dir(store->tmp_fd, load->dir_name, 0700);
     if (dir_fd < 0) {
@@ -92,8 +94,10 @@ static int add_images(struct image_load *load, struct image_load_result *ret_res
         verdict = plan_assign_namespace(bundle, &plan, options, &result.references, error);
     if (verdict == 0) {
         pthread_mutex_lock(&load->store->slow);
-        verdict = store_commit(load->store, bundle->dir_fd, bundle, &plan, options,
-                               &result.warnings, error);
+        verdict = store_check_syncs(load->store, load->sync_failures_count, error);
+        if (verdict == 0)
+            verdict = store_commit(load->store, bundle->dir_fd, bundle, &plan, options,
+                                   &result.warnings, error);
         pthread_mutex_unlock(&load->store->slow);
     }
     if (verdict == 0 && options->namespace_name == NULL)

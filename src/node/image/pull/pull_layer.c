@@ -24,9 +24,10 @@
 struct fetch {
     struct pull *pull;
     const struct descriptor *blob;
-    struct pull_layer *layer; /* NULL if only the blob is needed. */
-    char part_name[80];       /* The partial blob in tmp/, kept for a retry. */
-    char dir_name[48];        /* The unpacked layer in tmp/. */
+    struct pull_layer *layer;     /* NULL if only the blob is needed. */
+    char part_name[80];           /* The partial blob in tmp/, kept for a retry. */
+    char dir_name[48];            /* The unpacked layer in tmp/. */
+    unsigned sync_failures_count; /* Of the store, when the fetch began. */
     int part_fd;
     struct digest *digest;
     uint64_t have_bytes;
@@ -202,6 +203,8 @@ static int publish_layer(struct fetch *fetch, struct error *error)
     /* Keep an existing layer: a concurrent load may have added it, and a pod may be using it. */
     if (store_layer_info(store, diff_id, &info, &ignored) == 0)
         return 0;
+    if (store_check_syncs(store, fetch->sync_failures_count, error) < 0)
+        return -1;
     /* If an image has lost this layer, the index refers to it as soon as it is published. */
     if (store_is_indexed(store, diff_id) && store_sync(store, error) < 0)
         return -1;
@@ -251,6 +254,7 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     struct image_store *store = pull->store;
     struct fetch fetch = {
         .pull = pull, .blob = blob, .layer = layer, .part_fd = -1, .to_fd = -1, .from_fd = -1};
+    fetch.sync_failures_count = atomic_load(&store->sync_failures_count);
     bool has_blob = pull_has_blob(store, blob);
     (void)snprintf(fetch.part_name, sizeof(fetch.part_name), PART_PREFIX "%s",
                    digest_hex(blob->digest));

@@ -17,6 +17,9 @@
 #include "store_internal.h"
 #include "string_list.h"
 
+/* Marks a layer that the index has lost. It is kept for as long as any pod runs. */
+#define LOST_PREFIX "lost-"
+
 int image_store_remove(struct image_store *store, const char *reference, struct error *error)
 {
     struct image_reference parsed;
@@ -103,12 +106,32 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
     return 0;
 }
 
+/* Renames the layer, so that no image can use it. The mounts of running pods stay intact. */
+static int set_layer_aside(struct image_store *store, const struct dirent *entry,
+                           struct error *error)
+{
+    char name[32];
+    (void)snprintf(name, sizeof(name), LOST_PREFIX "%llu", (unsigned long long)entry->d_ino);
+    if (renameat(store->layers_fd, entry->d_name, store->layers_fd, name) < 0)
+        return error_set_errno(error, errno, "cannot rename layer %s", entry->d_name);
+    return 0;
+}
+
+static bool is_kept_layer(struct image_store *store, const char *name)
+{
+    pthread_mutex_lock(&store->fast);
+    bool has_pins = store->pins_count > 0;
+    pthread_mutex_unlock(&store->fast);
+    return strcmp(name, LAYER_EMPTY) == 0 || (has_pins && string_has_prefix(name, LOST_PREFIX));
+}
+
 enum sweep { SWEEP_BLOBS, SWEEP_LAYERS, SWEEP_LAYERS_EVEN_IF_HELD };
 
 static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_bytes,
                  struct error *error)
 {
     bool layers = what != SWEEP_BLOBS;
+    bool may_be_mounted = what == SWEEP_LAYERS_EVEN_IF_HELD && store_has_unindexed_pin(store);
     struct image_strings marked = {.items = NULL};
     int dir_fd = layers ? store->layers_fd : store->blobs_fd;
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
@@ -124,10 +147,11 @@ static int sweep(struct image_store *store, enum sweep what, uint64_t *freed_byt
         const char *name = entry->d_name;
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || is_marked(&marked, name) ||
             (what != SWEEP_LAYERS_EVEN_IF_HELD && holds_has(&store->holds, name)) ||
-            (layers && strcmp(name, LAYER_EMPTY) == 0))
+            (layers && is_kept_layer(store, name)))
             continue;
-        result = layers ? sweep_layer(store, name, freed_bytes, error)
-                        : sweep_blob(store, name, freed_bytes, error);
+        result = may_be_mounted ? set_layer_aside(store, entry, error)
+                 : layers       ? sweep_layer(store, name, freed_bytes, error)
+                                : sweep_blob(store, name, freed_bytes, error);
     }
     if (result == 0 && errno != 0)
         result = error_set_errno(error, errno, "cannot read %s", store->root_path);

@@ -155,6 +155,16 @@ static bool has_image(const struct image_store *store, const char *image_id)
     return false;
 }
 
+bool store_has_unindexed_pin(struct image_store *store)
+{
+    bool found = false;
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < store->pins_count && !found; i++)
+        found = !has_image(store, store->pins[i].image_id);
+    pthread_mutex_unlock(&store->fast);
+    return found;
+}
+
 int image_store_pin(struct image_store *store, const char *name, const char *image_id,
                     struct error *error)
 {

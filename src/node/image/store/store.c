@@ -268,13 +268,22 @@ bool store_is_indexed(const struct image_store *store, const char *diff_id)
 int store_sync(struct image_store *store, struct error *error)
 {
     struct error ignored = ERROR_INIT;
-    if (syncfs(store->tmp_fd) == 0) {
+    if (!store->has_damaged_layers && syncfs(store->tmp_fd) == 0) {
         store->has_unsynced_layers = false;
         return 0;
     }
-    (void)error_set_errno(error, errno, "cannot sync the image store");
-    (void)store_sweep_unsynced(store, &ignored);
+    (void)error_set_errno(error, store->has_damaged_layers ? EIO : errno,
+                          "cannot sync the image store");
+    atomic_fetch_add(&store->sync_failures_count, 1);
+    store->has_damaged_layers = store_sweep_unsynced(store, &ignored) < 0;
     return -1;
+}
+
+int store_check_syncs(const struct image_store *store, unsigned count_before, struct error *error)
+{
+    if (atomic_load(&store->sync_failures_count) == count_before)
+        return 0;
+    return error_set(error, ERROR_IO, "the disk of the image store had a write error; try again");
 }
 
 void store_keep_reserve(const struct image_store *store)

@@ -33,7 +33,9 @@ struct image_store {
     pthread_mutex_t slow, fast;
     struct index index;
     bool has_unsynced_layers; /* Protected by `slow`. */
-    struct pin *pins;         /* Sorted by name. */
+    bool has_damaged_layers;  /* Likewise. A failed sync could not delete them. */
+    atomic_uint sync_failures_count;
+    struct pin *pins; /* Sorted by name. */
     size_t pins_count, pins_capacity;
     struct holds holds;              /* Has its own lock. Take that lock after `slow` and `fast`. */
     atomic_uint_fast64_t tmp_number; /* Counter for names in tmp/, which is emptied on open. */
@@ -57,6 +59,10 @@ bool store_is_indexed(const struct image_store *store, const char *diff_id);
 /* Writes the store's file system to disk. After a failure, the layers that may be damaged are
  * deleted, because the next sync would succeed without writing them. Requires `slow`. */
 int store_sync(struct image_store *store, struct error *error);
+/* Fails if a sync has failed since `sync_failures_count` was `count_before`. The kernel reports a
+ * write error only once, so the files that the caller wrote to tmp/ may be damaged even though its
+ * own sync succeeds. Requires `slow`. */
+int store_check_syncs(const struct image_store *store, unsigned count_before, struct error *error);
 
 /* Reserves disk space for a second copy of index.json, so that images can be removed even when the
  * disk is full. */
@@ -64,6 +70,8 @@ void store_keep_reserve(const struct image_store *store);
 
 /* Defined in pin.c. */
 int store_read_pins(struct image_store *store, struct error *error);
+/* Returns true if a pod uses an image that the index lacks, because an older index was restored. */
+bool store_has_unindexed_pin(struct image_store *store);
 void store_free_pins(struct image_store *store);
 
 /* load/commit.c: adds the plan's images to the store. Requires `slow`. `dir_fd` is the bundle's
@@ -79,7 +87,8 @@ int store_layer_info(const struct image_store *store, const char *diff_id,
 /* gc.c: deletes blobs and layers that the index does not reference. Requires `slow`. */
 int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *error);
 /* gc.c: deletes the layers that the index does not reference, even those of running pulls. Only
- * these layers can be missing from the disk. Requires `slow`. */
+ * these layers can be missing from the disk. If pods may be using them, they are only renamed.
+ * Requires `slow`. */
 int store_sweep_unsynced(struct image_store *store, struct error *error);
 
 #endif

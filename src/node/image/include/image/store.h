@@ -5,6 +5,7 @@
  *   reserve                    space for the next index when the disk is full
  *   blobs/sha256/<hex>         manifests, configurations and layers as received
  *   layers/<diff id>/fs        an unpacked overlay lowerdir, with layer.json next to it
+ *   layers/lost-<n>/           layers that a restored index lacks, kept while any pod runs
  *   pins/<name> -> <image id>  images used by running pods, as dangling symbolic links
  *   tmp/                       unfinished work; emptied on open
  *
