@@ -9,6 +9,7 @@
 #include "blob_server.h"
 #include "builds/builds.h"
 #include "images_internal.h"
+#include "jobs.h"
 #include "namespace_images.h"
 #include "pods/pods.h"
 #include "prefetch.h"
@@ -22,7 +23,6 @@
 
 struct upload {
     LIST_ENTRY(upload) entry;
-    uv_work_t work;
     struct agent *agent;
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX]; /* "" for the whole cluster. */
     struct image_load *load;
@@ -86,7 +86,7 @@ static int host_image_begin(void *context, const char *namespace_name, void **re
     }
     ASSERT(uv_pipe_init(agent->loop, &upload->pipe, 0) == 0);
     ASSERT(uv_pipe_open(&upload->pipe, fd) == 0);
-    upload->pipe.data = upload->work.data = upload;
+    upload->pipe.data = upload;
     *ret_load = upload;
     return 0;
 }
@@ -125,9 +125,9 @@ static bool host_image_write(void *context, void *load, struct bytes data,
     return upload->on_writable == NULL;
 }
 
-static void finish_in_worker(uv_work_t *work)
+static void finish_in_job(void *context)
 {
-    struct upload *upload = work->data;
+    struct upload *upload = context;
     if (upload->done == NULL)
         image_load_abort(upload->load);
     else
@@ -156,11 +156,10 @@ static int announce(struct upload *upload, struct error *error)
                                      upload, error);
 }
 
-static void finish_done(uv_work_t *work, int status)
+static void finish_done(void *context)
 {
-    struct upload *upload = work->data;
+    struct upload *upload = context;
     struct agent *agent = upload->agent;
-    (void)status;
     for (size_t i = 0; i < upload->result.references.count; i++) {
         const char *name = upload->result.references.items[i];
         buf_printf(&upload->references, "%.*s\n", (int)strcspn(name, "@"), name);
@@ -175,10 +174,18 @@ static void finish_done(uv_work_t *work, int status)
         pods_try_waiting(agent);
 }
 
+/* Unpacking can take minutes. In the thread pool, four loads would block the agent's commits. */
 static void on_pipe_closed(uv_handle_t *pipe)
 {
     struct upload *upload = pipe->data;
-    ASSERT(uv_queue_work(pipe->loop, &upload->work, finish_in_worker, finish_done) == 0);
+    struct agent *agent = upload->agent;
+    if (!agent->closing && jobs_start(agent->jobs, finish_in_job, finish_done, upload))
+        return;
+    image_load_abort(upload->load);
+    upload->failed = true;
+    (void)error_set(&upload->error, ERROR_UNAVAILABLE,
+                    "cannot load the image: the agent is stopping, or cannot start a thread");
+    finish_done(upload);
 }
 
 static void on_flushed(uv_shutdown_t *request, int status)
