@@ -71,6 +71,24 @@ START_TEST(a_long_line_affects_only_its_own_gauge)
 }
 END_TEST
 
+START_TEST(a_large_selector_allows_fewer_series)
+{
+    struct buf text = BUF_INIT, selector = BUF_INIT;
+    buf_append_text(&selector, "{\"matchExpressions\":[");
+    for (int i = 0; i < 100; i++)
+        buf_printf(&selector, "{\"key\":\"k%d\",\"operator\":\"DoesNotExist\"}%s", i,
+                   i < 99 ? "," : "]}");
+    for (int i = 0; i < 10000; i++)
+        buf_append_text(&text, "v:q 1\n");
+    ck_assert_uint_eq(read_gauge(buf_text(&text), 60, buf_text(&selector), 999), 10000);
+    ck_assert_uint_eq(read_gauge(buf_text(&text), 6000, buf_text(&selector), 999), UNKNOWN);
+    ck_assert_uint_eq(read_gauge(buf_text(&text), 6000, NULL, 999), 1000000);
+    ck_assert_uint_eq(read_gauge(buf_text(&text), 60000, NULL, 999), UNKNOWN);
+    buf_fini(&text);
+    buf_fini(&selector);
+}
+END_TEST
+
 START_TEST(survives_a_special_byte_at_any_position)
 {
     static const char line[] = "v:q{model=\"a\",x=\"\\\"\"} 1 2\n", special[] = "\"\\{}=, \n\xff";
@@ -91,6 +109,7 @@ int main(void)
     TCase *tcase = tcase_create("gauges");
     tcase_add_loop_test(tcase, reads_the_text_format, 0, (int)(sizeof(cases) / sizeof(cases[0])));
     tcase_add_test(tcase, a_long_line_affects_only_its_own_gauge);
+    tcase_add_test(tcase, a_large_selector_allows_fewer_series);
     tcase_add_test(tcase, survives_a_special_byte_at_any_position);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -9,6 +9,10 @@
 #define BLANKS " \t"
 /* Values and sums are capped here, which is far above any queue length or size in bytes. */
 #define VALUE_MILLI_MAX (UINT64_C(1) << 60)
+/* A tenant chooses both the selector and the number of series, so their product is limited. A
+ * series costs the size of its gauge's identifier as JSON, plus a constant. */
+#define SERIES_COST_BYTES 16
+#define SPENT_BYTES_MAX   ((size_t)256 << 10)
 
 void gauges_add(struct gauges *gauges, const json_t *identifier, uint64_t hash)
 {
@@ -16,8 +20,10 @@ void gauges_add(struct gauges *gauges, const json_t *identifier, uint64_t hash)
         if (gauges->items[i].hash == hash)
             return;
     if (gauges->count < GAUGES_PER_POD_MAX)
-        gauges->items[gauges->count++] =
-            (struct gauge){.identifier = json_deep_copy(identifier), .hash = hash};
+        gauges->items[gauges->count++] = (struct gauge){
+            .identifier = json_deep_copy(identifier),
+            .hash = hash,
+            .series_cost_bytes = SERIES_COST_BYTES + json_dumpb(identifier, NULL, 0, JSON_COMPACT)};
 }
 
 void gauges_fini(struct gauges *gauges)
@@ -95,14 +101,17 @@ static bool take_series(struct gauge *gauge, const char *at)
     return is_valid;
 }
 
-static void take_line(struct gauge *gauge, const char *line, bool is_whole)
+static void take_line(struct gauges *gauges, struct gauge *gauge, const char *line, bool is_whole)
 {
     const char *name = field_text(gauge->identifier, "name");
     const char *type = after_word(after_word(after_word(line, "#"), "TYPE"), name);
     const char *series = after_word(line, name);
     if (type != NULL && strncmp(type, "gauge", 5) != 0 && strncmp(type, "untyped", 7) != 0)
         gauge->is_invalid = true;
-    if (series != NULL && (!is_whole || !take_series(gauge, series)))
+    if (series == NULL)
+        return;
+    gauges->spent_bytes += gauge->series_cost_bytes;
+    if (!is_whole || gauges->spent_bytes > SPENT_BYTES_MAX || !take_series(gauge, series))
         gauge->is_invalid = true;
 }
 
@@ -118,7 +127,8 @@ void gauges_feed(struct gauges *gauges, struct bytes data)
         const bool is_whole = gauges->line_bytes <= GAUGES_LINE_BYTES_MAX;
         gauges->line[is_whole ? gauges->line_bytes : GAUGES_LINE_BYTES_MAX] = '\0';
         for (size_t i = 0; i < gauges->count && gauges->line_bytes > 0; i++)
-            take_line(&gauges->items[i], skip_blanks(gauges->line), is_whole);
+            if (!gauges->items[i].is_invalid)
+                take_line(gauges, &gauges->items[i], skip_blanks(gauges->line), is_whole);
         gauges->line_bytes = 0;
     }
 }

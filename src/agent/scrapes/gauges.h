@@ -16,14 +16,16 @@ struct gauge {
     json_t *identifier; /* Owned. A MetricIdentifier: `name`, and a `selector` of series. */
     uint64_t hash;      /* For the caller. */
     uint64_t sum_milli; /* Of the selected series. Negative values count as 0. */
+    size_t series_cost_bytes;
     bool is_found;
-    bool is_invalid; /* The metric has another type, or a line that cannot be read. */
+    bool is_invalid; /* The metric has another type, too many series, or an unreadable line. */
 };
 
 /* A zeroed struct has no gauges. */
 struct gauges {
     struct gauge items[GAUGES_PER_POD_MAX];
     size_t count;
+    size_t spent_bytes; /* The cost of all series so far. */
     char line[GAUGES_LINE_BYTES_MAX + 1];
     size_t line_bytes; /* More than GAUGES_LINE_BYTES_MAX if the line is too long. */
 };
