@@ -135,6 +135,17 @@ class Holding(unittest.TestCase):
         self.send()
         self.await_load(PER_NAMESPACE + 2, 1, 1)
 
+    def test_clients_that_give_up_do_not_flood_the_agent(self):
+        self.feed()
+        self.await_load(0, 0, 0)
+        began = time.monotonic()
+        for _ in range(50):
+            with self.send()[0] as client:
+                client.shutdown(socket.SHUT_WR)
+                client.recv(4096)
+        reports = self.edge.agent.recv(1 << 20).count(b"red/a a / red/web:80")
+        self.assertLessEqual(reports, 3 * (time.monotonic() - began + 2))
+
     def test_waiting_times_out(self):
         self.feed(silence_ms=500)
         self.assertEqual(statuses(self.send()), {504: 1})

@@ -175,13 +175,13 @@ bool holding_begin(struct downstream *client)
 {
     struct http *http = client->http;
     struct target *target = client->target;
-    const bool is_first = is_empty(&target->held);
     if (!enqueue(client))
         return false;
     if (backend_ready_count(target->backend) > 0) { /* They are busy, or do not listen yet. */
         target->held.window = 0;
         start_ticking(http);
-    } else if (is_first) {
+    } else if (!target->held.is_reported) {
+        target->held.is_reported = true;
         target_report(http, target);
     }
     return true;

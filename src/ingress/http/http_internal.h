@@ -42,6 +42,7 @@ struct hold_queue {
     struct client_queue released; /* Forwarded, and without a response so far. */
     uint32_t waiting_count, released_count;
     uint32_t window;     /* The limit of `released_count`. */
+    bool is_reported;    /* Since the last `http_counts`, so that clients cannot flood the agent. */
     bool has_progressed; /* A request has left the queue since the last tick. */
 };
 

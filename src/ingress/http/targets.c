@@ -108,6 +108,7 @@ void http_counts(struct http *http, bool all, struct buf *frames)
             continue;
         put_counts(http, target, frames);
         target->reported = true;
+        target->held.is_reported = false;
     }
 }
 
