@@ -29,7 +29,7 @@ cold_row() {
     row "$1" "$min" "$median" "$max" "<= 0.3" - ""
 }
 
-cold_is_idle() { [[ $(pods_count m1) == 0 ]]; }
+cold_is_idle() { [[ $(pods m1 '[.items[] | select(.metadata.deletionTimestamp == null)] | length') == 0 ]]; }
 
 bench_cold_start() {
     local -i trials=${1:?} trial
@@ -39,12 +39,15 @@ bench_cold_start() {
     for ((trial = 1; trial <= trials; trial++)); do
         cold_apply "plain-$trial"
         cold_apply "probed-$trial" '/image:/a\        readinessProbe: {httpGet: {path: /healthz, port: http}}'
+        cold_apply "lingering-$trial" '/containerPort:/a\        lifecycle: {preStop: {sleep: {seconds: 600}}}\n      terminationGracePeriodSeconds: 600'
     done
     sleep 30
     await 120 cold_is_idle || die "the Deployments did not scale to zero: $(machine_exec m1 shoal get hpa)"
     heading "seconds"
     cold_row "first request" plain "$trials"
     cold_row "the same with a readiness probe" probed "$trials"
+    (($(pods m1 '[.items[] | select(.metadata.deletionTimestamp != null)] | length') >= trials)) || die "the last pods have exited"
+    cold_row "while the last pod terminates" lingering "$trials"
     # shellcheck disable=SC2046 # One argument per machine.
     read -r statuses first last < <(cold_request 1000 burst $(cluster_names))
     [[ $statuses == '{"200":1000}' ]] || die "1,000 first requests: $statuses"

@@ -81,7 +81,7 @@ static void tell_pods(struct cluster *cluster, size_t index)
     struct peer *peer = &cluster->peers[index];
     for (size_t i = 0; i < peer->pods_count;) {
         struct running_pod pod = peer->pods[i];
-        if (pod.told && !pod.stopped) {
+        if (pod.told && (!pod.stopped || cluster->pods_linger)) {
             i++;
             continue;
         }

@@ -58,15 +58,21 @@ static void put_autoscaler(int least, int window_seconds, const char *metrics)
     put(AUTOSCALER, text);
 }
 
-static void put_deployment(int replicas)
+static void put_deployment_with(int replicas, const char *strategy)
 {
     char text[500];
     (void)snprintf(text, sizeof(text),
                    "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'web'},'spec':{"
+                   "'strategy':{'type':'%s'},"
                    "'replicas':%d,'selector':{'matchLabels':{'app':'web'}},'template':{'metadata':{"
                    "'labels':{'app':'web'}},'spec':{'containers':[{'name':'web','image':'w'}]}}}}",
-                   replicas);
+                   strategy, replicas);
     put(DEPLOYMENT, text);
+}
+
+static void put_deployment(int replicas)
+{
+    put_deployment_with(replicas, "RollingUpdate");
 }
 
 static size_t pods_count(void)
@@ -203,6 +209,24 @@ START_TEST(any_node_wakes_the_pod_where_it_last_ran)
         cluster_start(&c, warm);
         (void)cluster_agree(&c, 60000);
     }
+}
+END_TEST
+
+/* The second Deployment does not allow two pods at once. */
+START_TEST(a_wake_up_does_not_wait_for_a_terminating_pod)
+{
+    const size_t warm = node_with_pod();
+    put_deployment_with(1, _i == 0 ? "RollingUpdate" : "Recreate");
+    c.pods_linger = true;
+    run(5);
+    ck_assert_uint_eq(stops_count(), 1);
+    request_arrives((warm + 1) % NODES);
+    cluster_run(&c, AT_ONCE_MS);
+    ck_assert_uint_eq(c.peers[warm].pods_count, _i == 0 ? 2 : 1);
+    c.pods_linger = false;
+    run(2);
+    ck_assert_uint_eq(node_with_pod(), warm);
+    ck_assert_uint_eq(stops_count(), 1);
 }
 END_TEST
 
@@ -407,6 +431,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, any_node_wakes_the_pod_where_it_last_ran);
+    tcase_add_loop_test(tcase, a_wake_up_does_not_wait_for_a_terminating_pod, 0, 2);
     tcase_add_test(tcase, concurrent_wake_ups_start_one_pod);
     tcase_add_test(tcase, a_wake_up_does_not_need_the_coordinator);
     tcase_add_test(tcase, one_side_of_a_partition_wakes_and_keeps_its_pod);

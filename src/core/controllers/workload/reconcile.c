@@ -122,6 +122,33 @@ static bool assign_vacant_slot(const struct reconcile_context *ctx,
     return assigned;
 }
 
+/* Returns true if a request is waiting for the slot's pod, and the decision that created the slot
+ * names this node. No other node then competes for it. */
+static bool wakes_here(const struct control *control, const struct control_workload *workload,
+                       uint32_t ordinal)
+{
+    return ordinal == 0 && workload->warm_node == control->config.node &&
+           !workload->slots[0].was_assigned;
+}
+
+/* Starts the pod of a wake-up beside the last one, which is still terminating, if a rolling update
+ * could do so too. Otherwise the slot is filled when it becomes vacant. */
+static void wake_beside(const struct reconcile_context *ctx, struct control_workload *workload,
+                        struct candidates *candidates, const struct slot_assignments *slot,
+                        const struct slot_action *action)
+{
+    uint32_t surge, unavailable;
+    if (workload->slots_count == 0 || !wakes_here(ctx->control, workload, 0) || slot->count == 0 ||
+        slot->running > 0 || action->fill != SLOT_FILL || workload->controller->has_stable_names ||
+        !ctx->view->may_heal || ctx->view->leaving)
+        return;
+    model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
+                           &unavailable);
+    if (surge > 0 && candidates_allow_self(ctx, workload, candidates, 0) &&
+        pod_assign_current(ctx, workload, 0, &(struct assign_options){.rank = 0}))
+        candidates_add_replica(candidates, ctx->control->config.node);
+}
+
 static void heal(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, bool keeps_old)
 {
@@ -145,10 +172,7 @@ static void heal(const struct reconcile_context *ctx, struct control_workload *w
         for (size_t i = 0; i < preferences.count && targets_count < TOP_CANDIDATES; i++)
             if (preferences.nodes[i].node != control->config.node)
                 targets[targets_count++] = preferences.nodes[i].node;
-        /* A request is waiting for this pod, and the decision that created its slot names this
-         * node, so no other node competes for it. */
-        bool wakes = ordinal == 0 && workload->warm_node == control->config.node &&
-                     !workload->slots[ordinal].was_assigned;
+        bool wakes = wakes_here(control, workload, ordinal);
         if (ctx->view->now.boot_ms < at_boot_ms)
             workload_schedule(control, workload, at_boot_ms);
         else if (assign_vacant_slot(ctx, workload, ordinal, keeps_old,
@@ -334,6 +358,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
         once_restrict_action(ctx, slots, closed, all_actions);
     admission_restrict(ctx, workload, slots, all_actions + view.first);
     const struct slot_action *actions = all_actions + view.first;
+    wake_beside(ctx, workload, &candidates, slots, actions);
     note_slots(ctx, workload, slots, actions);
     workload->settled =
         workload->once.applies ? workload->once.has_ended : is_settled(workload, slots);
