@@ -21,6 +21,23 @@ static bool same_around_metadata(struct bytes a, struct bytes b)
                        (struct bytes){b.data + tail_b, b.size_bytes - tail_b});
 }
 
+/* Returns the object with empty metadata, which often has most of its values. */
+static json_t *parse_around_metadata(struct bytes body)
+{
+    const struct bytes metadata = slice_member(body, "metadata");
+    if (metadata.size_bytes == 0)
+        return model_body_parse(body);
+    const size_t head_bytes = (size_t)(metadata.data - body.data);
+    struct buf text = BUF_INIT;
+    buf_append(&text, body.data, head_bytes);
+    buf_append_text(&text, "{}");
+    buf_append(&text, metadata.data + metadata.size_bytes,
+               body.size_bytes - head_bytes - metadata.size_bytes);
+    json_t *json = model_body_parse(bytes_of_buf(&text));
+    buf_fini(&text);
+    return json;
+}
+
 /* Compares the labels or the annotations, apart from the revision, which the server adds. */
 static bool same_map(struct bytes a, struct bytes b, const char *name)
 {
@@ -51,8 +68,8 @@ bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
         return true;
     if (same_around_metadata(canonical_old, canonical_new))
         return false;
-    json_t *before = model_body_parse(canonical_old);
-    json_t *after = model_body_parse(canonical_new);
+    json_t *before = parse_around_metadata(canonical_old);
+    json_t *after = parse_around_metadata(canonical_new);
     bool changed = true;
     if (field_at(after, "shoal.definition") != NULL) {
         /* The two bodies of a custom object may be in different versions, so the API counts. */

@@ -12,6 +12,8 @@
 /* Maximum duration that can be parsed. Longer than any real timeout, yet short enough to avoid
  * overflow. */
 #define DURATION_MS_MAX (100 * YEAR_S * SECOND_MS)
+/* A timestamp in which each digit is the number of its field. */
+#define SHAPE "0000-11-22T33:44:55"
 
 /* Returns the days since 1970-01-01 for a Gregorian date from 1970 on (H. Hinnant,
  * "chrono-compatible low-level date algorithms", days_from_civil). */
@@ -27,7 +29,7 @@ static uint64_t days_before(uint64_t year, uint64_t month, uint64_t day)
 /* Parses "YYYY-MM-DDThh:mm:ss" into its six numbers. */
 static bool take_fields(const char *text, uint64_t ret_fields[static 6])
 {
-    static const char shape[] = "0000-11-22T33:44:55";
+    static const char shape[] = SHAPE;
     memset(ret_fields, 0, 6 * sizeof(ret_fields[0]));
     for (size_t i = 0; shape[i] != '\0'; i++) {
         bool digit = shape[i] >= '0' && shape[i] <= '5';
@@ -70,8 +72,15 @@ struct timestamp_date timestamp_split(uint64_t seconds)
 const char *timestamp_format(wall_ms_t wall_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
     const struct timestamp_date date = timestamp_split(wall_ms / SECOND_MS);
-    (void)snprintf(text, TIMESTAMP_TEXT_BYTES_MAX, "%04u-%02u-%02uT%02u:%02u:%02uZ",
-                   date.year % 10000, date.month, date.day, date.hour, date.minute, date.second);
+    uint32_t fields[] = {date.year, date.month, date.day, date.hour, date.minute, date.second};
+    memcpy(text, SHAPE "Z", sizeof(SHAPE "Z"));
+    for (size_t i = strlen(SHAPE); i-- > 0;) {
+        if (text[i] < '0' || text[i] > '5')
+            continue;
+        uint32_t *field = &fields[text[i] - '0'];
+        text[i] = (char)('0' + *field % 10);
+        *field /= 10;
+    }
     return text;
 }
 
