@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/units/timestamp.h"
@@ -276,21 +277,33 @@ static bool is_plain_pending(struct api *api, const struct core_object *object,
            !status_is_stored(api, namespace_name, model_uid_format(object->uid, uid));
 }
 
-/* Keeps what follows `texts->text` in the Pod's tree as the pattern. */
-static void make_pending_pattern(struct pod_texts *texts, struct api *api,
-                                 const struct core_object *object)
+static struct bytes recall(const json_t *memo, const char *name)
 {
-    struct buf whole = BUF_INIT;
+    const json_t *value = json_object_get(memo, name);
+    return (struct bytes){(const uint8_t *)json_text(value), json_string_length(value)};
+}
+
+static void remember(json_t *memo, const char *name, const struct buf *value)
+{
+    (void)json_object_set_new(memo, name, json_stringn_nocheck(buf_text(value), value->size_bytes));
+}
+
+/* Keeps what follows `texts->text` in the Pod's tree as the pattern for `texts->shape`. */
+static void make_pending_pattern(const struct pod_texts *texts, struct api *api,
+                                 const struct core_object *object, json_t *memo)
+{
+    struct buf pattern = BUF_INIT;
     size_t head_bytes = texts->text.size_bytes;
     json_t *json = pods_present_unassigned(api, object);
     if (json != NULL)
-        model_json_write(json, &whole);
-    buf_clear(&texts->pattern);
-    if (whole.size_bytes > head_bytes && memcmp(whole.data, texts->text.data, head_bytes) == 0)
-        buf_append(&texts->pattern, whole.data + head_bytes, whole.size_bytes - head_bytes);
-    buf_clear(&texts->pattern_shape);
-    buf_append(&texts->pattern_shape, texts->shape.data, texts->shape.size_bytes);
-    buf_fini(&whole);
+        model_json_write(json, &pattern);
+    if (pattern.size_bytes > head_bytes && memcmp(pattern.data, texts->text.data, head_bytes) == 0)
+        buf_consume(&pattern, head_bytes);
+    else
+        buf_clear(&pattern);
+    remember(memo, "pattern", &pattern);
+    remember(memo, "shape", &texts->shape);
+    buf_fini(&pattern);
     json_decref(json);
 }
 
@@ -312,11 +325,12 @@ json_t *pod_texts_render_pending(struct pod_texts *texts, struct api *api,
     buf_append(&texts->shape, rest.data, rest.size_bytes);
     buf_append_text(&texts->shape,
                     core_why_pending(api->host.core, object->uid, 0, why, sizeof(why)));
-    if (!bytes_equal(bytes_of(&texts->shape), bytes_of(&texts->pattern_shape)))
-        make_pending_pattern(texts, api, object);
-    if (texts->pattern.size_bytes == 0)
+    if (!bytes_equal(bytes_of(&texts->shape), recall(cursor->memo, "shape")))
+        make_pending_pattern(texts, api, object, cursor->memo);
+    const struct bytes pattern = recall(cursor->memo, "pattern");
+    if (pattern.size_bytes == 0)
         return NULL;
-    buf_append(&texts->text, texts->pattern.data, texts->pattern.size_bytes);
+    buf_append_bytes(&texts->text, pattern);
     return json_stringn_nocheck(buf_text(&texts->text), texts->text.size_bytes);
 }
 

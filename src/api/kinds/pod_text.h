@@ -20,7 +20,7 @@ struct pod_texts {
 json_t *pod_texts_render(struct pod_texts *texts, struct api *api, const struct list_cursor *cursor,
                          const struct wire_assignment *assignment, const char *namespace_name);
 /* Returns the text of `pods_present_unassigned` as a JSON string, or NULL if the Pod must be
- * rendered as a tree. It needs a `texts` that `pod_texts_render` has not used. */
+ * rendered as a tree. */
 json_t *pod_texts_render_pending(struct pod_texts *texts, struct api *api,
                                  const struct list_cursor *cursor,
                                  const struct core_object *object);

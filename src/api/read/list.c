@@ -95,6 +95,7 @@ struct list_response {
     struct resource_path path;
     char *namespace_name, *name;
     struct list_cursor cursor;
+    json_t *cursor_memo;
     uint64_t revision;
     uint64_t position;     /* Of `revision` in the change log; 0 if another node issued it. */
     uint64_t limit, count; /* A `limit` of 0 means no limit. */
@@ -111,6 +112,7 @@ static void list_response_free(void *state)
     struct list_response *list_response = state;
     work_cancel(list_response->connection->api, &list_response->work);
     conversion_queue_free(list_response->queue);
+    json_decref(list_response->cursor_memo);
     view_fini(&list_response->view);
     buf_fini(&list_response->text);
     mem_free(list_response->namespace_name);
@@ -330,6 +332,7 @@ static void put_list(struct api_connection *connection, const struct resource_pa
                              (struct conversion_sink){put_converted, resume, list_response});
     list_response->position = revision_position(api, list_response->revision);
     list_response->cursor.position = list_response->position;
+    list_response->cursor.memo = list_response->cursor_memo = json_object();
     list_response->cursor.takes_text =
         view_is_plain(view) && view->query.labels_count + view->query.fields_count == 0;
     list_response->path.namespace_name = list_response->namespace_name =

@@ -74,6 +74,9 @@ struct list_cursor {
      * object changed after `position` in the change log. */
     bool takes_text;
     uint64_t position;
+    /* If `takes_text`, an object in which the kind may keep a few values between slices. Borrowed.
+     */
+    json_t *memo;
 };
 /* Takes ownership of `item`, which is NULL if the scanned object is not part of the list. Returns
  * false to pause; the list later resumes with the same item. */

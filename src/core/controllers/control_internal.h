@@ -114,11 +114,11 @@ struct control_workload {
     uint32_t attempt_bytes;
     /* The slots at which interrupted offering and healing passes resume. */
     uint16_t next_offered, next_healed;
+    uint8_t uid[16]; /* Each key precedes its tree's links, so that they share a cache line. */
     RB_ENTRY(control_workload) by_uid;
+    char *key;
     RB_ENTRY(control_workload) by_key;
     RB_ENTRY(control_workload) by_due;
-    uint8_t uid[16];
-    char *key;
     const struct controller *controller; /* The controller for the workload's kind. */
     bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
     struct control_workload_pods pods; /* Local pods, by UID. */

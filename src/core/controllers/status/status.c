@@ -62,7 +62,8 @@ json_t *control_status(const struct control *control, const struct control_view 
     struct control_workload *workload = workload_find(control, workload_uid);
     json_t *status = json_object();
     struct version version;
-    if (revision_status(view, store_object_by_uid(view->store, workload_uid), status))
+    const bool is_pod = workload != NULL && model_key_kind(workload->key)->standalone;
+    if (!is_pod && revision_status(view, store_object_by_uid(view->store, workload_uid), status))
         return status;
     if (workload != NULL && workload->once.applies) {
         once_status(view, workload, status);
