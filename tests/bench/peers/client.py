@@ -66,7 +66,9 @@ class Connection:
         self.file.readline()
 
     def receive(self):
-        data = b''.join(self._pieces())
+        pieces = list(self._pieces())
+        self.received_at = time.perf_counter()
+        data = b''.join(pieces)
         if self.status >= 300:
             raise Rejected(self.status, f'{self.asked}: {data[:500].decode(errors="replace")}')
         return data
