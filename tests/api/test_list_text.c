@@ -94,7 +94,7 @@ static bool count_text(void *context, json_t *item)
 static size_t expect_same_bytes(const struct model_kind_info *kind, const char *url)
 {
     struct response trees;
-    struct list_cursor cursor = {.takes_text = true};
+    struct list_cursor cursor = {.takes_text = true, .memo = json_object()};
     char selecting[256];
     size_t count = 0;
     (void)snprintf(selecting, sizeof(selecting), "%s?labelSelector=!absent", url);
@@ -105,6 +105,7 @@ static size_t expect_same_bytes(const struct model_kind_info *kind, const char *
     ck_assert_ptr_nonnull(strstr(response.text, items));
     ck_assert(list_each(rig.api, &(struct resource_path){.kind = kind, .namespace_name = "default"},
                         &cursor, count_text, &count));
+    json_decref(cursor.memo);
     free(items);
     response_free(&trees);
     return count;
