@@ -375,6 +375,16 @@ START_TEST(a_reused_channel_closes_when_its_credential_is_revoked)
 }
 END_TEST
 
+START_TEST(a_streamed_response_to_head_announces_the_close)
+{
+    struct rig_connection connection;
+    rig_connect(&rig, &connection);
+    put_request(&connection, "HEAD", PODS "?watch=true", "", "");
+    ck_assert_ptr_nonnull(strstr(buf_text(&connection.output), "chunked\r\nConnection: close\r\n"));
+    rig_hang_up(&connection);
+}
+END_TEST
+
 START_TEST(a_response_before_the_end_of_the_body_announces_the_close)
 {
     char token[65], request[256];
@@ -561,6 +571,7 @@ int main(void)
     tcase_add_test(tcase, roles_are_enforced_on_every_path);
     tcase_add_loop_test(tcase, a_reused_channel_closes_when_its_credential_is_revoked, 0, 2);
     tcase_add_test(tcase, a_response_before_the_end_of_the_body_announces_the_close);
+    tcase_add_test(tcase, a_streamed_response_to_head_announces_the_close);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);
     tcase_add_test(tcase, rejections_are_worded_as_in_kubernetes);
     tcase_add_loop_test(tcase, edit_role_cannot_create_privileged_pods, 0,

@@ -126,6 +126,9 @@ void respond_success(struct api_connection *connection)
 void respond_begin(struct api_connection *connection, int status, const char *content_type)
 {
     connection->chunked = true;
+    /* For the client, a response to HEAD ends with its head, while the handler continues. */
+    if (connection->request.method == HTTP1_HEAD)
+        connection->request.keep_alive = false;
     put_response(connection, status, content_type, "Transfer-Encoding: chunked\r\n",
                  (struct bytes){.data = NULL});
 }

@@ -224,7 +224,7 @@ void dispatch_end(struct downstream *client, bool finished)
 {
     leave_queue(client);
     leave_slot(client);
-    if (finished && !client->unverified && !client->upgrades)
+    if (finished && !client->unverified && !client->upgrades && !client->head_only)
         idle_channels_put(&client->http->dispatch->idle, &client->channel_user, client->upstream);
     else
         stream_close(client->upstream);

@@ -2,8 +2,8 @@
  * (docs/adr/0055). The agent starts it as `shoal api-proxy` when a client connects, and does not
  * trust it. It exits with status 0 when it has been idle for a while or the agent is gone.
  *
- * The proxy forwards each request over its own channel: a stream socket that the agent creates on
- * request. Descriptors pass only from the agent to the proxy. */
+ * The proxy forwards requests over channels, each of which serves one user. A channel is a stream
+ * socket that the agent creates on request. Descriptors pass only from the agent to the proxy. */
 #ifndef SHOAL_INGRESS_API_PROXY_H
 #define SHOAL_INGRESS_API_PROXY_H
 
