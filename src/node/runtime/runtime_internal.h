@@ -135,7 +135,6 @@ struct managed_pod {
     bool adopting; /* Found at startup and not yet reported. */
     bool is_frozen;
     bool pause_started;
-    bool network_done;
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
      * only the worker thread may access it. */
     struct address worker_address;

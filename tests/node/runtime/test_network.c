@@ -1,5 +1,6 @@
 /* Tests pod addresses, network probes, and fifty concurrent pods. */
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "common/fs.h"
 #include "network/podnet.h"
 #include "os/file.h"
+#include "pod/pod_store.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -141,6 +143,54 @@ START_TEST(a_sandbox_without_a_recorded_address_is_not_adopted)
     podnet_close(rig.podnet);
     (void)snprintf(path, sizeof(path), "%s/pods/%s/record", rig.data_dir, rig_id(1));
     ck_assert_int_eq(unlink(path), 0);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+    ck_assert(rig_pod(&rig, 1)->lost);
+    wait_ready(1);
+    ck_assert(can_connect(&rig_pod(&rig, 1)->status.ip, 8080));
+}
+END_TEST
+
+static struct runtime_network real_network;
+static atomic_uint attaches_count;
+
+/* Attaches only the first sandbox. For the second, copies the record that a dying agent would
+ * leave. */
+static int attach_once(void *user, int netns_fd, const struct runtime_pod *pod,
+                       const struct address *wanted, struct address *ret_address,
+                       struct error *error)
+{
+    struct buf record = BUF_INIT;
+    if (attaches_count++ == 0)
+        return real_network.attach(user, netns_fd, pod, wanted, ret_address, error);
+    *ret_address = *wanted;
+    int result = pod_store_read(rig.data_dir, pod->id, "record", &record, error);
+    if (result == 0)
+        result = pod_store_write(rig.data_dir, pod->id, "copy", &record, error);
+    buf_fini(&record);
+    return result;
+}
+
+START_TEST(a_recreated_sandbox_without_a_network_is_not_adopted)
+{
+    struct rig_spec spec;
+    char copy[256], record[256];
+    rig_close(&rig);
+    real_network = rig.config.network;
+    rig.config.network.attach = attach_once;
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, SERVER);
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_HTTP);
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    kill(rig_shim_pid(&rig), SIGKILL);
+    rig_wait_restarts(&rig, 1, 1);
+    rig_close(&rig);
+    podnet_close(rig.podnet);
+    pod_store_path(copy, sizeof(copy), rig.data_dir, rig_id(1), "copy");
+    pod_store_path(record, sizeof(record), rig.data_dir, rig_id(1), "record");
+    ck_assert_int_eq(rename(copy, record), 0);
     rig_open_podnet(&rig);
     rig_open(&rig);
     ck_assert(rig_pod(&rig, 1)->lost);
@@ -643,6 +693,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
     tcase_add_test(c, an_adopted_pod_keeps_its_address);
     tcase_add_test(c, a_sandbox_without_a_recorded_address_is_not_adopted);
+    tcase_add_test(c, a_recreated_sandbox_without_a_network_is_not_adopted);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
     tcase_add_test(c, host_network_pods_share_the_host_namespace);
     tcase_add_test(c, host_network_pods_get_the_host_hosts_file);

@@ -168,7 +168,6 @@ static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from
 {
     pod->pause_pid = from->pid;
     pod->pause_started = true;
-    pod->network_done = true;
     pod->stage = POD_UP;
     if (pod->until_boot_ms == 0) /* Keep the kill deadline that the previous agent set. */
         pod->until_boot_ms = from->until_boot_ms;
@@ -264,12 +263,12 @@ static void adopt_missing(struct managed_pod *pod)
     managed_pod_clear(pod);
 }
 
-/* The IP is recorded before the first container starts. Without it, the previous agent may have
- * died before it connected the sandbox to the network. */
+/* Returns false if the previous agent may have died before it connected the sandbox to the
+ * network. The connection is recorded before the sandbox's first container starts. */
 static bool is_attached(const struct managed_pod *pod)
 {
     return pod->spec.host_network || pod->runtime->network.attach == NULL ||
-           address_is_set(&pod->record.ip);
+           (address_is_set(&pod->record.ip) && !pod->record.detached);
 }
 
 static void resume(struct managed_pod *pod, const struct shim_pod_entry *from)

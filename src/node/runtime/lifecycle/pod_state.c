@@ -91,7 +91,7 @@ void managed_pod_begin(struct managed_pod *pod)
     freeze_check_start(pod);
     pod->stage = POD_PREPARE;
     pod->pause_started = false;
-    pod->network_done = pod->spec.host_network || pod->runtime->network.attach == NULL;
+    pod->record.detached = !pod->spec.host_network && pod->runtime->network.attach != NULL;
     if (pod->spec.host_network)
         pod->record.ip = pod->runtime->host_address;
     pod->pause_pid = 0;
@@ -146,13 +146,13 @@ void managed_pod_on_accepted(struct managed_pod *pod, pid_t pause_pid, const str
         return;
     }
     pod->pause_pid = pause_pid;
-    if (!pod->network_done && has_network_at_clone(pod))
+    if (pod->record.detached && has_network_at_clone(pod))
         job_attach(pod);
 }
 
 static void advance(struct managed_pod *pod)
 {
-    if (pod->stage != POD_PAUSE || !pod->pause_started || !pod->network_done)
+    if (pod->stage != POD_PAUSE || !pod->pause_started || pod->record.detached)
         return;
     pod->stage = POD_UP;
     pod->retry_ms = 0;
@@ -164,7 +164,7 @@ static void advance(struct managed_pod *pod)
 void managed_pod_on_started(struct managed_pod *pod)
 {
     pod->pause_started = true;
-    if (pod->stage == POD_PAUSE && !pod->network_done && !has_network_at_clone(pod))
+    if (pod->stage == POD_PAUSE && pod->record.detached && !has_network_at_clone(pod))
         job_attach(pod);
     advance(pod);
 }
@@ -179,7 +179,7 @@ void managed_pod_attached(struct managed_pod *pod, uint32_t epoch, const struct 
         return;
     }
     pod->record.ip = *address;
-    pod->network_done = true;
+    pod->record.detached = false;
     managed_pod_mark_dirty(pod);
     advance(pod);
 }

@@ -28,6 +28,7 @@ struct container_record {
 struct pod_record {
     wall_ms_t started_wall_ms;
     struct address ip;
+    bool detached; /* The current sandbox has no network yet; `ip` is from an earlier one. */
     bool stopping;
     uint32_t stop_grace_ms;
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
