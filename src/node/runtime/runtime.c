@@ -248,8 +248,9 @@ static void reserve_addresses(struct worker_job *worker_job)
     struct runtime *runtime = job->runtime;
     struct managed_pod *pod;
     RB_FOREACH (pod, pod_tree, &runtime->pods) {
+        /* A finished pod still shows its IP, but another pod may have it by now. */
         if (pod->spec.host_network || !address_is_set(&pod->record.ip) ||
-            runtime->network.adopt == NULL)
+            managed_pod_is_finished(pod) || runtime->network.adopt == NULL)
             continue;
         runtime->network.adopt(runtime->network.user, &pod->spec, &pod->record.ip);
         pod->worker_address = pod->record.ip;

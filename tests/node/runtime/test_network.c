@@ -199,6 +199,24 @@ START_TEST(a_recreated_sandbox_without_a_network_is_not_adopted)
 }
 END_TEST
 
+START_TEST(a_finished_pod_does_not_take_its_address_back)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "true");
+    rig_start(&rig, &spec);
+    rig_wait_phase(&rig, 1, RUNTIME_PHASE_SUCCEEDED);
+    struct address ip = rig_pod(&rig, 1)->status.ip;
+    rig_close(&rig);
+    podnet_close(rig.podnet);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+    rig_script(&rig, &spec, 2, "exec sleep 77");
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 2);
+    ck_assert(address_equal(&rig_pod(&rig, 2)->status.ip, &ip));
+}
+END_TEST
+
 START_TEST(a_lost_pod_gets_its_address_again)
 {
     struct rig_spec spec;
@@ -694,6 +712,7 @@ static Suite *suite(void)
     tcase_add_test(c, an_adopted_pod_keeps_its_address);
     tcase_add_test(c, a_sandbox_without_a_recorded_address_is_not_adopted);
     tcase_add_test(c, a_recreated_sandbox_without_a_network_is_not_adopted);
+    tcase_add_test(c, a_finished_pod_does_not_take_its_address_back);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
     tcase_add_test(c, host_network_pods_share_the_host_namespace);
     tcase_add_test(c, host_network_pods_get_the_host_hosts_file);
