@@ -499,8 +499,8 @@ START_TEST(a_killed_pause_process_restarts_the_pod)
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 1, "up");
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/pods/%s/_pause/cgroup.procs",
-             rig.cgroup_parent, rig_id(1));
+    snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/pods/%s/cgroup.procs", rig.cgroup_parent,
+             rig_id(1));
     FILE *file = fopen(path, "re");
     if (file == NULL) {
         snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/pods/%s/_pause/cgroup.procs",

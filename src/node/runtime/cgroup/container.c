@@ -39,7 +39,7 @@ static bool is_supported(const struct groups *groups, const char *pod_id,
     bool v2;
     if (!value->is_optional)
         return true;
-    if (!groups_directory(groups, value->controller, pod_id, "_pause", path, sizeof(path), &v2))
+    if (!groups_directory(groups, value->controller, pod_id, NULL, path, sizeof(path), &v2))
         return false;
     size_t used = strlen(path);
     snprintf(path + used, sizeof(path) - used, "/%s", value->file);
@@ -86,7 +86,7 @@ int groups_create_container(const struct groups *groups, const char *pod_id, con
     }
     char name[GROUPS_NAME_BYTES_MAX];
     groups_name(groups, pod_id, leaf, name);
-    return groups_create(groups, name, false, values, kept, error) < 0
+    return groups_create(groups, name, GROUPS_USED, values, kept, error) < 0
                ? -1
                : filter_devices(groups, name, container, error);
 }

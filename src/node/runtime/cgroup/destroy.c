@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <libcgroup.h>
+#include <sys/stat.h>
 
 #include "freezer.h"
 #include "groups_internal.h"
@@ -77,9 +78,11 @@ static void remove_below(struct remove_walk *walk)
 {
     char path[GROUPS_PATH_BYTES];
     snprintf(path, sizeof(path), "%s/%s", walk->hierarchy->mount, walk->name);
-    if (access(path, F_OK) < 0)
+    struct stat status;
+    if (stat(path, &status) < 0)
         return;
-    groups_each_child(path, remove_child, walk);
+    if (status.st_nlink != 2) /* Each subdirectory adds a link. */
+        groups_each_child(path, remove_child, walk);
     if (!remove_one(walk->hierarchy, walk->name))
         walk->busy = true;
 }

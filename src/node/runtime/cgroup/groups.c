@@ -46,13 +46,20 @@ void groups_shim_name(const struct groups *groups, char name[static GROUPS_NAME_
     ASSERT(chars > 0 && chars < GROUPS_NAME_BYTES_MAX);
 }
 
-static int create_unmanaged(const struct groups *groups, const char *name, bool everywhere,
+static bool in_scope(const struct group_hierarchy *hierarchy, enum groups_scope scope)
+{
+    if (scope == GROUPS_ALL)
+        return true;
+    return hierarchy->used && scope != (hierarchy->v2 ? GROUPS_USED_V1 : GROUPS_V2);
+}
+
+static int create_unmanaged(const struct groups *groups, const char *name, enum groups_scope scope,
                             struct error *error)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         char path[GROUPS_NAME_BYTES_MAX + sizeof(hierarchy->mount) + 2];
-        if (!hierarchy->unmanaged || (!everywhere && !hierarchy->used))
+        if (!hierarchy->unmanaged || !in_scope(hierarchy, scope))
             continue;
         snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
         if (fs_create_dirs(path, 0755) < 0)
@@ -61,15 +68,17 @@ static int create_unmanaged(const struct groups *groups, const char *name, bool 
     return 0;
 }
 
-int groups_create(const struct groups *groups, const char *name, bool everywhere,
+int groups_create(const struct groups *groups, const char *name, enum groups_scope scope,
                   const struct limit_value *values, size_t values_count, struct error *error)
 {
     struct cgroup *group = cgroup_new_cgroup(name);
     int code = group == NULL ? ECGFAIL : 0;
+    bool is_managed = false;
     for (unsigned i = 0; code == 0 && i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        if (hierarchy->unmanaged || (!everywhere && !hierarchy->used))
+        if (hierarchy->unmanaged || !in_scope(hierarchy, scope))
             continue;
+        is_managed = true;
         struct cgroup_controller *controller = cgroup_add_controller(group, hierarchy->controller);
         if (controller == NULL)
             code = ECGFAIL;
@@ -77,12 +86,12 @@ int groups_create(const struct groups *groups, const char *name, bool everywhere
             if (strcmp(values[j].controller, hierarchy->controller) == 0)
                 code = cgroup_add_value_string(controller, values[j].file, values[j].text);
     }
-    if (code == 0)
+    if (code == 0 && is_managed)
         code = cgroup_create_cgroup(group, 1);
     cgroup_free(&group);
     if (code != 0)
         return groups_library_error(error, code, name);
-    return create_unmanaged(groups, name, everywhere, error);
+    return create_unmanaged(groups, name, scope, error);
 }
 
 /* Initializes a v1 cpuset, which starts empty and cannot run processes. Copies each level's
@@ -236,7 +245,7 @@ static int limit_pods(const struct groups *groups, const char *controller, const
 
 static int create_pods(const struct groups *groups, struct error *error)
 {
-    return groups_create(groups, groups->pods, false, NULL, 0, error) < 0 ||
+    return groups_create(groups, groups->pods, GROUPS_USED, NULL, 0, error) < 0 ||
                    limit_pods(groups, "memory", "memory.limit_in_bytes", "memory.max",
                               groups->limits.memory_bytes, error) < 0 ||
                    limit_pods(groups, "pids", "pids.max", "pids.max", groups->limits.pids_count,
@@ -253,7 +262,7 @@ int groups_open(struct groups *groups, struct error *error)
     groups->hierarchies_count = 0;
     groups->unified[0] = '\0';
     if (groups_discover(groups, error) < 0 || enable_controllers(groups, error) < 0 ||
-        groups_create(groups, groups->parent, true, NULL, 0, error) < 0)
+        groups_create(groups, groups->parent, GROUPS_ALL, NULL, 0, error) < 0)
         return -1;
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
         if (!groups->hierarchies[i].v2 &&
@@ -261,8 +270,8 @@ int groups_open(struct groups *groups, struct error *error)
             fill_cpuset(groups->hierarchies[i].mount, groups->parent, error) < 0)
             return -1;
     groups_shim_name(groups, name);
-    groups->is_open =
-        create_pods(groups, error) == 0 && groups_create(groups, name, true, NULL, 0, error) == 0;
+    groups->is_open = create_pods(groups, error) == 0 &&
+                      groups_create(groups, name, GROUPS_ALL, NULL, 0, error) == 0;
     if (!groups->is_open)
         return -1;
     groups_try_device_filter(groups);
@@ -280,8 +289,11 @@ int groups_create_pod(const struct groups *groups, const char *pod_id, struct er
     if (!groups->is_open)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the node's cgroups are not ready yet; retrying");
+    groups_name(groups, pod_id, NULL, name);
+    if (groups_create(groups, name, GROUPS_USED_V1, NULL, 0, error) < 0)
+        return -1;
     groups_name(groups, pod_id, "_pause", name);
-    return groups_create(groups, name, false, NULL, 0, error);
+    return groups_create(groups, name, GROUPS_V2, NULL, 0, error);
 }
 
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,
@@ -309,7 +321,7 @@ bool groups_freezer_directory(const struct groups *groups, const char *pod_id, c
 }
 
 static void collect_paths(const struct groups *groups, struct arena *arena, const char *name,
-                          bool everywhere, struct launch_cgroups *ret_cgroups)
+                          enum groups_scope scope, struct launch_cgroups *ret_cgroups)
 {
     const char **paths = ARENA_NEW_ARRAY(arena, const char *, GROUPS_HIERARCHIES_MAX);
     size_t count = 0;
@@ -321,11 +333,11 @@ static void collect_paths(const struct groups *groups, struct arena *arena, cons
     }
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        bool seen = hierarchy->v2 || (!everywhere && !hierarchy->used);
+        bool seen = hierarchy->v2 || !in_scope(hierarchy, scope);
         /* Co-mounted controllers share one directory. */
         for (unsigned j = 0; !seen && j < i; j++)
             seen = strcmp(groups->hierarchies[j].mount, hierarchy->mount) == 0 &&
-                   (everywhere || groups->hierarchies[j].used);
+                   in_scope(&groups->hierarchies[j], scope);
         if (seen)
             continue;
         snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
@@ -340,7 +352,12 @@ void groups_paths(const struct groups *groups, struct arena *arena, const char *
 {
     char name[GROUPS_NAME_BYTES_MAX];
     groups_name(groups, pod_id, leaf, name);
-    collect_paths(groups, arena, name, false, ret_cgroups);
+    collect_paths(groups, arena, name, GROUPS_USED, ret_cgroups);
+    if (leaf == NULL && ret_cgroups->unified != NULL) {
+        char path[GROUPS_NAME_BYTES_MAX + 600];
+        snprintf(path, sizeof(path), "%s/_pause", ret_cgroups->unified);
+        ret_cgroups->unified = arena_text(arena, path);
+    }
 }
 
 /* Returns the hierarchy in which to create an exec's cgroup. On v1, picks one in which child
@@ -393,7 +410,7 @@ void groups_shim_paths(const struct groups *groups, struct arena *arena,
 {
     char name[GROUPS_NAME_BYTES_MAX];
     groups_shim_name(groups, name);
-    collect_paths(groups, arena, name, true, ret_cgroups);
+    collect_paths(groups, arena, name, GROUPS_ALL, ret_cgroups);
 }
 
 size_t groups_mounts(const struct groups *groups, struct arena *arena,

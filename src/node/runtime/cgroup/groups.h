@@ -4,7 +4,8 @@
  * (cgroup.kill, the v2 leaf on hybrid hosts, OOM counters) use the files directly.
  *
  * Layout: PARENT/pods/<pod id>/<container>.<attempt>, PARENT/pods/<pod id>/_pause and
- * PARENT/keeper. Limits on PARENT/pods reserve capacity for the host. */
+ * PARENT/keeper. Limits on PARENT/pods reserve capacity for the host. `_pause` exists only in v2,
+ * which allows no processes in inner cgroups. In v1 the pause process is in the pod's cgroup. */
 #ifndef SHOAL_RUNTIME_CGROUP_GROUPS_H
 #define SHOAL_RUNTIME_CGROUP_GROUPS_H
 
@@ -73,8 +74,8 @@ int groups_create_container(const struct groups *groups, const char *pod_id, con
 /* Formats "<container>.<attempt>". */
 void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint32_t attempt);
 
-/* Returns the cgroup directories to join, allocated in `arena`. A NULL `leaf` selects the pod's
- * cgroup, which cannot be joined in v2. */
+/* Returns the cgroup directories to join, allocated in `arena`. A NULL `leaf` selects those of
+ * the pause process. */
 void groups_paths(const struct groups *groups, struct arena *arena, const char *pod_id,
                   const char *leaf, struct launch_cgroups *ret_cgroups);
 /* Like groups_paths(), but for an exec. Creates a child of the container's cgroup, named after

@@ -12,9 +12,15 @@ int groups_discover(struct groups *groups, struct error *error);
 const char *groups_any_mount(const struct groups *groups);
 /* Converts libcgroup's `code` for cgroup `name` into `error`. Returns -1. */
 int groups_library_error(struct error *error, int code, const char *name);
-/* Creates a cgroup and writes `values`. Uses only the pod hierarchies unless `everywhere` is
- * set. */
-int groups_create(const struct groups *groups, const char *name, bool everywhere,
+/* The hierarchies in which a cgroup exists. */
+enum groups_scope {
+    GROUPS_ALL,
+    GROUPS_USED, /* Those in which pods get cgroups. */
+    GROUPS_USED_V1,
+    GROUPS_V2,
+};
+/* Creates a cgroup and writes `values`. */
+int groups_create(const struct groups *groups, const char *name, enum groups_scope scope,
                   const struct limit_value *values, size_t values_count, struct error *error);
 /* Tests on the pods' parent cgroup whether BPF device filtering works. */
 void groups_try_device_filter(struct groups *groups);

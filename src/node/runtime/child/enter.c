@@ -6,11 +6,13 @@
 #include "os/file.h"
 #include "setup.h"
 
+/* The child has one thread, so `tasks` moves all of it. Unlike `cgroup.procs`, that does not block
+ * every fork on the host for an RCU grace period (since Linux 6.0). */
 int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *failure)
 {
     for (size_t i = 0; i < cgroups->v1_count; i++) {
         char path[PATH_MAX];
-        snprintf(path, sizeof(path), "%s/cgroup.procs", cgroups->v1[i]);
+        snprintf(path, sizeof(path), "%s/tasks", cgroups->v1[i]);
         if (file_write_setting(path, "0") < 0)
             return step_fail(failure, STEP_CGROUP, errno, "cannot join cgroup %s", cgroups->v1[i]);
     }

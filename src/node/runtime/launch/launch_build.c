@@ -132,7 +132,7 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
     build_nfs(pod, arena, ret_launch);
     build_images(pod, arena, ret_launch);
     build_shared(pod, arena, ret_launch);
-    groups_paths(&pod->runtime->groups, arena, spec->id, "_pause", &ret_launch->cgroups);
+    groups_paths(&pod->runtime->groups, arena, spec->id, NULL, &ret_launch->cgroups);
 }
 
 static bool is_target(const struct runtime_container *container, const char *path)
