@@ -53,6 +53,15 @@ static void name_link(const char *pod_id, char name[static IFNAMSIZ])
     snprintf(name, IFNAMSIZ, PODNET_LINK_PREFIX "%013llx", (unsigned long long)(hash >> 12));
 }
 
+static void size_link(const struct podnet *podnet, struct rtnl_link *link)
+{
+    /* By default the kernel creates a queue for each CPU, and then removes all but one. */
+    rtnl_link_set_num_tx_queues(link, 1);
+    rtnl_link_set_num_rx_queues(link, 1);
+    if (podnet->mtu > 0)
+        rtnl_link_set_mtu(link, podnet->mtu);
+}
+
 static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
                        struct error *error)
 {
@@ -64,10 +73,8 @@ static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_
     rtnl_link_set_name(peer, POD_INTERFACE);
     rtnl_link_set_ns_fd(peer, netns_fd);
     podnet_set_mac(peer, pod->ip);
-    if (podnet->mtu > 0) {
-        rtnl_link_set_mtu(link, podnet->mtu);
-        rtnl_link_set_mtu(peer, podnet->mtu);
-    }
+    size_link(podnet, link);
+    size_link(podnet, peer);
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     if (code == -NLE_EXIST) {
         /* A veth with this name remains from the pod's previous network namespace, which is still

@@ -17,7 +17,10 @@ int fs_create_dirs(const char *path, mode_t mode)
         return -1;
     }
     memcpy(copy, path, length + 1);
-    for (size_t i = 1; i <= length; i++) {
+    if (mkdir(path, mode) == 0)
+        return 0;
+    bool exists = errno == EEXIST;
+    for (size_t i = 1; !exists && i <= length; i++) {
         if (copy[i] != '/' && copy[i] != 0)
             continue;
         char saved = copy[i];
