@@ -23,6 +23,7 @@
 #include "common/worker.h"
 #include "metrics/history.h"
 #include "metrics/meter.h"
+#include "pod/pod_store.h"
 #include "pod/record.h"
 #include "policy/backoff.h"
 #include "policy/probe_count.h"
@@ -129,6 +130,7 @@ struct managed_pod {
     struct buf tag;
     const char *log_origin; /* That of `spec`, or from runtime_complete_logs(). May be NULL. */
     struct pod_record record;
+    struct pod_store_tail record_tail; /* Only for worker jobs. */
     enum pod_stage stage;
     uint32_t epoch;
     bool stored;   /* The spec is on disk. */

@@ -106,6 +106,68 @@ START_TEST(every_torn_or_flipped_file_is_noticed)
 }
 END_TEST
 
+static void expect_record(const char *text)
+{
+    struct buf read = BUF_INIT;
+    struct error error;
+    ck_assert_int_eq(pod_store_read(dir, ID, "record", &read, &error), 0);
+    ck_assert(strcmp(buf_text(&read), text) == 0);
+    buf_fini(&read);
+}
+
+static void save_record(const char *text, struct pod_store_tail *tail)
+{
+    struct buf contents = BUF_INIT;
+    struct error error;
+    buf_append_text(&contents, text);
+    ck_assert_int_eq(pod_store_save_record(dir, ID, &contents, tail, &error), 0);
+    buf_fini(&contents);
+    expect_record(text);
+}
+
+START_TEST(the_last_record_is_read_and_the_file_stays_small)
+{
+    struct pod_store_tail tail = {.offset = 0};
+    struct stat status;
+    char path[512], text[4096];
+    close(open_pod_store());
+    pod_store_file("record", path);
+    for (int chars = 4062; chars < 4082; chars++) { /* With the header, about one block. */
+        snprintf(text, sizeof(text), "%*d", chars, chars);
+        save_record(text, &tail);
+        ck_assert(stat(path, &status) == 0 && status.st_size <= 32768);
+    }
+    ck_assert_int_eq(unlink(path), 0);
+    save_record("after a failed append", &tail);
+}
+END_TEST
+
+START_TEST(a_torn_or_stale_append_keeps_the_previous_record)
+{
+    struct pod_store_tail tail = {.offset = 0}, restarted = tail;
+    char path[512];
+    uint8_t version[27];
+    close(open_pod_store());
+    pod_store_file("record", path);
+    save_record("old", &tail);
+    save_record("new", &tail);
+    int fd = open(path, O_RDWR);
+    ck_assert_int_eq(pread(fd, version, sizeof(version), 4096), sizeof(version));
+    for (off_t kept = sizeof(version) - 1; kept > 0; kept--) {
+        ck_assert_int_eq(ftruncate(fd, 4096 + kept), 0);
+        expect_record("old");
+        ck_assert_int_eq(ftruncate(fd, 8192), 0);
+        expect_record("old");
+    }
+    close(fd);
+    save_record("next", &restarted);
+    fd = open(path, O_RDWR);
+    ck_assert_int_eq(pwrite(fd, version, sizeof(version), 4096), sizeof(version));
+    close(fd);
+    expect_record("next");
+}
+END_TEST
+
 START_TEST(a_failed_write_keeps_the_old_file)
 {
     struct buf contents = BUF_INIT;
@@ -421,6 +483,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, make_dir, remove_own_dir);
     tcase_add_test(tcase, a_file_is_read_as_written);
     tcase_add_test(tcase, every_torn_or_flipped_file_is_noticed);
+    tcase_add_test(tcase, the_last_record_is_read_and_the_file_stays_small);
+    tcase_add_test(tcase, a_torn_or_stale_append_keeps_the_previous_record);
     tcase_add_test(tcase, a_failed_write_keeps_the_old_file);
     tcase_add_test(tcase, discarded_pods_are_gone_at_once);
     tcase_add_test(tcase, a_flood_is_throttled);

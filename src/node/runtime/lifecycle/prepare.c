@@ -52,13 +52,19 @@ static int create_directories(const struct managed_pod *pod, struct error *error
     return 0;
 }
 
+static int write_record(struct managed_pod *pod, const struct buf *record, struct error *error)
+{
+    return pod_store_save_record(pod->runtime->data_dir, pod->spec.id, record, &pod->record_tail,
+                                 error);
+}
+
 /* A new pod gets its record when its first container starts (ADR 0125). */
 static int write_intent(const struct prepare_pod_job *job, struct error *error)
 {
     const char *data_dir = job->pod->runtime->data_dir;
     const char *id = job->pod->spec.id;
     return job->is_new ? pod_store_create(data_dir, id, &job->contents, error)
-                       : pod_store_write(data_dir, id, "record", &job->contents, error);
+                       : write_record(job->pod, &job->contents, error);
 }
 
 /* Writes the pod's /etc files, unless run_attach() will do so once it knows the address. */
@@ -274,14 +280,13 @@ static void run_prepare_container(struct worker_job *worker_job)
     const struct runtime_container *container = container_spec(job->container);
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
-    job->failed =
-        pod_store_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record, &job->error) <
-            0 ||
-        create_layer(pod, container, &job->error) < 0 || prepare_logs(job, &job->error) < 0 ||
-        create_message_file(pod, container->name, &job->error) < 0 ||
-        groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container, &job->error) <
-            0 ||
-        build_launch(job, &job->error) < 0;
+    job->failed = write_record(job->container->pod, &job->record, &job->error) < 0 ||
+                  create_layer(pod, container, &job->error) < 0 ||
+                  prepare_logs(job, &job->error) < 0 ||
+                  create_message_file(pod, container->name, &job->error) < 0 ||
+                  groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
+                                          &job->error) < 0 ||
+                  build_launch(job, &job->error) < 0;
     if (job->failed)
         (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);
 }
@@ -321,16 +326,21 @@ struct save_job {
     struct managed_pod *pod;
     struct managed_container *ended; /* May be NULL. */
     uint32_t attempt;
-    const char *name; /* The file to write. */
     struct buf contents;
     struct error error;
     bool failed;
 };
 
-static void run_save(struct worker_job *worker_job)
+static void run_save_record(struct worker_job *worker_job)
 {
     struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
-    job->failed = pod_store_write(job->pod->runtime->data_dir, job->pod->spec.id, job->name,
+    job->failed = write_record(job->pod, &job->contents, &job->error) < 0;
+}
+
+static void run_save_pod(struct worker_job *worker_job)
+{
+    struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
+    job->failed = pod_store_write(job->pod->runtime->data_dir, job->pod->spec.id, "pod",
                                   &job->contents, &job->error) < 0;
 }
 
@@ -345,16 +355,16 @@ static void done_save(struct worker_job *worker_job, bool closing)
     mem_free(job);
 }
 
-static struct save_job *save_job_new(struct managed_pod *pod, const char *name)
+static struct save_job *save_job_new(struct managed_pod *pod, void (*run)(struct worker_job *job))
 {
     struct save_job *job = MEM_NEW(struct save_job);
-    *job = (struct save_job){.job = {.run = run_save, .done = done_save}, .pod = pod, .name = name};
+    *job = (struct save_job){.job = {.run = run, .done = done_save}, .pod = pod};
     return job;
 }
 
 void job_save_record(struct managed_pod *pod, struct managed_container *ended)
 {
-    struct save_job *job = save_job_new(pod, "record");
+    struct save_job *job = save_job_new(pod, run_save_record);
     job->ended = ended;
     job->attempt = ended ? container_record(ended)->attempt : 0;
     pod_record_encode(&pod->record, &job->contents);
@@ -363,7 +373,7 @@ void job_save_record(struct managed_pod *pod, struct managed_container *ended)
 
 void job_save_pod(struct managed_pod *pod)
 {
-    struct save_job *job = save_job_new(pod, "pod");
+    struct save_job *job = save_job_new(pod, run_save_pod);
     encode_spec(pod, &job->contents);
     worker_post(&pod->runtime->worker, &job->job);
 }

@@ -26,6 +26,12 @@
 #define LOCK_TRIES     40
 #define LOCK_PAUSE_MS  10
 #define FILE_BYTES_MAX (RUNTIME_POD_BYTES_MAX + HEADER_BYTES)
+/* Versions start in separate blocks, so that a torn write cannot damage an earlier one. */
+#define BLOCK_BYTES 4096
+/* Holds the versions of a typical pod's whole life. */
+#define APPENDED_BYTES_MAX ((size_t)8 * BLOCK_BYTES)
+
+static const struct pod_store_tail no_tail = {.offset = 0};
 
 void pod_store_path(char *path, size_t size_bytes, const char *data_dir, const char *pod_id,
                     const char *rest)
@@ -34,22 +40,36 @@ void pod_store_path(char *path, size_t size_bytes, const char *data_dir, const c
              rest ? rest : "");
 }
 
-/* Writes the header and contents to a new file and syncs it. */
-static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
+/* Writes one version of a file, with its header, and syncs it. */
+static int write_version(int fd, const struct buf *contents, uint64_t hash)
 {
     uint8_t header[HEADER_BYTES];
     memcpy(header, MAGIC, MAGIC_BYTES);
     store_be(header + 8, FORMAT_VERSION, 4);
     store_be(header + 12, contents->size_bytes, 4);
-    store_be(header + 16, hash64(contents->data, contents->size_bytes, FORMAT_VERSION), 8);
-    int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0)
+    store_be(header + 16, hash, 8);
+    if (fd_write_all(fd, header, sizeof(header)) < 0 ||
+        fd_write_all(fd, contents->data, contents->size_bytes) < 0)
         return -1;
-    int result = fd_write_all(fd, header, sizeof(header)) < 0 ||
-                         fd_write_all(fd, contents->data, contents->size_bytes) < 0 ||
-                         fdatasync(fd) < 0
-                     ? -1
-                     : 0;
+    return fdatasync(fd);
+}
+
+/* Returns the tail of a file after a version of `size_bytes` is added at `tail`. Each hash seeds
+ * the next, so that a stale block that a power failure exposes is not mistaken for a version. */
+static struct pod_store_tail advance(struct pod_store_tail tail, const void *data,
+                                     size_t size_bytes)
+{
+    size_t blocks_count = (HEADER_BYTES + size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    return (struct pod_store_tail){
+        .offset = tail.offset + blocks_count * BLOCK_BYTES,
+        .hash = hash64(data, size_bytes, tail.offset == 0 ? FORMAT_VERSION : tail.hash)};
+}
+
+static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
+{
+    uint64_t hash = advance(no_tail, contents->data, contents->size_bytes).hash;
+    int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int result = fd < 0 ? -1 : write_version(fd, contents, hash);
     fd_close(fd);
     return result;
 }
@@ -89,6 +109,51 @@ int pod_store_create(const char *data_dir, const char *pod_id, const struct buf 
     return replace(data_dir, pod_id, "pod", spec, false, error);
 }
 
+static bool append(const char *path, const struct buf *contents, struct pod_store_tail *tail)
+{
+    struct pod_store_tail next = advance(*tail, contents->data, contents->size_bytes);
+    if (tail->offset == 0 || contents->overflowed || next.offset > APPENDED_BYTES_MAX)
+        return false;
+    int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool written = fd >= 0 && lseek(fd, (off_t)tail->offset, SEEK_SET) >= 0 &&
+                   write_version(fd, contents, next.hash) == 0;
+    fd_close(fd);
+    if (written)
+        *tail = next;
+    return written;
+}
+
+int pod_store_save_record(const char *data_dir, const char *pod_id, const struct buf *record,
+                          struct pod_store_tail *tail, struct error *error)
+{
+    char path[FS_PATH_BYTES_MAX];
+    pod_store_path(path, sizeof(path), data_dir, pod_id, "record");
+    if (append(path, record, tail))
+        return 0;
+    int result = pod_store_write(data_dir, pod_id, "record", record, error);
+    *tail = result < 0 ? no_tail : advance(no_tail, record->data, record->size_bytes);
+    return result;
+}
+
+/* Reads the version at `tail` and moves past it. Returns false if there is no intact version. */
+static bool read_version(const struct buf *file, struct pod_store_tail *tail,
+                         struct bytes *ret_contents)
+{
+    if (file->size_bytes < tail->offset + HEADER_BYTES)
+        return false;
+    const uint8_t *header = file->data + tail->offset;
+    size_t size_bytes = load_be(header + 12, 4);
+    if (memcmp(header, MAGIC, MAGIC_BYTES) != 0 ||
+        size_bytes > file->size_bytes - tail->offset - HEADER_BYTES)
+        return false;
+    struct pod_store_tail next = advance(*tail, header + HEADER_BYTES, size_bytes);
+    if (load_be(header + 16, 8) != next.hash)
+        return false;
+    *tail = next;
+    *ret_contents = (struct bytes){header + HEADER_BYTES, size_bytes};
+    return true;
+}
+
 int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
                    struct buf *ret_contents, struct error *error)
 {
@@ -100,16 +165,17 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
         buf_fini(&file);
         return -1;
     }
-    size_t size_bytes = file.size_bytes >= HEADER_BYTES ? file.size_bytes - HEADER_BYTES : 0;
+    struct pod_store_tail tail = no_tail;
+    struct bytes last = {.size_bytes = 0};
+    while (read_version(&file, &tail, &last)) {
+    }
     int result = 0;
-    if (file.size_bytes < HEADER_BYTES || memcmp(file.data, MAGIC, MAGIC_BYTES) != 0 ||
-        load_be(file.data + 12, 4) != size_bytes ||
-        load_be(file.data + 16, 8) != hash64(file.data + HEADER_BYTES, size_bytes, FORMAT_VERSION))
+    if (tail.offset == 0)
         result = error_set(error, ERROR_CORRUPT, "%s is corrupt", path);
     else if (load_be(file.data + 8, 4) != FORMAT_VERSION)
         result = error_set(error, ERROR_UNSUPPORTED, "%s was written by a newer version", path);
     else
-        buf_append(ret_contents, file.data + HEADER_BYTES, size_bytes);
+        buf_append(ret_contents, last.data, last.size_bytes);
     buf_fini(&file);
     return result;
 }

@@ -1,6 +1,7 @@
 /* The pod store, which keeps each pod's files in DATA_DIR/pods/<id>/. The `pod` and `record` files
  * are checksummed and replaced atomically (temporary file, fdatasync, rename, directory fsync), so
- * a reader gets the old version, the new one or ERROR_CORRUPT. */
+ * a reader gets the old version, the new one or ERROR_CORRUPT. Most versions of the record are
+ * appended instead, and a reader gets the last intact one (ADR 0136). */
 #ifndef SHOAL_RUNTIME_POD_STORE_H
 #define SHOAL_RUNTIME_POD_STORE_H
 
@@ -20,6 +21,17 @@ int pod_store_write(const char *data_dir, const char *pod_id, const char *name,
  * the next pod_store_write() for this pod makes it durable. Fails like that function. */
 int pod_store_create(const char *data_dir, const char *pod_id, const struct buf *spec,
                      struct error *error);
+
+/* Where the next version of a record goes. Zeroed until this process has written the file. */
+struct pod_store_tail {
+    size_t offset;
+    uint64_t hash; /* That of the last version. */
+};
+
+/* Stores a pod's record durably, usually with one flush, and updates `tail`. Fails like
+ * pod_store_write(). */
+int pod_store_save_record(const char *data_dir, const char *pod_id, const struct buf *record,
+                          struct pod_store_tail *tail, struct error *error);
 /* Fails with ERROR_NOT_FOUND, ERROR_CORRUPT or ERROR_IO. */
 int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
                    struct buf *ret_contents, struct error *error);
