@@ -220,6 +220,11 @@ void policies_update(struct agent *agent)
         schedule(agent->network->policies, GATHER_MS);
 }
 
+bool policies_are_active(const struct agent *agent)
+{
+    return agent->network->policies != NULL && agent->network->policies->result.active;
+}
+
 uint32_t policies_budget_percent(const struct agent *agent)
 {
     return agent->network->policies != NULL ? agent->network->policies->result.budget_percent : 0;

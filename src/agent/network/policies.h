@@ -18,6 +18,8 @@ void policies_open(struct agent *agent);
 /* Schedules an update after the core's Service and policy table was refreshed. Cheap if nothing
  * changed. */
 void policies_update(struct agent *agent);
+/* Returns true if the cluster has any NetworkPolicy. */
+bool policies_are_active(const struct agent *agent);
 /* Returns `policy_result.budget_percent`, or 0 in safe mode. */
 uint32_t policies_budget_percent(const struct agent *agent);
 /* Installs the rules again after something removed them. */

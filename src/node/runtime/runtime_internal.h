@@ -37,6 +37,8 @@
 #define RUNTIME_SANDBOX_RETRY_MS  1000
 #define RUNTIME_SANDBOX_RETRY_MAX 60000
 #define RUNTIME_SHIM_IDLE_MS      60000
+/* A start that takes longer than this is slow enough for users to want to see its progress. */
+#define RUNTIME_TRANSIENT_MS_MAX 1000
 /* Delay before an idle agent prepares the runtime for pods. It lets agents that start together
  * discover each other first. */
 #define RUNTIME_WARM_UP_MS     5000
@@ -145,6 +147,7 @@ struct managed_pod {
     struct deadline timer;
     uint32_t retry_ms;
     uint64_t stop_began_ms; /* Event loop time; 0 if an earlier agent began stopping the pod. */
+    struct deadline transient_timer; /* Set while the status of a new pod may be transient. */
     struct deadline active_deadline;
     boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];

@@ -217,6 +217,50 @@ START_TEST(a_finished_pod_does_not_take_its_address_back)
 }
 END_TEST
 
+static uv_sem_t may_attach;
+
+static int attach_slowly(void *user, int netns_fd, const struct runtime_pod *pod,
+                         const struct address *wanted, struct address *ret_address,
+                         struct error *error)
+{
+    uv_sem_wait(&may_attach);
+    uv_sem_post(&may_attach);
+    return real_network.attach(user, netns_fd, pod, wanted, ret_address, error);
+}
+
+static bool has_lasting_status(struct rig *r, void *user)
+{
+    (void)user;
+    return rig_pod(r, 1)->reports_count > 0 && !rig_pod(r, 1)->status.is_transient;
+}
+
+START_TEST(a_status_is_transient_only_during_a_quick_start)
+{
+    struct rig_spec spec;
+    struct runtime_status status;
+    struct error error;
+    mem_free(
+        rig_run(&rig, "true")); /* Starts the shim, which makes the loop wait for the worker. */
+    rig_close(&rig);
+    ck_assert_int_eq(uv_sem_init(&may_attach, 0), 0);
+    real_network = rig.config.network;
+    rig.config.network.attach = attach_slowly;
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, "exec sleep 77");
+    rig_start(&rig, &spec);
+    ck_assert_int_eq(runtime_pod_status(rig.runtime, rig_id(1), &status, &error), 0);
+    ck_assert(status.is_transient);
+    rig_wait(&rig, has_lasting_status, NULL, "the report of a slow start");
+    ck_assert_str_eq(rig_pod(&rig, 1)->containers[0].reason, "ContainerCreating");
+    uv_sem_post(&may_attach);
+    rig_script(&rig, &spec, 2, "exec sleep 77");
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 2);
+    ck_assert(!rig_pod(&rig, 2)->status.is_transient);
+    uv_sem_destroy(&may_attach);
+}
+END_TEST
+
 START_TEST(a_lost_pod_gets_its_address_again)
 {
     struct rig_spec spec;
@@ -713,6 +757,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_sandbox_without_a_recorded_address_is_not_adopted);
     tcase_add_test(c, a_recreated_sandbox_without_a_network_is_not_adopted);
     tcase_add_test(c, a_finished_pod_does_not_take_its_address_back);
+    tcase_add_test(c, a_status_is_transient_only_during_a_quick_start);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
     tcase_add_test(c, host_network_pods_share_the_host_namespace);
     tcase_add_test(c, host_network_pods_get_the_host_hosts_file);

@@ -21,6 +21,7 @@ int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, s
         return error_set(error, ERROR_LIMIT, "pod %s is larger than %zu bytes", spec->id,
                          RUNTIME_POD_BYTES_MAX);
     pod->record.started_wall_ms = wall_now_ms();
+    deadline_set(&runtime->deadlines, &pod->transient_timer, RUNTIME_TRANSIENT_MS_MAX);
     managed_pod_arm_deadline(pod);
     managed_pod_begin(pod);
     return 0;

@@ -28,6 +28,11 @@ RB_GENERATE(pod_tree, managed_pod, by_id, managed_pod_compare)
 static void on_timer(void *user);
 static void on_active_deadline(void *user);
 
+static void on_slow_start(void *user)
+{
+    managed_pod_mark_dirty(user);
+}
+
 /* Copies the spec by encoding and decoding it, so that the pod runs exactly what can be stored. */
 struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtime_pod *pod)
 {
@@ -54,6 +59,7 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
     managed->containers = MEM_NEW_ARRAY(struct managed_container, capacity);
     managed->record.containers = MEM_NEW_ARRAY(struct container_record, capacity);
     deadline_init(&managed->timer, on_timer, managed);
+    deadline_init(&managed->transient_timer, on_slow_start, managed);
     deadline_init(&managed->active_deadline, on_active_deadline, managed);
     for (size_t i = 0; i < managed->spec.containers_count; i++)
         container_init(&managed->containers[i], managed, i);
@@ -71,6 +77,7 @@ void managed_pod_free(struct managed_pod *pod)
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         container_fini(&pod->containers[i]);
     deadline_cancel(&runtime->deadlines, &pod->timer);
+    deadline_cancel(&runtime->deadlines, &pod->transient_timer);
     deadline_cancel(&runtime->deadlines, &pod->active_deadline);
     if (pod->is_dirty)
         TAILQ_REMOVE(&runtime->dirty, pod, in_dirty);

@@ -31,6 +31,8 @@ void status_flush(void *user)
         logs_pod_changed(pod);
         struct runtime_status status;
         status_fill(pod, &status);
+        if (!status.is_transient)
+            deadline_cancel(&runtime->deadlines, &pod->transient_timer);
         if (runtime->callbacks.on_status != NULL)
             runtime->callbacks.on_status(runtime->callbacks.user, &status);
         if (pod->gone) {
@@ -146,6 +148,14 @@ static void fill_container(const struct managed_container *container,
     }
 }
 
+static bool is_transient(const struct managed_pod *pod)
+{
+    for (size_t i = 0; i < pod->spec.containers_count; i++)
+        if (pod->containers[i].stage > CONTAINER_LAUNCH || pod->record.containers[i].has_last)
+            return false;
+    return pod->transient_timer.is_set && pod->reason[0] == 0 && !managed_pod_is_terminating(pod);
+}
+
 void status_fill(const struct managed_pod *pod, struct runtime_status *ret_status)
 {
     enum container_outcome outcomes[RUNTIME_CONTAINERS_MAX];
@@ -167,6 +177,7 @@ void status_fill(const struct managed_pod *pod, struct runtime_status *ret_statu
         .ready = ready,
         .terminating = pod->record.stopping,
         .gone = pod->gone,
+        .is_transient = is_transient(pod),
         .ip = pod->record.ip,
         .started_wall_ms = pod->record.started_wall_ms,
         .containers = statuses,

@@ -382,6 +382,8 @@ struct runtime_status {
     bool ready;       /* All main containers are ready. */
     bool terminating; /* The pod is being stopped or torn down. */
     bool gone;        /* The final status: the pod has been removed from the node. */
+    /* The pod is new, nothing has run or failed yet, and another report follows within a second. */
+    bool is_transient;
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     struct address ip;                                 /* Unset until known. The port is 0. */
