@@ -9,6 +9,7 @@
 #define TRIALS       100
 #define BURST_TRIALS 5
 #define BURST_PODS   50
+#define SETTLE_MS    300 /* The kernel frees namespaces and cgroups in the background. */
 
 static const char *const program[] = {"/bin/true"};
 static struct rig rig;
@@ -19,28 +20,54 @@ static double since_ms(uint64_t begin_ns)
     return (double)(uv_hrtime() - begin_ns) / 1e6;
 }
 
+/* Returns the number of the first pod. */
+static unsigned start_pods(unsigned count, const char *const *argv, size_t argv_count)
+{
+    unsigned first = pods_made_count + 1;
+    for (unsigned i = 0; i < count; i++) {
+        struct rig_spec spec;
+        rig_script(&rig, &spec, ++pods_made_count, "");
+        spec.containers[0].argv = argv;
+        spec.containers[0].argv_count = argv_count;
+        rig_start(&rig, &spec);
+    }
+    return first;
+}
+
+static void wait_gone(unsigned first)
+{
+    for (unsigned number = first; number <= pods_made_count; number++)
+        rig_wait_gone(&rig, number);
+    rig.pods_count = 0;
+}
+
 /* Starts `count` pods at once and removes each when it exits. Returns the elapsed milliseconds. */
 static double cycle_ms(unsigned count)
 {
     uint64_t begin_ns = uv_hrtime();
-    unsigned first = pods_made_count + 1;
-    pods_made_count += count;
-    for (unsigned number = first; number <= pods_made_count; number++) {
-        struct rig_spec spec;
-        rig_script(&rig, &spec, number, "");
-        spec.containers[0].argv = program;
-        spec.containers[0].argv_count = 1;
-        rig_start(&rig, &spec);
-    }
+    unsigned first = start_pods(count, program, 1);
     for (unsigned number = first; number <= pods_made_count; number++) {
         rig_wait_terminated(&rig, number);
         ck_assert_int_eq(rig_pod(&rig, number)->containers[0].last.exit_code, 0);
         rig_stop(&rig, number, 0);
     }
-    for (unsigned number = first; number <= pods_made_count; number++)
-        rig_wait_gone(&rig, number);
-    rig.pods_count = 0;
+    wait_gone(first);
     return since_ms(begin_ns);
+}
+
+/* Starts `count` pods at once, and returns the milliseconds until all run. Then removes them. */
+static double start_ms(unsigned count)
+{
+    static const char *const sleeper[] = {"/bin/sleep", "600"};
+    uint64_t begin_ns = uv_hrtime();
+    unsigned first = start_pods(count, sleeper, 2);
+    for (unsigned number = first; number <= pods_made_count; number++)
+        rig_wait_running(&rig, number);
+    double elapsed_ms = since_ms(begin_ns);
+    for (unsigned number = first; number <= pods_made_count; number++)
+        rig_stop(&rig, number, 0);
+    wait_gone(first);
+    return elapsed_ms;
 }
 
 static void on_output(void *user, bool is_error, struct bytes data)
@@ -100,6 +127,10 @@ START_TEST(with_network)
     rig_open_podnet(&rig);
     rig_open(&rig);
     (void)cycle_ms(1);
+    for (int i = 0; i < BURST_TRIALS; i++) {
+        printf("starts %.3f\n", BURST_PODS * 1000 / start_ms(BURST_PODS));
+        uv_sleep(SETTLE_MS);
+    }
     for (int i = 0; i < BURST_TRIALS; i++)
         printf("rate %.3f\n", BURST_PODS * 1000 / cycle_ms(BURST_PODS));
     rig_fini(&rig);
