@@ -8,7 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <linux/fs.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 
 #include "base/big_endian.h"
@@ -251,6 +253,20 @@ static int lock(int fd)
     return 0;
 }
 
+/* Tells ext4 that the pods' directories are unrelated (chattr +T), so that it spreads them over
+ * block groups. Without a journal, each new file searches past all recently deleted ones in its
+ * group. */
+static void spread_pods(const char *data_dir)
+{
+    char path[FS_PATH_BYTES_MAX];
+    int flags = 0;
+    snprintf(path, sizeof(path), "%s/pods", data_dir);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0)
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &(int){flags | FS_TOPDIR_FL});
+    fd_close(fd);
+}
+
 int pod_store_open(const char *data_dir, struct error *error)
 {
     static const char *const places[] = {"pods", "trash", "corrupt", "ended"};
@@ -260,6 +276,7 @@ int pod_store_open(const char *data_dir, struct error *error)
         if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0711) < 0)
             return error_set_errno(error, errno, "%s", path);
     }
+    spread_pods(data_dir);
     snprintf(path, sizeof(path), "%s/pods/lock", data_dir);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
