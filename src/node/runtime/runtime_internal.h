@@ -132,7 +132,7 @@ struct managed_pod {
     struct buf tag;
     const char *log_origin; /* That of `spec`, or from runtime_complete_logs(). May be NULL. */
     struct pod_record record;
-    struct pod_store_tail record_tail; /* Only for worker jobs. */
+    struct pod_store_tail record_tail; /* Only for the `write` of worker jobs. */
     enum pod_stage stage;
     uint32_t epoch;
     bool stored;   /* The spec is on disk. */

@@ -17,7 +17,7 @@ static void work(void *user)
     uv_mutex_lock(&worker->mutex);
     for (;;) {
         struct worker_job *job = STAILQ_FIRST(&worker->waiting);
-        if (job == NULL && worker->stop)
+        if (job == NULL && worker->stop && STAILQ_EMPTY(&worker->writing))
             break;
         if (job == NULL) {
             uv_cond_wait(&worker->wake, &worker->mutex);
@@ -25,10 +25,32 @@ static void work(void *user)
         }
         STAILQ_REMOVE_HEAD(&worker->waiting, next);
         uv_mutex_unlock(&worker->mutex);
-        job->run(job);
+        if (job->run != NULL)
+            job->run(job);
         uv_mutex_lock(&worker->mutex);
         STAILQ_INSERT_TAIL(&worker->finished, job, next);
         uv_async_send(&worker->finished_signal);
+    }
+    uv_mutex_unlock(&worker->mutex);
+}
+
+static void write_ahead(void *user)
+{
+    struct worker *worker = user;
+    uv_mutex_lock(&worker->mutex);
+    while (!worker->stop || !STAILQ_EMPTY(&worker->writing)) {
+        struct worker_job *job = STAILQ_FIRST(&worker->writing);
+        if (job == NULL) {
+            uv_cond_wait(&worker->wake_writer, &worker->mutex);
+            continue;
+        }
+        uv_mutex_unlock(&worker->mutex);
+        if (job->write != NULL)
+            job->write(job);
+        uv_mutex_lock(&worker->mutex);
+        STAILQ_REMOVE_HEAD(&worker->writing, next);
+        STAILQ_INSERT_TAIL(&worker->waiting, job, next);
+        uv_cond_signal(&worker->wake);
     }
     uv_mutex_unlock(&worker->mutex);
 }
@@ -54,12 +76,14 @@ static void on_finished(uv_async_t *handle)
 
 void worker_init(struct worker *worker, uv_loop_t *loop, int niceness)
 {
+    STAILQ_INIT(&worker->writing);
     STAILQ_INIT(&worker->waiting);
     STAILQ_INIT(&worker->finished);
     worker->niceness = niceness;
-    worker->stop = false;
+    worker->stop = worker->has_writer = false;
     ASSERT(uv_mutex_init(&worker->mutex) == 0);
     ASSERT(uv_cond_init(&worker->wake) == 0);
+    ASSERT(uv_cond_init(&worker->wake_writer) == 0);
     ASSERT(uv_async_init(loop, &worker->finished_signal, on_finished) == 0);
     worker->finished_signal.data = worker;
     ASSERT(uv_thread_create(&worker->thread, work, worker) == 0);
@@ -69,8 +93,17 @@ void worker_post(struct worker *worker, struct worker_job *job)
 {
     uv_mutex_lock(&worker->mutex);
     ASSERT(!worker->stop);
-    STAILQ_INSERT_TAIL(&worker->waiting, job, next);
-    uv_cond_signal(&worker->wake);
+    if (job->write != NULL && !worker->has_writer) {
+        ASSERT(uv_thread_create(&worker->writer, write_ahead, worker) == 0);
+        worker->has_writer = true;
+    }
+    if (job->write != NULL || !STAILQ_EMPTY(&worker->writing)) {
+        STAILQ_INSERT_TAIL(&worker->writing, job, next);
+        uv_cond_signal(&worker->wake_writer);
+    } else {
+        STAILQ_INSERT_TAIL(&worker->waiting, job, next);
+        uv_cond_signal(&worker->wake);
+    }
     uv_mutex_unlock(&worker->mutex);
 }
 
@@ -110,10 +143,14 @@ void worker_close(struct worker *worker, uv_close_cb on_closed, void *user)
 {
     uv_mutex_lock(&worker->mutex);
     worker->stop = true;
+    uv_cond_signal(&worker->wake_writer);
     uv_cond_signal(&worker->wake);
     uv_mutex_unlock(&worker->mutex);
+    if (worker->has_writer)
+        uv_thread_join(&worker->writer);
     uv_thread_join(&worker->thread);
     hand_back(worker, true);
+    uv_cond_destroy(&worker->wake_writer);
     uv_cond_destroy(&worker->wake);
     uv_mutex_destroy(&worker->mutex);
     worker->finished_signal.data = user;

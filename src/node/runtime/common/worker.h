@@ -11,7 +11,10 @@
 
 struct worker_job {
     STAILQ_ENTRY(worker_job) next;
-    void (*run)(struct worker_job *job); /* Runs on the worker thread. */
+    /* Optional. Runs before `run`, on a second thread, so that the worker is not idle while the
+     * disk flushes. These calls keep their order, but may overtake the `run` of earlier jobs. */
+    void (*write)(struct worker_job *job);
+    void (*run)(struct worker_job *job); /* Runs on the worker thread. May be NULL. */
     /* Runs on the event loop thread and frees the job. If `closing` is set, it must do nothing
      * else. */
     void (*done)(struct worker_job *job, bool closing);
@@ -27,6 +30,10 @@ struct worker {
     uv_mutex_t mutex;
     uv_cond_t wake;
     uv_async_t finished_signal;
+    uv_thread_t writer; /* Started for the first job with `write`. */
+    uv_cond_t wake_writer;
+    bool has_writer;
+    struct worker_jobs writing; /* Jobs that wait for a `write`, their own or an earlier one. */
     struct worker_jobs waiting;
     struct worker_jobs finished;
     int niceness;

@@ -44,8 +44,7 @@ static int create_directories(const struct managed_pod *pod, struct error *error
     static const struct {
         const char *name;
         mode_t mode;
-    } places[] = {{NULL, 0700},  {"etc", 0755},   {"volumes", 0755},
-                  {"shm", 0755}, {"empty", 0555}, {"c", 0700}};
+    } places[] = {{"etc", 0755}, {"volumes", 0755}, {"shm", 0755}, {"empty", 0555}, {"c", 0700}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
         if (create_directory(pod, places[i].name, places[i].mode, error) < 0)
             return -1;
@@ -76,11 +75,18 @@ static int write_etc_if_unattached(const struct managed_pod *pod, struct error *
     return pod->runtime->network.attach == NULL ? volumes_write_etc(pod, &none, error) : 0;
 }
 
+static void write_prepare_pod(struct worker_job *worker_job)
+{
+    struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
+    job->failed = create_directory(job->pod, NULL, 0700, &job->error) < 0 ||
+                  write_intent(job, &job->error) < 0;
+}
+
 static void run_prepare_pod(struct worker_job *worker_job)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
     struct managed_pod *pod = job->pod;
-    job->failed = create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
+    job->failed = job->failed || create_directories(pod, &job->error) < 0 ||
                   log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
                   write_etc_if_unattached(pod, &job->error) < 0 ||
                   groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
@@ -122,7 +128,8 @@ static void encode_spec(struct managed_pod *pod, struct buf *out)
 void job_prepare_pod(struct managed_pod *pod)
 {
     struct prepare_pod_job *job = MEM_NEW(struct prepare_pod_job);
-    job->job = (struct worker_job){.run = run_prepare_pod, .done = done_prepare_pod};
+    job->job = (struct worker_job){
+        .write = write_prepare_pod, .run = run_prepare_pod, .done = done_prepare_pod};
     job->pod = pod;
     job->epoch = pod->epoch;
     job->is_new = !pod->stored;
@@ -273,6 +280,12 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
     return launch_check_size(&job->launch, error);
 }
 
+static void write_prepare_container(struct worker_job *worker_job)
+{
+    struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
+    job->failed = write_record(job->container->pod, &job->record, &job->error) < 0;
+}
+
 static void run_prepare_container(struct worker_job *worker_job)
 {
     struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
@@ -280,8 +293,7 @@ static void run_prepare_container(struct worker_job *worker_job)
     const struct runtime_container *container = container_spec(job->container);
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
-    job->failed = write_record(job->container->pod, &job->record, &job->error) < 0 ||
-                  create_layer(pod, container, &job->error) < 0 ||
+    job->failed = job->failed || create_layer(pod, container, &job->error) < 0 ||
                   prepare_logs(job, &job->error) < 0 ||
                   create_message_file(pod, container->name, &job->error) < 0 ||
                   groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
@@ -310,7 +322,9 @@ static void done_prepare_container(struct worker_job *worker_job, bool closing)
 void job_prepare_container(struct managed_container *container)
 {
     struct prepare_container_job *job = MEM_NEW(struct prepare_container_job);
-    job->job = (struct worker_job){.run = run_prepare_container, .done = done_prepare_container};
+    job->job = (struct worker_job){.write = write_prepare_container,
+                                   .run = run_prepare_container,
+                                   .done = done_prepare_container};
     job->container = container;
     job->epoch = container->epoch;
     job->attempt = container_record(container)->attempt;
@@ -331,13 +345,13 @@ struct save_job {
     bool failed;
 };
 
-static void run_save_record(struct worker_job *worker_job)
+static void save_record(struct worker_job *worker_job)
 {
     struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
     job->failed = write_record(job->pod, &job->contents, &job->error) < 0;
 }
 
-static void run_save_pod(struct worker_job *worker_job)
+static void save_pod(struct worker_job *worker_job)
 {
     struct save_job *job = WORKER_JOB_OWNER(worker_job, struct save_job);
     job->failed = pod_store_write(job->pod->runtime->data_dir, job->pod->spec.id, "pod",
@@ -355,16 +369,16 @@ static void done_save(struct worker_job *worker_job, bool closing)
     mem_free(job);
 }
 
-static struct save_job *save_job_new(struct managed_pod *pod, void (*run)(struct worker_job *job))
+static struct save_job *save_job_new(struct managed_pod *pod, void (*save)(struct worker_job *job))
 {
     struct save_job *job = MEM_NEW(struct save_job);
-    *job = (struct save_job){.job = {.run = run, .done = done_save}, .pod = pod};
+    *job = (struct save_job){.job = {.write = save, .done = done_save}, .pod = pod};
     return job;
 }
 
 void job_save_record(struct managed_pod *pod, struct managed_container *ended)
 {
-    struct save_job *job = save_job_new(pod, run_save_record);
+    struct save_job *job = save_job_new(pod, save_record);
     job->ended = ended;
     job->attempt = ended ? container_record(ended)->attempt : 0;
     pod_record_encode(&pod->record, &job->contents);
@@ -373,7 +387,7 @@ void job_save_record(struct managed_pod *pod, struct managed_container *ended)
 
 void job_save_pod(struct managed_pod *pod)
 {
-    struct save_job *job = save_job_new(pod, run_save_pod);
+    struct save_job *job = save_job_new(pod, save_pod);
     encode_spec(pod, &job->contents);
     worker_post(&pod->runtime->worker, &job->job);
 }
