@@ -610,6 +610,7 @@ int rig_main(int argc, char **argv, Suite *(*suite)(void))
     if (shim_wanted(argc, argv))
         return shim_main(argc, argv);
     runner_pid = getpid();
+    signal(SIGPIPE, SIG_IGN); /* As in the agent, which may write to a shim that just died. */
     SRunner *runner = srunner_create(suite());
     srunner_run_all(runner, CK_ENV);
     int failed = srunner_ntests_failed(runner);
