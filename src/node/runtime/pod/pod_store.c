@@ -259,11 +259,13 @@ static int lock(int fd)
 static void spread_pods(const char *data_dir)
 {
     char path[FS_PATH_BYTES_MAX];
-    int flags = 0;
+    int flags[2] = {0}; /* The requests are declared with a long, but the kernel uses an int. */
     snprintf(path, sizeof(path), "%s/pods", data_dir);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0)
-        (void)ioctl(fd, FS_IOC_SETFLAGS, &(int){flags | FS_TOPDIR_FL});
+    if (fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, flags) == 0) {
+        flags[0] |= FS_TOPDIR_FL;
+        (void)ioctl(fd, FS_IOC_SETFLAGS, flags);
+    }
     fd_close(fd);
 }
 
