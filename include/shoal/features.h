@@ -54,5 +54,7 @@
 #define CORE_FEATURE_API_SERVICES 11
 /* CustomResourceDefinitions and their objects (docs/adr/0110). */
 #define CORE_FEATURE_CUSTOM_RESOURCES 11
+/* Records are broadcast in relayed batches (docs/adr/0132). */
+#define CORE_FEATURE_BATCHES 12
 
 #endif

@@ -5,6 +5,7 @@
 #include "gossip/gossip.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "queue.h"
 
@@ -170,7 +171,8 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
         return GOSSIP_DROPPED;
     }
     (void)lane_add(lane, ++gossip->sequence, entry);
-    boot_ms_t due = update_due(gossip, now, entry->class);
+    boot_ms_t due =
+        entry->may_wait ? now.boot_ms + GOSSIP_WAIT_MS : update_due(gossip, now, entry->class);
     if (due < gossip->due_boot_ms)
         gossip->due_boot_ms = due;
     watch_for_storms(gossip, now.boot_ms, entry->class == GOSSIP_STATE);
@@ -186,7 +188,8 @@ static void count_sent(struct gossip *gossip, struct lane *lane, struct update *
     gossip->stats.sent++;
     update->pass = gossip->pass;
     lane_sent(lane, update);
-    if (update->sent >= gossip_transmissions(update->class, members_count)) {
+    if (gossip->config.sends_once ||
+        update->sent >= gossip_transmissions(update->class, members_count)) {
         lane_drop(lane, update);
         gossip->stats.finished++;
     } else if (update->sent >= STORM_FULL && becomes_hint(gossip, update)) {
@@ -200,6 +203,16 @@ void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t
     struct update *update = lane_first_of_key(lane, key);
     if (update != NULL && becomes_hint(gossip, update))
         lane_hint(lane, update);
+}
+
+void gossip_batched(struct gossip *gossip, struct instant now, uint64_t key, struct bytes message)
+{
+    struct lane *lane = &gossip->lanes[GOSSIP_STATE];
+    struct update *update = lane_first_of_key(lane, key);
+    if (update != NULL && bytes_equal((struct bytes){update->message, update->size_bytes}, message))
+        lane_drop(lane, update);
+    else
+        watch_for_storms(gossip, now.boot_ms, 1);
 }
 
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "cluster/binding_registers.h"
 #include "controllers/control.h"
+#include "gossip/batches.h"
 #include "gossip/duplicate_cache.h"
 #include "gossip/gossip.h"
 #include "keys/ring.h"
@@ -199,6 +200,8 @@ struct core {
     struct member_table *members;
     struct gossip *gossip;
     struct gossip_heard *heard; /* Recently received records. */
+    struct gossip *outbox;      /* This node's writes that wait for the next batch. */
+    struct batches *batches;
     struct store *store;
     struct control *control;
     bool control_paused; /* See `core_pause_control`. */
@@ -236,9 +239,9 @@ struct core {
     size_t withdrawals_count, withdrawals_capacity;
     uint64_t uids_count;
 
+    uint64_t records_learned; /* Counts the records from peers that changed the digest. */
     uint32_t spread_left; /* How many more records of the current message may be gossiped onward. */
     bool takes_write;     /* The current record was written by a client of this node. */
-    bool suppress_gossip; /* The current record is not gossiped onward. */
     /* The peer that is the source of the current bulk transfer (proto/state.md 6.8). */
     uint64_t sync_source;
     boot_ms_t sync_source_until_boot_ms;
@@ -288,6 +291,7 @@ struct core {
     /* Some member runs a release without start permits. Refreshed with `candidates`. */
     bool has_old_members;
     bool stores_pods;        /* All members support CORE_FEATURE_POD_OBJECTS. Refreshed likewise. */
+    bool relays_batches;     /* All members support CORE_FEATURE_BATCHES. Refreshed likewise. */
     bool replicates_volumes; /* The same for CORE_FEATURE_VOLUME_REPLICAS. */
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
@@ -316,6 +320,14 @@ struct core {
 /* ---- replication/broadcast.c */
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
 
+/* ---- replication/relay.c */
+bool relay_is_enabled(struct core *core); /* Returns true if writes belong in `core.outbox`. */
+void relay_flush(struct core *core);      /* Sends the batches, hints and queries that are due. */
+/* Sends a batch to the members in its range, if it has one. */
+void relay_forward(struct core *core, const struct wire_batch *batch);
+void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_hint *hint);
+void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
+
 /* ---- cluster/floating.c */
 /* Adds this node's report to its status, which then points into the core. */
 void floating_publish(struct core *core, struct wire_node_status *status);
@@ -337,6 +349,8 @@ struct control_output control_output_of(struct core *core);
 void record_changed(struct core *core, const struct store_change *change);
 /* Applies a received record. Returns its key hash if further copies can be ignored, else 0. */
 uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response);
+/* Merges a version that this node accepts as its coordinator, and broadcasts it as its own. */
+void records_commit(struct core *core, const struct wire_object *record);
 void records_publish_status(struct core *core);
 void records_announce_complete(struct core *core);
 /* Notifies the controllers and Services that the object has changed. */

@@ -33,6 +33,7 @@ step_lib = static_library('step', files(
     'replication/bootstrap.c',
     'replication/broadcast.c',
     'replication/digests.c',
+    'replication/relay.c',
     'writes/acks.c',
     'writes/capacity.c',
     'writes/commit_steps.c',

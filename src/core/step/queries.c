@@ -436,6 +436,8 @@ void core_validate(struct core *core)
     struct control_view view = control_view_of(core);
     member_validate(core->members);
     gossip_validate(core->gossip);
+    gossip_validate(core->outbox);
+    batches_validate(core->batches);
     store_validate(core->store);
     control_validate(core->control, &view);
     registers_validate(core->registers);

@@ -158,6 +158,48 @@ static void take_any(struct core *core, const struct wire_message *message, stru
         gossip_heard_note(core->heard, core->now, encoded, key_hash);
 }
 
+static bool is_record(enum wire_message_type type)
+{
+    return type == WIRE_MESSAGE_OBJECT || type == WIRE_MESSAGE_ASSIGNMENT ||
+           type == WIRE_MESSAGE_DECLINE || type == WIRE_MESSAGE_NODE_STATUS;
+}
+
+/* Applies the records of a batch without gossiping them. */
+static void take_batch_records(struct core *core, struct bytes rest)
+{
+    uint32_t spread_left = core->spread_left;
+    core->spread_left = 0;
+    while (rest.size_bytes > 0) {
+        struct wire_message message;
+        size_t size_bytes = 0;
+        enum wire_verdict verdict = wire_message_decode(rest, &core->arena, &message, &size_bytes);
+        if (verdict != WIRE_OK || !is_record(message.type))
+            core->stats.messages_rejected++;
+        else if (!bans_should_drop(core, &message))
+            gossip_batched(core->gossip, core->now, take_any_record(core, &message, NULL),
+                           (struct bytes){rest.data, size_bytes});
+        if (verdict != WIRE_OK && verdict != WIRE_UNKNOWN_TYPE)
+            break;
+        rest.data += size_bytes;
+        rest.size_bytes -= size_bytes;
+    }
+    core->spread_left = spread_left;
+}
+
+static void take_batch(struct core *core, const struct wire_batch *batch)
+{
+    if (batches_find(core->batches, batch->id).size_bytes > 0)
+        return;
+    uint64_t implausible = core->stats.records_implausible, learned = core->records_learned;
+    relay_forward(core, batch);
+    take_batch_records(core, batch->records);
+    /* A batch can overtake the member record of a restarted writer. It then stays missing, so that
+     * the next hint fetches it again. Announcing only what was new ensures that hints stop. */
+    if (core->stats.records_implausible == implausible)
+        batches_add(core->batches, core->now.boot_ms, batch->id, batch->records,
+                    core->records_learned != learned);
+}
+
 static bool take(struct core *core, uint64_t node, const struct address *address,
                  const struct wire_message *message, struct bytes encoded, struct buf *response)
 {
@@ -186,6 +228,15 @@ static bool take(struct core *core, uint64_t node, const struct address *address
     case WIRE_MESSAGE_LEAVES:
     case WIRE_MESSAGE_LEAF_SUMMARIES:
         take_anti_entropy(core, node, address, message);
+        return true;
+    case WIRE_MESSAGE_BATCH:
+        take_batch(core, &message->as.batch);
+        return true;
+    case WIRE_MESSAGE_BATCH_HINT:
+        relay_take_hint(core, node, &message->as.batch_hint);
+        return true;
+    case WIRE_MESSAGE_BATCH_QUERY:
+        relay_take_query(core, node, &message->as.batch_query);
         return true;
     case WIRE_MESSAGE_ARCHIVE_QUERY:
     case WIRE_MESSAGE_ARCHIVE_PAGE:

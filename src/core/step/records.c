@@ -284,22 +284,36 @@ bool core_awaits_objects_on_disk(const struct core *core)
            core->culprits_sequence > core->persisted_sequence;
 }
 
-static void spread(struct core *core, const struct store_change *change)
+/* Returns true for a record that is usually replaced within milliseconds, while a pod starts. An
+ * intent that competes with other nodes also reaches them directly. */
+static bool is_transient(const struct store_change *change)
+{
+    return change->type == WIRE_MESSAGE_NODE_STATUS ||
+           (change->type == WIRE_MESSAGE_ASSIGNMENT && change->assignment != NULL &&
+            change->assignment->state <= WIRE_ASSIGNMENT_STATE_STARTING);
+}
+
+/* Queues a record. A newer version replaces an older one that is still queued. */
+static void spread(struct core *core, const struct store_change *change, bool is_written_here)
 {
     struct buf record = BUF_INIT;
     struct wire_summary summary = {.key_hash = 0};
     bool may_hint = store_summary_of(core->store, change, &summary);
     store_put_record(core->store, change, &record);
-    /* A newer version replaces an older one that is still queued. */
+    bool is_batched = record.size_bytes <= GOSSIP_SMALL_BYTES_MAX && relay_is_enabled(core);
+    const struct gossip_entry entry = {
+        .class = GOSSIP_STATE,
+        .key = change->key_hash,
+        .origin = core->node,
+        .high = summary.high,
+        .low = summary.low,
+        .may_hint = may_hint,
+        /* A peer's record may have overtaken its batch, which will make gossip unnecessary. */
+        .may_wait = is_batched && (!is_written_here || is_transient(change)),
+        .message = {record.data, record.size_bytes}};
     if (record.size_bytes > 0)
-        (void)gossip_enqueue(core->gossip, core->now,
-                             &(struct gossip_entry){.class = GOSSIP_STATE,
-                                                    .key = change->key_hash,
-                                                    .origin = core->node,
-                                                    .high = summary.high,
-                                                    .low = summary.low,
-                                                    .may_hint = may_hint,
-                                                    .message = {record.data, record.size_bytes}});
+        (void)gossip_enqueue(is_batched && is_written_here ? core->outbox : core->gossip, core->now,
+                             &entry);
     buf_fini(&record);
 }
 
@@ -377,11 +391,9 @@ static bool loses_content(const struct store_change *change)
            memcmp(lost.data, kept.data, lost.size_bytes) != 0;
 }
 
-void record_changed(struct core *core, const struct store_change *change)
+static void apply_change(struct core *core, const struct store_change *change)
 {
     persist(core, change);
-    if (change->spread && !core->suppress_gossip)
-        spread(core, change);
     if (loses_content(change))
         effects_trace(core->effects,
                       "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
@@ -392,6 +404,13 @@ void record_changed(struct core *core, const struct store_change *change)
         notify_change(core, change);
     if (change->visible || change->spread)
         mark(core, change);
+}
+
+void record_changed(struct core *core, const struct store_change *change)
+{
+    if (change->spread)
+        spread(core, change, true);
+    apply_change(core, change);
 }
 
 /* ---- Records from peers */
@@ -473,7 +492,8 @@ static bool is_from_unknown_node(const struct core *core, const struct wire_mess
            (!member_find(core->members, node, &view) || view.record->generation < generation);
 }
 
-uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response)
+static uint64_t apply(struct core *core, const struct wire_message *message, bool is_written_here,
+                      struct buf *response)
 {
     struct store_change change;
     mark_before(core, message);
@@ -486,12 +506,15 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
     if (verdict == STORE_LIMIT || verdict == STORE_INVALID || verdict == STORE_AHEAD)
         core->stats.messages_rejected++;
     clocks_note(core, &change, message);
+    core->records_learned += change.spread;
     /* Do not gossip a bulk transfer onward. Other nodes get the rest through anti-entropy. */
-    core->suppress_gossip = core->spread_left == 0;
-    if (change.spread && core->spread_left > 0)
+    if (change.spread && is_written_here) {
+        spread(core, &change, true);
+    } else if (change.spread && core->spread_left > 0) {
         core->spread_left--;
-    record_changed(core, &change);
-    core->suppress_gossip = false;
+        spread(core, &change, false);
+    }
+    apply_change(core, &change);
     core->unknown_nodes_stale = core->unknown_nodes_stale || is_from_unknown_node(core, message);
     if (change.visible || change.spread)
         mark_slot(core, message);
@@ -499,4 +522,15 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
         refute(core, message);
     bool holds = verdict == STORE_NEW || verdict == STORE_REPLACED || verdict == STORE_DUPLICATE;
     return holds ? change.key_hash : 0;
+}
+
+uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response)
+{
+    return apply(core, message, false, response);
+}
+
+void records_commit(struct core *core, const struct wire_object *record)
+{
+    const struct wire_message message = {.type = WIRE_MESSAGE_OBJECT, .as.object = *record};
+    (void)apply(core, &message, true, NULL);
 }

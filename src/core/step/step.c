@@ -65,6 +65,9 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->members = swim_new_table(config, now);
     core->gossip = gossip_new(&(struct gossip_config){.coalesce_ms = 0});
     core->heard = gossip_heard_new(hash64_pair(config->seed, 4));
+    core->outbox =
+        gossip_new(&(struct gossip_config){.sends_once = true, .round_gap_ms = GOSSIP_WAIT_MS});
+    core->batches = batches_new();
     core->store = new_store(config);
     core->control = new_control(config);
     core->registers = strong_new(config);
@@ -107,6 +110,8 @@ void core_free(struct core *core)
     store_free(core->store);
     gossip_free(core->gossip);
     gossip_heard_free(core->heard);
+    gossip_free(core->outbox);
+    batches_free(core->batches);
     member_table_free(core->members);
     member_output_fini(&core->member_output);
     wire_arena_fini(&core->arena);
@@ -461,6 +466,7 @@ static void settle(struct core *core)
     if (core->status_unpublished)
         records_publish_status(core);
     broadcast_flush(core);
+    relay_flush(core);
 }
 
 void core_pause_control(struct core *core, bool paused)
@@ -504,6 +510,8 @@ boot_ms_t core_deadline(const struct core *core)
         return core->now.boot_ms;
     boot_ms_t deadline = member_deadline(core->members);
     deadline = earlier(deadline, gossip_deadline(core->gossip));
+    deadline = earlier(deadline, gossip_deadline(core->outbox));
+    deadline = earlier(deadline, batches_deadline(core->batches));
     deadline = earlier(deadline, store_deadline(core->store));
     if (may_decide(core))
         deadline = earlier(deadline, control_deadline(core->control));

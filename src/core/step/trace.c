@@ -59,6 +59,8 @@ static void put_message(const struct wire_message *message, struct buf *text)
         buf_printf(text, "items=%zu", message->as.summaries.items_count);
     else if (message->type == WIRE_MESSAGE_DELETED_SERIALS)
         buf_printf(text, "ranges=%zu", message->as.deleted_serials.ranges_count);
+    else if (message->type == WIRE_MESSAGE_BATCH_HINT)
+        buf_printf(text, "ids=%zu", message->as.batch_hint.ids_count);
     else if (message->type == WIRE_MESSAGE_WANT)
         buf_printf(text, "key_hashes=%zu", message->as.want.key_hashes_count);
     else if (message->type == WIRE_MESSAGE_DIGEST)

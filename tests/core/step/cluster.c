@@ -169,13 +169,14 @@ static void restore(const struct peer *peer)
 
 void cluster_start(struct cluster *cluster, size_t index)
 {
-    static const char *const names[] = {"p0", "p1", "p2", "p3", "p4", "p5", "p6", "p7"};
+    static const char names[] = "p0p1p2p3p4p5p6p7p8p9papbpcpdpepfpgphpipj";
+    _Static_assert(sizeof(names) > 2 * PEERS_MAX, "every peer needs a name");
     struct peer *peer = &cluster->peers[index];
     struct core_config *config = MEM_NEW(struct core_config);
     struct address address = address_of(index);
     config->self.node = peer->node;
     config->self.generation = 1000 + cluster->now_ms;
-    config->self.name = (struct bytes){(const uint8_t *)names[index], 2};
+    config->self.name = (struct bytes){(const uint8_t *)names + 2 * index, 2};
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
     config->self.capacity =
@@ -185,7 +186,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->seed = index + 1;
     config->profile = cluster->profile;
     config->joining = index != 0;
-    for (size_t i = 0; i < cluster->peers_count; i++)
+    for (size_t i = 0; i < cluster->peers_count && i < CORE_SEEDS_MAX; i++)
         if (i != index && (index != 0 || cluster->peers[i].core != NULL))
             config->seeds[config->seeds_count++] = address_of(i);
     peer->core = core_new(config, cluster_now(cluster, index));

@@ -8,7 +8,7 @@
 
 #include "shoal/quarantine.h"
 
-#define PEERS_MAX        8
+#define PEERS_MAX        20
 #define RUNNING_PODS_MAX 32
 #define WALL_0           UINT64_C(1748736000000) /* 2025-06-01 */
 #define UNSYNCHRONIZED   EFFECT_META_PREFIX "unsynchronized"

@@ -7,7 +7,9 @@
 
 #include "cluster.h"
 
-#define WEB "deployments.apps/default/web"
+#define WEB         "deployments.apps/default/web"
+#define PEERS_COUNT 8
+
 static const char web[] =
     "{\"apiVersion\":\"apps/"
     "v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"web\",\"namespace\":"
@@ -148,17 +150,17 @@ START_TEST(an_idle_core_rarely_wakes_up)
 {
     const uint64_t seconds = 60;
     uint64_t wakes = 0;
-    start(PEERS_MAX, CORE_PROFILE_LAN);
+    start(PEERS_COUNT, CORE_PROFILE_LAN);
     cluster_run(&c, 20000);
-    for (size_t i = 0; i < PEERS_MAX; i++)
+    for (size_t i = 0; i < PEERS_COUNT; i++)
         wakes -= c.peers[i].wakes;
     cluster_run(&c, seconds * 1000);
-    for (size_t i = 0; i < PEERS_MAX; i++) {
+    for (size_t i = 0; i < PEERS_COUNT; i++) {
         wakes += c.peers[i].wakes;
         ck_assert_int_eq(status_of(0, i), CORE_MEMBER_ALIVE);
     }
     /* 3.9 per second as built; at least 4.1 with any of those changes. */
-    ck_assert_uint_le(wakes, PEERS_MAX * seconds * 40 / 10);
+    ck_assert_uint_le(wakes, PEERS_COUNT * seconds * 40 / 10);
     cluster_fini(&c);
 }
 END_TEST
@@ -168,10 +170,10 @@ END_TEST
 START_TEST(an_up_to_date_node_learns_that_it_is_synchronized)
 {
     uint64_t longest_ms = 0;
-    start(PEERS_MAX, CORE_PROFILE_LAN);
+    start(PEERS_COUNT, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 10000);
-    for (size_t i = 1; i < PEERS_MAX; i++) {
+    for (size_t i = 1; i < PEERS_COUNT; i++) {
         cluster_kill(&c, i);
         cluster_run(&c, 12000 + i * 100);
         uint64_t since_ms = c.now_ms;

@@ -106,6 +106,7 @@ void swim_refresh_candidates(struct core *core)
     core->has_old_members = !core_all_support(core, CONTROL_SCHEMA_PERMITS);
     core->replicates_volumes = core_all_support(core, CORE_FEATURE_VOLUME_REPLICAS);
     core->stores_pods = core_all_support(core, CORE_FEATURE_POD_OBJECTS);
+    core->relays_batches = core_all_support(core, CORE_FEATURE_BATCHES);
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         struct wire_node_status space;
@@ -418,9 +419,10 @@ void swim_flush(struct core *core)
 void swim_stats(const struct core *core, struct core_stats *stats)
 {
     struct member_stats member;
-    struct gossip_stats gossip;
+    struct gossip_stats gossip, outbox;
     member_stats(core->members, &member);
     gossip_stats(core->gossip, &gossip);
+    gossip_stats(core->outbox, &outbox);
     stats->probes_sent = member.probes_sent;
     stats->probes_failed = member.probes_failed;
     stats->suspicions_raised = member.suspicions;
@@ -441,12 +443,14 @@ void swim_stats(const struct core *core, struct core_stats *stats)
     stats->name_conflicts = member.conflicts;
     stats->gaps = member.gaps;
     stats->updates_system_queued = (uint32_t)gossip.updates_count[GOSSIP_SYSTEM];
-    stats->updates_state_queued = (uint32_t)gossip.updates_count[GOSSIP_STATE];
-    stats->updates_bytes = gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE];
-    stats->updates_accepted = gossip.queued;
-    stats->updates_sent = gossip.sent;
+    stats->updates_state_queued =
+        (uint32_t)(gossip.updates_count[GOSSIP_STATE] + outbox.updates_count[GOSSIP_STATE]);
+    stats->updates_bytes =
+        gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE] + outbox.bytes[GOSSIP_STATE];
+    stats->updates_accepted = gossip.queued + outbox.queued;
+    stats->updates_sent = gossip.sent + outbox.sent;
     stats->updates_hinted = gossip.hinted;
-    stats->updates_superseded = gossip.superseded;
-    stats->updates_dropped = gossip.dropped;
+    stats->updates_superseded = gossip.superseded + outbox.superseded;
+    stats->updates_dropped = gossip.dropped + outbox.dropped;
     stats->holding = member_is_healing_paused(core->members);
 }

@@ -178,7 +178,7 @@ static enum wire_commit_verdict accept(struct core *core, const char *key,
         .verb = CORE_DELETE, .key = key, .orphans = commit->orphans, .grace_ms = commit->grace_ms};
     struct buf record = BUF_INIT;
     commits_enter_trail(core, key);
-    merge(core, &commit->record);
+    records_commit(core, &commit->record);
     if (store_outcome_of(core->store, key, commit->record.version) != STORE_OUTCOME_WON)
         return WIRE_COMMIT_VERDICT_NOT_STORED;
     if ((commit->orphans || commit->grace_ms != 0) && core->adoption_done) {

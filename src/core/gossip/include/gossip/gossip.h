@@ -32,6 +32,8 @@ enum gossip_class {
 #define GOSSIP_FANOUT          4
 #define GOSSIP_SMALL_BYTES_MAX 1100 /* Size limit for updates in datagrams. */
 #define GOSSIP_PACKETS_MAX     8    /* Maximum packets to one target in one flush. */
+/* Long enough for a disk write or a batch, and a fifth of an assignment round. */
+#define GOSSIP_WAIT_MS 20
 
 struct gossip_config {
     size_t updates_max; /* Maximum queued updates; 0 means 8,192. */
@@ -40,6 +42,7 @@ struct gossip_config {
      * delay is a fifth of this. */
     uint32_t coalesce_ms;
     uint32_t round_gap_ms; /* Interval between retransmissions; 0 means 50. */
+    bool sends_once;       /* Nothing is retransmitted, because the caller repairs losses. */
 };
 
 enum gossip_verdict {
@@ -66,6 +69,7 @@ struct gossip_entry {
     uint64_t origin;    /* The update's source node, for fair queuing. */
     uint64_t high, low; /* The update's version. */
     bool may_hint;      /* Peers can request the update by key. */
+    bool may_wait; /* The update causes no flush for `GOSSIP_WAIT_MS`, but joins an earlier one. */
     struct bytes message;
 };
 /* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
@@ -75,6 +79,9 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
 /* Records that a peer sent a duplicate. Under load (`gossip_in_storm`), the update is then sent
  * only as a hint. O(log n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
+/* Records that a batch takes this state update to all members. Drops the update if it is queued,
+ * and counts it toward a storm. O(log n). */
+void gossip_batched(struct gossip *gossip, struct instant now, uint64_t key, struct bytes message);
 void gossip_clear(struct gossip *gossip);
 
 /* Appends small updates to `packet`, up to a total of `packet_bytes_max`, and returns how many. The

@@ -1,0 +1,196 @@
+#include "gossip/batches.h"
+
+#include <bsd/sys/queue.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/integer.h"
+#include "base/memory.h"
+#include "base/tree.h"
+
+/* A batch that this node holds, or one that it lacks and requests. */
+struct batch {
+    RB_ENTRY(batch) by_id;
+    RB_ENTRY(batch) by_due; /* In one of the two schedules, unless it is never due. */
+    TAILQ_ENTRY(batch) by_age;
+    boot_ms_t added_boot_ms, due_boot_ms;
+    uint64_t peer; /* The last member that announced a missing batch. */
+    uint32_t id;
+    uint32_t sent;       /* Rounds of announcements, or requests. */
+    uint32_t size_bytes; /* 0 if the batch is missing. */
+    uint8_t records[];
+};
+
+struct batches {
+    RB_HEAD(batch_ids, batch) by_id;
+    RB_HEAD(batch_schedule, batch) announcements, requests;
+    TAILQ_HEAD(, batch) by_age;
+    size_t count, size_bytes;
+    boot_ms_t next_round_boot_ms;
+};
+
+TREE_GENERATE_BY(batch_ids, batch, by_id, compare_u64(a->id, b->id))
+TREE_GENERATE_BY(batch_schedule, batch, by_due,
+                 a->due_boot_ms != b->due_boot_ms ? compare_u64(a->due_boot_ms, b->due_boot_ms)
+                                                  : compare_u64(a->id, b->id))
+
+static struct batch *find(struct batches *batches, uint32_t id)
+{
+    struct batch probe = {.id = id};
+    return RB_FIND(batch_ids, &batches->by_id, &probe);
+}
+
+static struct batch_schedule *schedule_of(struct batches *batches, const struct batch *batch)
+{
+    return batch->size_bytes > 0 ? &batches->announcements : &batches->requests;
+}
+
+static void set_due(struct batches *batches, struct batch *batch, boot_ms_t due_boot_ms)
+{
+    if (batch->due_boot_ms != BOOT_MS_NEVER)
+        RB_REMOVE(batch_schedule, schedule_of(batches, batch), batch);
+    batch->due_boot_ms = due_boot_ms;
+    if (due_boot_ms != BOOT_MS_NEVER)
+        RB_INSERT(batch_schedule, schedule_of(batches, batch), batch);
+}
+
+static boot_ms_t first_due(struct batch_schedule *schedule)
+{
+    const struct batch *first = RB_MIN(batch_schedule, schedule);
+    return first != NULL ? first->due_boot_ms : BOOT_MS_NEVER;
+}
+
+static void drop(struct batches *batches, struct batch *batch)
+{
+    set_due(batches, batch, BOOT_MS_NEVER);
+    RB_REMOVE(batch_ids, &batches->by_id, batch);
+    TAILQ_REMOVE(&batches->by_age, batch, by_age);
+    batches->count--;
+    batches->size_bytes -= batch->size_bytes;
+    mem_free(batch);
+}
+
+static struct batch *insert(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id,
+                            size_t size_bytes)
+{
+    while (batches->count == BATCHES_MAX || batches->size_bytes + size_bytes > BATCHES_BYTES_MAX)
+        drop(batches, TAILQ_FIRST(&batches->by_age));
+    struct batch *batch = mem_alloc(1, sizeof(*batch) + size_bytes);
+    batch->id = id;
+    batch->added_boot_ms = now_boot_ms;
+    batch->due_boot_ms = BOOT_MS_NEVER;
+    batch->size_bytes = (uint32_t)size_bytes;
+    RB_INSERT(batch_ids, &batches->by_id, batch);
+    TAILQ_INSERT_TAIL(&batches->by_age, batch, by_age);
+    batches->count++;
+    batches->size_bytes += size_bytes;
+    return batch;
+}
+
+struct batches *batches_new(void)
+{
+    struct batches *batches = MEM_NEW(struct batches);
+    TAILQ_INIT(&batches->by_age);
+    return batches;
+}
+
+void batches_free(struct batches *batches)
+{
+    if (batches != NULL)
+        batches_expire(batches, BOOT_MS_NEVER);
+    mem_free(batches);
+}
+
+struct bytes batches_find(struct batches *batches, uint32_t id)
+{
+    const struct batch *batch = find(batches, id);
+    return batch != NULL ? (struct bytes){batch->records, batch->size_bytes}
+                         : (struct bytes){.data = NULL};
+}
+
+void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, struct bytes records,
+                 bool announce)
+{
+    ASSERT(records.size_bytes > 0 && records.size_bytes <= BATCHES_BYTES_MAX);
+    struct batch *batch = find(batches, id);
+    if (batch != NULL)
+        drop(batches, batch);
+    batch = insert(batches, now_boot_ms, id, records.size_bytes);
+    memcpy(batch->records, records.data, records.size_bytes);
+    if (announce)
+        set_due(batches, batch, now_boot_ms + BATCHES_SETTLE_MS);
+}
+
+void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, uint64_t peer)
+{
+    struct batch *batch = find(batches, id);
+    if (batch == NULL) {
+        batch = insert(batches, now_boot_ms, id, 0);
+        set_due(batches, batch, now_boot_ms);
+    }
+    batch->peer = peer;
+}
+
+size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
+                                  uint32_t *ret_ids)
+{
+    size_t count = 0;
+    if (now_boot_ms < batches->next_round_boot_ms)
+        return 0;
+    while (count < ids_max && first_due(&batches->announcements) <= now_boot_ms) {
+        struct batch *batch = RB_MIN(batch_schedule, &batches->announcements);
+        ret_ids[count++] = batch->id;
+        batches->next_round_boot_ms = now_boot_ms + BATCHES_ROUND_MS;
+        set_due(batches, batch,
+                ++batch->sent < BATCHES_ROUNDS ? batches->next_round_boot_ms : BOOT_MS_NEVER);
+    }
+    return count;
+}
+
+size_t batches_take_requests(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
+                             uint32_t *ret_ids, uint64_t *ret_peer)
+{
+    size_t count = 0;
+    while (count < ids_max && first_due(&batches->requests) <= now_boot_ms) {
+        struct batch *batch = RB_MIN(batch_schedule, &batches->requests);
+        if (count > 0 && batch->peer != *ret_peer)
+            break;
+        *ret_peer = batch->peer;
+        ret_ids[count++] = batch->id;
+        set_due(batches, batch, now_boot_ms + ((boot_ms_t)BATCHES_RETRY_MS << batch->sent / 3));
+        if (++batch->sent == BATCHES_REQUESTS_MAX)
+            drop(batches, batch);
+    }
+    return count;
+}
+
+void batches_expire(struct batches *batches, boot_ms_t now_boot_ms)
+{
+    struct batch *oldest;
+    while ((oldest = TAILQ_FIRST(&batches->by_age)) != NULL &&
+           oldest->added_boot_ms + BATCHES_KEPT_MS <= now_boot_ms)
+        drop(batches, oldest);
+}
+
+boot_ms_t batches_deadline(struct batches *batches)
+{
+    boot_ms_t round = first_due(&batches->announcements), request = first_due(&batches->requests);
+    if (round < batches->next_round_boot_ms)
+        round = batches->next_round_boot_ms;
+    return round < request ? round : request;
+}
+
+void batches_validate(struct batches *batches)
+{
+    size_t count = 0, size_bytes = 0;
+    struct batch *batch;
+    RB_FOREACH (batch, batch_ids, &batches->by_id) {
+        ASSERT(batch->due_boot_ms == BOOT_MS_NEVER
+                   ? batch->size_bytes > 0
+                   : RB_FIND(batch_schedule, schedule_of(batches, batch), batch) == batch);
+        count++;
+        size_bytes += batch->size_bytes;
+    }
+    ASSERT(count == batches->count && count <= BATCHES_MAX);
+    ASSERT(size_bytes == batches->size_bytes && size_bytes <= BATCHES_BYTES_MAX);
+}

@@ -1,0 +1,56 @@
+/* Repairs the loss of batches (proto/gossip.md 8.5). A batch is a datagram of records that its
+ * writer sends to every member once. This table keeps recent batches, says which of them to
+ * announce to random peers, and which announced ones to request.
+ *
+ * Invariant: the table holds at most `BATCHES_MAX` batches and `BATCHES_BYTES_MAX` bytes. At either
+ * limit it drops the oldest batch, and anti-entropy delivers what peers can no longer request. */
+#ifndef SHOAL_GOSSIP_BATCHES_H
+#define SHOAL_GOSSIP_BATCHES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+
+/* Enough for 5,000 pods that start at once. */
+#define BATCHES_MAX       16384u
+#define BATCHES_BYTES_MAX ((size_t)4 << 20)
+/* Longer than a batch is announced and requested, even by an overloaded peer. */
+#define BATCHES_KEPT_MS 5000
+/* A batch is announced this long after it arrived, when the other members should have it too. */
+#define BATCHES_SETTLE_MS 10
+/* Three rounds to four peers each miss a member with probability e^-12. */
+#define BATCHES_ROUNDS   3
+#define BATCHES_ROUND_MS 50
+/* A request is repeated after this time, which doubles after every third attempt. With 20% loss,
+ * all attempts fail for one missing batch in 200,000. */
+#define BATCHES_RETRY_MS     15
+#define BATCHES_REQUESTS_MAX 12
+
+struct batches;
+
+struct batches *batches_new(void);
+void batches_free(struct batches *batches); /* Accepts NULL. */
+
+/* Returns the records of a batch, valid until the table changes, or no bytes if it is not held. */
+struct bytes batches_find(struct batches *batches, uint32_t id);
+/* Keeps a copy of a batch, which must not be empty. O(log n). */
+void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, struct bytes records,
+                 bool announce);
+/* Notes that `peer` has a batch. If this node lacks it, a request becomes due. O(log n). */
+void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, uint64_t peer);
+
+/* Starts a round of announcements if one is due, and returns the number of IDs in it. */
+size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
+                                  uint32_t *ret_ids);
+/* Returns the number of IDs to request from one peer now. Call it until it returns 0. */
+size_t batches_take_requests(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
+                             uint32_t *ret_ids, uint64_t *ret_peer);
+/* Drops old batches. This is never urgent, so `batches_deadline` does not include it. */
+void batches_expire(struct batches *batches, boot_ms_t now_boot_ms);
+boot_ms_t batches_deadline(struct batches *batches); /* `BOOT_MS_NEVER` if idle. */
+void batches_validate(struct batches *batches);
+
+#endif

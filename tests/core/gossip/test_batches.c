@@ -1,0 +1,94 @@
+/* Tests the announcements, requests and limits of the table of batches (proto/gossip.md 8.5). */
+#include "gossip/batches.h"
+
+#include <check.h>
+
+static struct batches *batches;
+static const uint8_t data[1024];
+static const struct bytes small = {data, 1}, large = {data, sizeof(data)};
+static uint32_t ids[4];
+static uint64_t peer;
+
+static void begin(void)
+{
+    batches = batches_new();
+}
+
+static void end(void)
+{
+    batches_validate(batches);
+    batches_free(batches);
+}
+
+static bool holds(uint32_t id)
+{
+    return batches_find(batches, id).size_bytes > 0;
+}
+
+START_TEST(a_batch_is_announced_three_times_and_expires)
+{
+    batches_add(batches, 0, 7, small, true);
+    batches_add(batches, 0, 8, small, false);
+    for (boot_ms_t at = 10; at <= 110; at += 50) {
+        ck_assert_uint_eq(batches_deadline(batches), at);
+        ck_assert_uint_eq(batches_take_announcements(batches, at - 1, 4, ids), 0);
+        ck_assert_uint_eq(batches_take_announcements(batches, at, 4, ids), 1);
+        ck_assert_uint_eq(ids[0], 7);
+    }
+    ck_assert_uint_eq(batches_deadline(batches), BOOT_MS_NEVER);
+    batches_expire(batches, BATCHES_KEPT_MS - 1);
+    ck_assert(holds(7));
+    batches_expire(batches, BATCHES_KEPT_MS);
+    ck_assert(!holds(7));
+}
+END_TEST
+
+START_TEST(a_missing_batch_is_requested_from_the_last_announcer_with_backoff)
+{
+    static const boot_ms_t times[] = {0, 15, 30, 45, 75, 105, 135, 195, 255, 315, 435, 555};
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+        batches_announced(batches, 0, 7, 100 + i);
+        ck_assert_uint_eq(batches_deadline(batches), times[i]);
+        ck_assert_uint_eq(batches_take_requests(batches, times[i], 4, ids, &peer), 1);
+        ck_assert(ids[0] == 7 && peer == 100 + i && !holds(7));
+    }
+    ck_assert_uint_eq(batches_deadline(batches), BOOT_MS_NEVER);
+}
+END_TEST
+
+START_TEST(a_request_names_the_missing_batches_of_one_peer)
+{
+    for (uint32_t id = 1; id <= 4; id++)
+        batches_announced(batches, 0, id, id < 4 ? 100 : 101);
+    batches_add(batches, 0, 1, small, false);
+    batches_announced(batches, 0, 1, 100);
+    ck_assert(batches_take_requests(batches, 0, 4, ids, &peer) == 2 && peer == 100);
+    ck_assert(batches_take_requests(batches, 0, 4, ids, &peer) == 1 && peer == 101);
+}
+END_TEST
+
+START_TEST(a_full_table_drops_the_oldest_batch)
+{
+    for (uint32_t id = 0; id <= (_i == 0 ? BATCHES_MAX : BATCHES_BYTES_MAX / sizeof(data)); id++)
+        batches_add(batches, 0, id, _i == 0 ? small : large, true);
+    ck_assert(!holds(0) && holds(1));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("core/gossip/batches");
+    TCase *tcase = tcase_create("batches");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, begin, end);
+    tcase_add_test(tcase, a_batch_is_announced_three_times_and_expires);
+    tcase_add_test(tcase, a_missing_batch_is_requested_from_the_last_announcer_with_backoff);
+    tcase_add_test(tcase, a_request_names_the_missing_batches_of_one_peer);
+    tcase_add_loop_test(tcase, a_full_table_drops_the_oldest_batch, 0, 2);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? 0 : 1;
+}
