@@ -351,18 +351,21 @@ machine_heard() {
 }
 _machine_ip() { nsenter -t "$(_machine_pid "$1")" -n ip -batch -; }
 
-# machine_power_off NAME: simulates a power failure. The link goes down first, so that closing sockets cannot send
+# machine_power_off NAME...: simulates a power failure. The link goes down first, so that closing sockets cannot send
 # resets. Killing the init process then makes the kernel kill all the others. Sets MACHINE_OFF_US to the time (now_us)
 # just before the failure.
 machine_power_off() {
-    local name=$1 dir pid
-    dir=$(machine_dir "$name")
-    pid=$(_machine_pid "$name") || return
-    _forget_namespaces "$pid" mnt net pid uts ipc cgroup
+    local name pid
+    local -a pids=()
+    for name in "$@"; do
+        pid=$(_machine_pid "$name") || return
+        _forget_namespaces "$pid" mnt net pid uts ipc cgroup
+        pids+=("$pid")
+    done
     MACHINE_OFF_US=$(now_us)
-    machine_link_down "$name"
-    kill -KILL "$pid"
-    : >"$dir/pid"
+    printf 'link set port-%s down\n' "$@" | _switch_ip
+    kill -KILL "${pids[@]}"
+    for name in "$@"; do : >"$(machine_dir "$name")/pid"; done
 }
 
 # machine_power_on NAME: boots the machine again. Only its disk and address are preserved.
@@ -530,7 +533,14 @@ _process_birth() {
     printf '%s' "${20}"
 }
 
-_children_of() { { grep -lsx "PPid:.$1" /proc/[0-9]*/status || true; } | cut -d/ -f3; }
+# Searching all processes is slow in a large run, but not every kernel has CONFIG_PROC_CHILDREN.
+_children_of() {
+    if [[ -e /proc/thread-self/children ]]; then
+        grep -so '[0-9]\+' "/proc/$1/task/$1/children" || true
+    else
+        { grep -lsx "PPid:.$1" /proc/[0-9]*/status || true; } | cut -d/ -f3
+    fi
+}
 
 # _child_of PID: waits for the process to have a child, and prints the child's PID.
 _child_of() {
