@@ -189,8 +189,13 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
     wire_arena_reset(&api->arena);
-    if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK ||
-        !pods_workload_key(&assignment, &key) || assignment.pod_name.size_bytes >= sizeof(name))
+    if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK)
+        return;
+    /* Finding a pod by its UID searches every node, so the recorder gets only this node's pods. */
+    struct core_member holder;
+    if (core_member(api->host.core, assignment.node, &holder) && holder.self)
+        record_assignment(api, (struct bytes){assignment.pod_uid, sizeof(assignment.pod_uid)});
+    if (!pods_workload_key(&assignment, &key) || assignment.pod_name.size_bytes >= sizeof(name))
         return;
     memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
     name[assignment.pod_name.size_bytes] = '\0';
@@ -280,7 +285,6 @@ void api_changed(struct api *api, const struct effect *effect)
         note_node(api, node_of(effect->key));
         endpoints_note_api_service(api);
     } else if (effect->table == EFFECT_TABLE_ASSIGNMENT && effect->payload.size_bytes > 0) {
-        record_assignment(api, effect->key);
         note_assignment(api, effect->change, effect->payload);
     } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
         note_node(api, node_of(effect->key));
