@@ -124,7 +124,7 @@ machine_names() {
 }
 machine_address() {
     local link=77
-    [[ ! -e $(machine_dir "$1")/far ]] || link=78
+    [[ ! -e $MACHINES_DIR/machines/$1/far ]] || link=78
     printf '10.%d.0.%d' "$link" $((10 + ${1#m}))
 }
 # The MAC address must survive a reboot, because other machines cache it.
@@ -192,8 +192,13 @@ _neighbors() {
     local -i number
     ((_machines_count > _dynamic_neighbors_max)) || return 0
     for ((number = 1; number <= _machines_count; number++)); do
-        [[ m$number == "$1" ]] ||
-            printf 'neighbor replace %s lladdr %s dev eth0 nud permanent\n' "$(machine_address "m$number")" "$(machine_mac "m$number")"
+        [[ m$number != "$1" ]] || continue
+        # Command substitutions would fork 20,000 times for 100 machines.
+        printf 'neighbor replace '
+        machine_address "m$number"
+        printf ' lladdr '
+        machine_mac "m$number"
+        printf ' dev eth0 nud permanent\n'
     done
 }
 
