@@ -8,13 +8,19 @@
 #include "base/memory.h"
 #include "base/tree.h"
 
+/* The lag shrinks by 1 ms in this time, so the longest one is forgotten after 20 s. */
+#define LAG_DECAY_MS 20
+/* One sample closes a quarter of the difference, so a single slow peer has little effect. */
+#define LAG_GAIN 4
+
 /* A batch that this node holds, or one that it lacks and requests. */
 struct batch {
     RB_ENTRY(batch) by_id;
     RB_ENTRY(batch) by_due; /* In one of the two schedules, unless it is never due. */
     TAILQ_ENTRY(batch) by_age;
     boot_ms_t added_boot_ms, due_boot_ms;
-    uint64_t peer; /* The last member that announced a missing batch. */
+    boot_ms_t requested_boot_ms; /* Time of the last request; 0 if there was none. */
+    uint64_t peer;               /* The last member that announced a missing batch. */
     uint32_t id;
     uint32_t sent;       /* Rounds of announcements, or requests. */
     uint32_t size_bytes; /* 0 if the batch is missing. */
@@ -27,6 +33,7 @@ struct batches {
     TAILQ_HEAD(, batch) by_age;
     size_t count, size_bytes;
     boot_ms_t next_round_boot_ms;
+    boot_ms_t lag_end_boot_ms; /* When the lag will have decayed to 0. */
 };
 
 TREE_GENERATE_BY(batch_ids, batch, by_id, compare_u64(a->id, b->id))
@@ -58,6 +65,12 @@ static boot_ms_t first_due(struct batch_schedule *schedule)
 {
     const struct batch *first = RB_MIN(batch_schedule, schedule);
     return first != NULL ? first->due_boot_ms : BOOT_MS_NEVER;
+}
+
+static uint64_t lag_ms(const struct batches *batches, boot_ms_t now_boot_ms)
+{
+    boot_ms_t end_boot_ms = batches->lag_end_boot_ms;
+    return end_boot_ms > now_boot_ms ? (end_boot_ms - now_boot_ms) / LAG_DECAY_MS : 0;
 }
 
 static void drop(struct batches *batches, struct batch *batch)
@@ -113,10 +126,12 @@ void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, st
 {
     ASSERT(records.size_bytes > 0 && records.size_bytes <= BATCHES_BYTES_MAX);
     struct batch *batch = find(batches, id);
+    boot_ms_t requested_boot_ms = batch != NULL ? batch->requested_boot_ms : 0;
     if (batch != NULL)
         drop(batches, batch);
     batch = insert(batches, now_boot_ms, id, records.size_bytes);
     memcpy(batch->records, records.data, records.size_bytes);
+    batch->requested_boot_ms = requested_boot_ms;
     if (announce)
         set_due(batches, batch, now_boot_ms + BATCHES_SETTLE_MS);
 }
@@ -126,9 +141,25 @@ void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t 
     struct batch *batch = find(batches, id);
     if (batch == NULL) {
         batch = insert(batches, now_boot_ms, id, 0);
-        set_due(batches, batch, now_boot_ms);
+        set_due(batches, batch, now_boot_ms + lag_ms(batches, now_boot_ms));
     }
     batch->peer = peer;
+}
+
+bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id)
+{
+    const struct batch *batch = find(batches, id);
+    if (batch == NULL || batch->size_bytes == 0)
+        return false;
+    /* The last request was unnecessary. Waiting twice its round-trip time allows for variance. */
+    uint64_t old_ms = lag_ms(batches, now_boot_ms);
+    uint64_t sample_ms = 2 * (now_boot_ms - batch->requested_boot_ms);
+    if (sample_ms > BATCHES_LAG_MS_MAX)
+        sample_ms = BATCHES_LAG_MS_MAX;
+    if (batch->requested_boot_ms != 0 && sample_ms > old_ms)
+        batches->lag_end_boot_ms =
+            now_boot_ms + (old_ms + (sample_ms - old_ms) / LAG_GAIN) * LAG_DECAY_MS;
+    return true;
 }
 
 size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
@@ -140,7 +171,7 @@ size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms
     while (count < ids_max && first_due(&batches->announcements) <= now_boot_ms) {
         struct batch *batch = RB_MIN(batch_schedule, &batches->announcements);
         ret_ids[count++] = batch->id;
-        batches->next_round_boot_ms = now_boot_ms + BATCHES_ROUND_MS;
+        batches->next_round_boot_ms = now_boot_ms + BATCHES_ROUND_MS + lag_ms(batches, now_boot_ms);
         set_due(batches, batch,
                 ++batch->sent < BATCHES_ROUNDS ? batches->next_round_boot_ms : BOOT_MS_NEVER);
     }
@@ -156,8 +187,11 @@ size_t batches_take_requests(struct batches *batches, boot_ms_t now_boot_ms, siz
         if (count > 0 && batch->peer != *ret_peer)
             break;
         *ret_peer = batch->peer;
+        batch->requested_boot_ms = now_boot_ms;
         ret_ids[count++] = batch->id;
-        set_due(batches, batch, now_boot_ms + ((boot_ms_t)BATCHES_RETRY_MS << batch->sent / 3));
+        set_due(batches, batch,
+                now_boot_ms + ((boot_ms_t)BATCHES_RETRY_MS << batch->sent / 3) +
+                    lag_ms(batches, now_boot_ms));
         if (++batch->sent == BATCHES_REQUESTS_MAX)
             drop(batches, batch);
     }

@@ -188,7 +188,7 @@ static void take_batch_records(struct core *core, struct bytes rest)
 
 static void take_batch(struct core *core, const struct wire_batch *batch)
 {
-    if (batches_find(core->batches, batch->id).size_bytes > 0)
+    if (batches_note_duplicate(core->batches, core->now.boot_ms, batch->id))
         return;
     uint64_t implausible = core->stats.records_implausible, learned = core->records_learned;
     relay_forward(core, batch);

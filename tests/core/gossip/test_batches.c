@@ -67,6 +67,23 @@ START_TEST(a_request_names_the_missing_batches_of_one_peer)
 }
 END_TEST
 
+START_TEST(an_unnecessary_request_delays_the_next_ones_for_a_while)
+{
+    batches_announced(batches, 1000, 1, 100);
+    ck_assert_uint_eq(batches_take_requests(batches, 1000, 4, ids, &peer), 1);
+    ck_assert(!batches_note_duplicate(batches, 1001, 1));
+    for (uint32_t id = 1; id <= 2; id++) { /* The second was never requested. */
+        batches_add(batches, 1200, id, small, false);
+        ck_assert(batches_note_duplicate(batches, 1200, id));
+    }
+    batches_announced(batches, 1200, 3, 100);
+    ck_assert_uint_eq(batches_deadline(batches), 1300);
+    batches_add(batches, 1250, 3, small, false);
+    batches_announced(batches, 3200, 4, 100);
+    ck_assert_uint_eq(batches_deadline(batches), 3200);
+}
+END_TEST
+
 START_TEST(a_full_table_drops_the_oldest_batch)
 {
     for (uint32_t id = 0; id <= (_i == 0 ? BATCHES_MAX : BATCHES_BYTES_MAX / sizeof(data)); id++)
@@ -84,6 +101,7 @@ int main(void)
     tcase_add_test(tcase, a_batch_is_announced_three_times_and_expires);
     tcase_add_test(tcase, a_missing_batch_is_requested_from_the_last_announcer_with_backoff);
     tcase_add_test(tcase, a_request_names_the_missing_batches_of_one_peer);
+    tcase_add_test(tcase, an_unnecessary_request_delays_the_next_ones_for_a_while);
     tcase_add_loop_test(tcase, a_full_table_drops_the_oldest_batch, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -28,6 +28,9 @@
  * all attempts fail for one missing batch in 200,000. */
 #define BATCHES_RETRY_MS     15
 #define BATCHES_REQUESTS_MAX 12
+/* If batches turn out to be late rather than lost, requests only add to the load that delays them.
+ * Every request and round then waits longer, by up to this time. */
+#define BATCHES_LAG_MS_MAX 1000
 
 struct batches;
 
@@ -41,6 +44,9 @@ void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, st
                  bool announce);
 /* Notes that `peer` has a batch. If this node lacks it, a request becomes due. O(log n). */
 void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, uint64_t peer);
+/* Returns true if a batch that has arrived is already held, and learns from that how slow peers
+ * are. */
+bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id);
 
 /* Starts a round of announcements if one is due, and returns the number of IDs in it. */
 size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,
