@@ -17,6 +17,13 @@ enum { UNDELIVERED, IN_TRANSIT };
 #define BATCH_BYTES_MAX ((size_t)256 << 10)
 /* Expired Events are never served, so freeing them is not urgent. */
 #define SWEEP_MS 300000
+/* Every delivery costs both holders a handshake, so the nodes of a larger cluster take turns. */
+#define UNPACED_MEMBERS_MAX 16
+/* First deliveries are spread over this time per member, which limits them to 50 per second. */
+#define SPREAD_MS_PER_MEMBER 20
+/* After that, nodes pause so that a holder serves about this many deliveries at a time. */
+#define CONCURRENT_DELIVERIES 2
+#define PAUSE_MS_MAX          10000
 
 static boot_ms_t now_of(const struct events *events)
 {
@@ -31,7 +38,7 @@ struct ranking {
         uint64_t score, node, generation;
         bool self;
     } best[HOLDERS_MAX + 1];
-    size_t count;
+    size_t count, members_count;
 };
 
 static bool rank(void *context, const struct core_member *member)
@@ -49,6 +56,7 @@ static bool rank(void *context, const struct core_member *member)
     ranking->best[at].generation = member->record->generation;
     ranking->best[at].self = member->self;
     ranking->count += ranking->count < HOLDERS_MAX;
+    ranking->members_count++;
     return true;
 }
 
@@ -56,7 +64,7 @@ struct holders holders_of(struct api *api, const char *namespace_name)
 {
     struct ranking ranking = {.seed = hash64(namespace_name, strlen(namespace_name), 0)};
     core_each_member(api->host.core, rank, &ranking);
-    struct holders holders = {.count = ranking.count};
+    struct holders holders = {.count = ranking.count, .members_count = ranking.members_count};
     for (size_t i = 0; i < ranking.count; i++) {
         holders.nodes[i] = ranking.best[i].node;
         holders.has_self = holders.has_self || ranking.best[i].self;
@@ -93,6 +101,21 @@ void events_members_changed(struct api *api)
         deliver_within(api->events, DELAY_MS);
 }
 
+static void pause_deliveries(const struct events *events, struct event_namespace *namespace,
+                             const struct holders *holders, uint64_t pause_ms)
+{
+    if (holders->members_count > UNPACED_MEMBERS_MAX && !holders->has_self)
+    namespace->paused_until_boot_ms =
+        now_of(events) + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+}
+
+static uint64_t random_delay_ms(const struct events *events, const struct holders *holders)
+{
+    uint64_t span_ms = holders->members_count * SPREAD_MS_PER_MEMBER + 1;
+    return hash64_pair(relay_self(events->api), now_of(events)) %
+           (span_ms < PAUSE_MS_MAX ? span_ms : PAUSE_MS_MAX);
+}
+
 static void on_delivered(void *user, const struct exchange_result *result)
 {
     struct events *events = user;
@@ -104,6 +127,10 @@ static void on_delivered(void *user, const struct exchange_result *result)
     events->api->host.wake(events->api->host.context);
     if (namespace == NULL)
         return;
+    const struct holders holders = holders_of(events->api, namespace->name);
+    uint64_t duration_ms = now_of(events) - events->delivering_since_boot_ms;
+    pause_deliveries(events, namespace, &holders,
+                     duration_ms * holders.members_count / CONCURRENT_DELIVERIES);
     namespace->undelivered = true;
     TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival)
         if (entry->mark == IN_TRANSIT)
@@ -116,6 +143,7 @@ static void send_batch(struct events *events, const char *namespace_name,
     struct exchange *exchange = exchange_new(events, "POST", batch);
     memcpy(events->delivering, namespace_name, sizeof(events->delivering));
     events->delivering_identity = holders->identity;
+    events->delivering_since_boot_ms = now_of(events);
     for (size_t i = 0; i < holders->count; i++) {
         if (holders->nodes[i] == relay_self(events->api))
             continue;
@@ -144,6 +172,10 @@ static void deliver(struct events *events, struct event_namespace *namespace)
     struct text_entry *entry = NULL;
     struct buf batch = BUF_INIT;
     bool alone = holders.count == 1;
+    if (namespace->paused_until_boot_ms == 0)
+        pause_deliveries(events, namespace, &holders, random_delay_ms(events, &holders));
+    if (namespace->paused_until_boot_ms > now_of(events))
+        return;
     namespace->undelivered = false;
     TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
         if (alone || entry->mark == holders.identity || batch.size_bytes >= BATCH_BYTES_MAX)
@@ -161,11 +193,16 @@ static void deliver(struct events *events, struct event_namespace *namespace)
 
 static void deliver_next(struct events *events)
 {
-    struct event_namespace *namespace = TAILQ_FIRST(&events->store.namespaces);
-    while (namespace != NULL && !namespace->undelivered)
-    namespace = TAILQ_NEXT(namespace, link);
+    struct event_namespace *namespace = NULL;
+    boot_ms_t now_boot_ms = now_of(events), due_boot_ms = BOOT_MS_NEVER;
+    TAILQ_FOREACH (namespace, &events->store.namespaces, link) {
+        if (namespace->undelivered && namespace->paused_until_boot_ms < due_boot_ms)
+            due_boot_ms = namespace->paused_until_boot_ms;
+        if (due_boot_ms <= now_boot_ms)
+            break;
+    }
     if (namespace == NULL) {
-        events->deliver_boot_ms = BOOT_MS_NEVER;
+        events->deliver_boot_ms = due_boot_ms;
         return;
     }
     /* Move the namespace to the end, so that a busy one does not delay the others. */

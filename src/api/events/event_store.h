@@ -18,8 +18,9 @@
 struct event_namespace {
     TAILQ_ENTRY(event_namespace) link;
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    struct text_table events; /* An entry's mark is its delivery state (delivery.c). */
-    bool undelivered;         /* Some Events may not have reached their holders. */
+    struct text_table events;       /* An entry's mark is its delivery state (delivery.c). */
+    bool undelivered;               /* Some Events may not have reached their holders. */
+    boot_ms_t paused_until_boot_ms; /* No delivery begins earlier; 0 before the first one. */
 };
 
 struct event_store {

@@ -15,7 +15,8 @@ struct holders {
     uint64_t nodes[HOLDERS_MAX];
     size_t count;
     bool has_self;
-    uint64_t identity; /* Changes if a holder is replaced or restarts. Always above 1. */
+    size_t members_count; /* The live members from which the holders were chosen. */
+    uint64_t identity;    /* Changes if a holder is replaced or restarts. Always above 1. */
 };
 
 struct events {
@@ -27,6 +28,7 @@ struct events {
     /* The delivery in progress, if `delivering` is not empty. */
     char delivering[MODEL_NAMESPACE_CHARS_MAX + 1];
     uint64_t delivering_identity;
+    boot_ms_t delivering_since_boot_ms;
     boot_ms_t deliver_boot_ms, sweep_boot_ms;
 };
 
