@@ -67,7 +67,7 @@ static boot_ms_t first_due(struct batch_schedule *schedule)
     return first != NULL ? first->due_boot_ms : BOOT_MS_NEVER;
 }
 
-static uint64_t lag_ms(const struct batches *batches, boot_ms_t now_boot_ms)
+uint64_t batches_lag_ms(const struct batches *batches, boot_ms_t now_boot_ms)
 {
     boot_ms_t end_boot_ms = batches->lag_end_boot_ms;
     return end_boot_ms > now_boot_ms ? (end_boot_ms - now_boot_ms) / LAG_DECAY_MS : 0;
@@ -141,7 +141,7 @@ void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t 
     struct batch *batch = find(batches, id);
     if (batch == NULL) {
         batch = insert(batches, now_boot_ms, id, 0);
-        set_due(batches, batch, now_boot_ms + lag_ms(batches, now_boot_ms));
+        set_due(batches, batch, now_boot_ms + batches_lag_ms(batches, now_boot_ms));
     }
     batch->peer = peer;
 }
@@ -152,7 +152,7 @@ bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint
     if (batch == NULL || batch->size_bytes == 0)
         return false;
     /* The last request was unnecessary. Waiting twice its round-trip time allows for variance. */
-    uint64_t old_ms = lag_ms(batches, now_boot_ms);
+    uint64_t old_ms = batches_lag_ms(batches, now_boot_ms);
     uint64_t sample_ms = 2 * (now_boot_ms - batch->requested_boot_ms);
     if (sample_ms > BATCHES_LAG_MS_MAX)
         sample_ms = BATCHES_LAG_MS_MAX;
@@ -171,7 +171,8 @@ size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms
     while (count < ids_max && first_due(&batches->announcements) <= now_boot_ms) {
         struct batch *batch = RB_MIN(batch_schedule, &batches->announcements);
         ret_ids[count++] = batch->id;
-        batches->next_round_boot_ms = now_boot_ms + BATCHES_ROUND_MS + lag_ms(batches, now_boot_ms);
+        batches->next_round_boot_ms =
+            now_boot_ms + BATCHES_ROUND_MS + batches_lag_ms(batches, now_boot_ms);
         set_due(batches, batch,
                 ++batch->sent < BATCHES_ROUNDS ? batches->next_round_boot_ms : BOOT_MS_NEVER);
     }
@@ -191,7 +192,7 @@ size_t batches_take_requests(struct batches *batches, boot_ms_t now_boot_ms, siz
         ret_ids[count++] = batch->id;
         set_due(batches, batch,
                 now_boot_ms + ((boot_ms_t)BATCHES_RETRY_MS << batch->sent / 3) +
-                    lag_ms(batches, now_boot_ms));
+                    batches_lag_ms(batches, now_boot_ms));
         if (++batch->sent == BATCHES_REQUESTS_MAX)
             drop(batches, batch);
     }

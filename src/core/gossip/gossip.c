@@ -172,7 +172,7 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
     }
     (void)lane_add(lane, ++gossip->sequence, entry);
     boot_ms_t due =
-        entry->may_wait ? now.boot_ms + GOSSIP_WAIT_MS : update_due(gossip, now, entry->class);
+        entry->wait_ms > 0 ? now.boot_ms + entry->wait_ms : update_due(gossip, now, entry->class);
     if (due < gossip->due_boot_ms)
         gossip->due_boot_ms = due;
     watch_for_storms(gossip, now.boot_ms, entry->class == GOSSIP_STATE);

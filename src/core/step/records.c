@@ -284,13 +284,19 @@ bool core_awaits_objects_on_disk(const struct core *core)
            core->culprits_sequence > core->persisted_sequence;
 }
 
-/* Returns true for a record that is usually replaced within milliseconds, while a pod starts. An
- * intent that competes with other nodes also reaches them directly. */
-static bool is_transient(const struct store_change *change)
+/* Returns how long a record waits while batches are in use. A peer's record may have overtaken its
+ * batch, which will make gossip unnecessary. This node's records are often replaced within
+ * milliseconds while a pod starts, but other nodes soon take a slot for which they see no intent.
+ */
+static uint64_t wait_ms_of(const struct core *core, const struct store_change *change,
+                           bool is_written_here)
 {
-    return change->type == WIRE_MESSAGE_NODE_STATUS ||
-           (change->type == WIRE_MESSAGE_ASSIGNMENT && change->assignment != NULL &&
-            change->assignment->state <= WIRE_ASSIGNMENT_STATE_STARTING);
+    const struct wire_assignment *assignment = change->assignment;
+    if (!is_written_here || change->type == WIRE_MESSAGE_NODE_STATUS ||
+        (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STARTING))
+        return GOSSIP_WAIT_MS + batches_lag_ms(core->batches, core->now.boot_ms);
+    return assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_INTENT ? GOSSIP_WAIT_MS
+                                                                                   : 0;
 }
 
 /* Queues a record. A newer version replaces an older one that is still queued. */
@@ -308,8 +314,7 @@ static void spread(struct core *core, const struct store_change *change, bool is
         .high = summary.high,
         .low = summary.low,
         .may_hint = may_hint,
-        /* A peer's record may have overtaken its batch, which will make gossip unnecessary. */
-        .may_wait = is_batched && (!is_written_here || is_transient(change)),
+        .wait_ms = is_batched ? wait_ms_of(core, change, is_written_here) : 0,
         .message = {record.data, record.size_bytes}};
     if (record.size_bytes > 0)
         (void)gossip_enqueue(is_batched && is_written_here ? core->outbox : core->gossip, core->now,

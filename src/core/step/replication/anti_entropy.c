@@ -5,6 +5,9 @@
  * unknown to membership. These died before this node joined, and their assignments stay valid until
  * their member record arrives. */
 #define UNKNOWN_NODES_QUERIED_MAX 8
+/* While batches are late, digests differ by records that are on their way, and comparing them adds
+ * to the load. Rounds are then at least this many times the lag apart. */
+#define LAGS_PER_PERIOD 16
 
 struct unknown_nodes {
     const struct core *core;
@@ -82,6 +85,9 @@ void rounds_assume_synced(struct core *core)
  * ten thousand. */
 static uint64_t sync_period_ms(const struct core *core)
 {
+    uint64_t lagging_ms = LAGS_PER_PERIOD * batches_lag_ms(core->batches, core->now.boot_ms);
+    if (core->synced && core->rounds_behind == 0 && lagging_ms > SYNC_PERIOD_MS)
+        return lagging_ms;
     if (core->synced && core->rounds_behind == 0 && gossip_in_storm(core->gossip, core->now))
         return SYNC_STORM_PERIOD_MS;
     bool equal = core->synced && !core->differs && core->rounds_behind == 0;
@@ -105,8 +111,8 @@ void rounds_due(struct core *core)
     note_gap(core);
     uint64_t period_ms = sync_period_ms(core);
     uint64_t latest_boot_ms = core->now.boot_ms + period_ms + period_ms / 4;
-    if (period_ms == SYNC_STORM_PERIOD_MS && core->sync_boot_ms > latest_boot_ms)
-        /* A storm has begun, so bring the next round forward. */
+    if (period_ms >= SYNC_STORM_PERIOD_MS && core->sync_boot_ms > latest_boot_ms)
+        /* A storm has begun or the lag has shrunk, so bring the next round forward. */
         core->sync_boot_ms = latest_boot_ms;
     if (core->now.boot_ms < core->sync_boot_ms)
         return;

@@ -47,6 +47,8 @@ void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t 
 /* Returns true if a batch that has arrived is already held, and learns from that how slow peers
  * are. */
 bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id);
+/* Returns how late batches have recently been. It is 0 on a LAN that is not overloaded. */
+uint64_t batches_lag_ms(const struct batches *batches, boot_ms_t now_boot_ms);
 
 /* Starts a round of announcements if one is due, and returns the number of IDs in it. */
 size_t batches_take_announcements(struct batches *batches, boot_ms_t now_boot_ms, size_t ids_max,

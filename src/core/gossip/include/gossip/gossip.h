@@ -69,7 +69,7 @@ struct gossip_entry {
     uint64_t origin;    /* The update's source node, for fair queuing. */
     uint64_t high, low; /* The update's version. */
     bool may_hint;      /* Peers can request the update by key. */
-    bool may_wait; /* The update causes no flush for `GOSSIP_WAIT_MS`, but joins an earlier one. */
+    uint64_t wait_ms;   /* If not 0, the update causes no flush for this long, but joins one. */
     struct bytes message;
 };
 /* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
