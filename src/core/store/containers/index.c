@@ -5,17 +5,23 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Maximum IDs per run. A full run takes 512 bytes, so a search needs seven comparisons and an
- * insertion moves up to eight cache lines. */
+/* Maximum IDs per run. A full run takes 768 bytes, so a search needs seven comparisons and an
+ * insertion moves up to twelve cache lines. */
 #define RUN_MAX 128
 /* Runs grow by this many IDs. On average, that wastes half as much space as doubling. */
 #define RUN_STEP 16
 /* Initial search stride. In a run of 128, interpolation is off by 4 on average. */
 #define STRIDE_MIN 4u
 
+/* The tag decides most comparisons without reading the item, which would miss the CPU cache. */
+struct __attribute__((packed)) cell {
+    uint32_t id;
+    uint16_t tag; /* The top bits of the item's hash; 0 if the index has no hash. */
+};
+
 struct index_run {
     uint16_t count, capacity;
-    uint32_t ids[];
+    struct cell cells[];
 };
 
 void index_init(struct index *index, index_compare compare, const void *context)
@@ -44,6 +50,24 @@ static int compare(const struct index *index, const void *probe, uint32_t id)
     return index->compare(index->context, probe, id);
 }
 
+static uint64_t hash_of(const struct index *index, const void *probe)
+{
+    return index->hash != NULL ? index->hash->of_probe(probe) : 0;
+}
+
+static uint16_t tag_of(uint64_t hash)
+{
+    return (uint16_t)(hash >> 48);
+}
+
+uint64_t index_hash_of_uid(const uint8_t *uid)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; uid != NULL && i < sizeof(hash); i++)
+        hash = hash << 8 | uid[i];
+    return hash;
+}
+
 /* Narrows the range of candidate runs by comparing only their first hashes. */
 static void narrow_runs(const struct index *index, uint64_t hash, size_t *low, size_t *high)
 {
@@ -59,14 +83,14 @@ static void narrow_runs(const struct index *index, uint64_t hash, size_t *low, s
 }
 
 /* Returns the last run whose first item is not greater than `probe`, or 0. */
-static size_t find_run(const struct index *index, const void *probe)
+static size_t find_run(const struct index *index, const void *probe, uint64_t hash)
 {
     size_t low = 0, high = index->runs_count;
     if (index->hash != NULL)
-        narrow_runs(index, index->hash->of_probe(probe), &low, &high);
+        narrow_runs(index, hash, &low, &high);
     while (high - low > 1) {
         size_t middle = low + (high - low) / 2;
-        if (compare(index, probe, index->runs[middle]->ids[0]) >= 0)
+        if (compare(index, probe, index->runs[middle]->cells[0].id) >= 0)
             low = middle;
         else
             high = middle;
@@ -75,9 +99,8 @@ static size_t find_run(const struct index *index, const void *probe)
 }
 
 /* Returns the probe's expected offset in its run, assuming uniform hashes. */
-static uint32_t expected_offset(const struct index *index, size_t at, const void *probe)
+static uint32_t expected_offset(const struct index *index, size_t at, uint64_t hash)
 {
-    uint64_t hash = index->hash->of_probe(probe);
     uint64_t first = index->heads[at];
     uint64_t last = at + 1 < index->runs_count ? index->heads[at + 1] : UINT64_MAX;
     uint32_t count = index->runs[at]->count;
@@ -90,15 +113,18 @@ static uint32_t expected_offset(const struct index *index, size_t at, const void
 
 struct index_at index_lower(const struct index *index, const void *probe)
 {
-    struct index_at at = {.run = find_run(index, probe)};
+    const uint64_t hash = hash_of(index, probe);
+    const uint16_t tag = tag_of(hash);
+    struct index_at at = {.run = find_run(index, probe, hash)};
     if (at.run == index->runs_count)
         return at;
     const struct index_run *run = index->runs[at.run];
     uint32_t low = 0, high = run->count;
-    uint32_t middle = index->hash != NULL ? expected_offset(index, at.run, probe) : high / 2;
+    uint32_t middle = index->hash != NULL ? expected_offset(index, at.run, hash) : high / 2;
     uint32_t stride = index->hash != NULL ? STRIDE_MIN : RUN_MAX;
     while (low < high) {
-        bool after = compare(index, probe, run->ids[middle]) > 0;
+        const struct cell cell = run->cells[middle];
+        bool after = tag != cell.tag ? tag > cell.tag : compare(index, probe, cell.id) > 0;
         if (after)
             low = middle + 1;
         else
@@ -120,7 +146,7 @@ uint32_t index_get(const struct index *index, struct index_at at)
 {
     if (at.run >= index->runs_count || at.offset >= index->runs[at.run]->count)
         return INDEX_NONE;
-    return index->runs[at.run]->ids[at.offset];
+    return index->runs[at.run]->cells[at.offset].id;
 }
 
 struct index_at index_first(void)
@@ -139,11 +165,11 @@ struct index_at index_next(const struct index *index, struct index_at at)
 uint32_t index_before(const struct index *index, struct index_at at)
 {
     if (at.offset > 0)
-        return index->runs[at.run]->ids[at.offset - 1];
+        return index->runs[at.run]->cells[at.offset - 1].id;
     if (at.run == 0)
         return INDEX_NONE;
     const struct index_run *run = index->runs[at.run - 1];
-    return run->ids[run->count - 1];
+    return run->cells[run->count - 1].id;
 }
 
 uint32_t index_last(const struct index *index)
@@ -151,7 +177,7 @@ uint32_t index_last(const struct index *index)
     if (index->runs_count == 0)
         return INDEX_NONE;
     const struct index_run *run = index->runs[index->runs_count - 1];
-    return run->ids[run->count - 1];
+    return run->cells[run->count - 1].id;
 }
 
 uint32_t index_find(const struct index *index, const void *probe)
@@ -162,17 +188,17 @@ uint32_t index_find(const struct index *index, const void *probe)
 
 static struct index_run *run_resize(struct index_run *run, uint16_t capacity)
 {
-    run = mem_realloc(run, 1, sizeof(*run) + capacity * sizeof(run->ids[0]));
+    run = mem_realloc(run, 1, sizeof(*run) + capacity * sizeof(struct cell));
     run->capacity = capacity;
     return run;
 }
 
-static struct index_run *run_new(const uint32_t *ids, uint16_t count)
+static struct index_run *run_new(const struct cell *cells, uint16_t count)
 {
     struct index_run *run = run_resize(NULL, count < 8 ? 8 : count);
     run->count = count;
     if (count > 0)
-        memcpy(run->ids, ids, count * sizeof(*ids));
+        memcpy(run->cells, cells, count * sizeof(*cells));
     return run;
 }
 
@@ -181,7 +207,7 @@ static void set_head(struct index *index, size_t position)
 {
     if (index->hash != NULL)
         index->heads[position] =
-            index->hash->of_item(index->context, index->runs[position]->ids[0]);
+            index->hash->of_item(index->context, index->runs[position]->cells[0].id);
 }
 
 static void runs_add(struct index *index, size_t position, struct index_run *run)
@@ -216,7 +242,7 @@ static struct index_at split(struct index *index, struct index_at at)
     struct index_run *run = index->runs[at.run];
     bool at_end = at.run + 1 == index->runs_count && at.offset == run->count;
     uint16_t keep = at_end ? RUN_MAX : RUN_MAX / 2;
-    runs_add(index, at.run + 1, run_new(run->ids + keep, (uint16_t)(run->count - keep)));
+    runs_add(index, at.run + 1, run_new(run->cells + keep, (uint16_t)(run->count - keep)));
     run->count = keep;
     index->runs[at.run] = run_resize(run, keep);
     if (at.offset >= keep)
@@ -242,9 +268,9 @@ void index_insert(struct index *index, const void *item, uint32_t id)
         run = index->runs[at.run] =
             run_resize(run, (uint16_t)(capacity < RUN_MAX ? capacity : RUN_MAX));
     }
-    memmove(run->ids + at.offset + 1, run->ids + at.offset,
-            (run->count - at.offset) * sizeof(run->ids[0]));
-    run->ids[at.offset] = id;
+    memmove(run->cells + at.offset + 1, run->cells + at.offset,
+            (run->count - at.offset) * sizeof(struct cell));
+    run->cells[at.offset] = (struct cell){.id = id, .tag = tag_of(hash_of(index, item))};
     run->count++;
     index->count++;
     if (at.offset == 0)
@@ -262,7 +288,7 @@ static void join(struct index *index, size_t position)
         return;
     if (count > run->capacity)
         run = index->runs[position] = run_resize(run, RUN_MAX / 2);
-    memcpy(run->ids + run->count, next->ids, next->count * sizeof(run->ids[0]));
+    memcpy(run->cells + run->count, next->cells, next->count * sizeof(struct cell));
     run->count = (uint16_t)count;
     runs_remove(index, position + 1);
 }
@@ -273,8 +299,8 @@ void index_remove(struct index *index, const void *item, uint32_t id)
     ASSERT(index_get(index, at) == id);
     struct index_run *run = index->runs[at.run];
     run->count--;
-    memmove(run->ids + at.offset, run->ids + at.offset + 1,
-            (run->count - at.offset) * sizeof(run->ids[0]));
+    memmove(run->cells + at.offset, run->cells + at.offset + 1,
+            (run->count - at.offset) * sizeof(struct cell));
     index->count--;
     if (run->count == 0) {
         runs_remove(index, at.run);
@@ -295,11 +321,13 @@ void index_validate(const struct index *index, index_probe probe)
         const struct index_run *run = index->runs[r];
         ASSERT(run->count > 0 && run->count <= run->capacity && run->capacity <= RUN_MAX);
         ASSERT(index->hash == NULL ||
-               index->heads[r] == index->hash->of_item(index->context, run->ids[0]));
+               index->heads[r] == index->hash->of_item(index->context, run->cells[0].id));
         for (uint32_t i = 0; i < run->count; i++) {
             if (before != INDEX_NONE)
-                ASSERT(compare(index, probe(index->context, before, &space), run->ids[i]) < 0);
-            before = run->ids[i];
+                ASSERT(compare(index, probe(index->context, before, &space), run->cells[i].id) < 0);
+            before = run->cells[i].id;
+            ASSERT(index->hash == NULL ||
+                   run->cells[i].tag == tag_of(index->hash->of_item(index->context, before)));
             count++;
         }
     }

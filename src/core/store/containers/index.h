@@ -2,12 +2,13 @@
  * Iteration follows the comparator only.
  *
  * A red-black tree node takes 32 bytes, so the four indexes of an assignment would cost 128 bytes
- * instead of about 24. At 100,000 assignments, that is 10 MB of a 25 MB budget (proto/state.md 8).
+ * instead of about 32. At 100,000 assignments, that is 10 MB of a 25 MB budget (proto/state.md 8).
  *
  * Invariant: no run is empty, and items are strictly ascending. A search takes O(log n)
  * comparisons, each of which reads an item. If the order starts with a hash, interpolation makes
- * that O(1) on average. An insertion or removal moves at most `RUN_MAX` IDs, and one in `RUN_MAX` /
- * 2 insertions also moves the list of runs. */
+ * that O(1) on average, and only items whose hashes start like the probe's are read. An insertion
+ * or removal moves at most `RUN_MAX` IDs, and one in `RUN_MAX` / 2 insertions also moves the list
+ * of runs. */
 #ifndef SHOAL_STORE_CONTAINERS_INDEX_H
 #define SHOAL_STORE_CONTAINERS_INDEX_H
 
@@ -25,6 +26,9 @@ struct index_hash {
     uint64_t (*of_probe)(const void *probe);
     uint64_t (*of_item)(const void *context, uint32_t id);
 };
+
+/* Returns the hash for an order that starts with a random UID. NULL sorts first. */
+uint64_t index_hash_of_uid(const uint8_t *uid);
 
 struct index_run;
 

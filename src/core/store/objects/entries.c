@@ -55,6 +55,18 @@ static int by_uid(const void *context, const void *item, uint32_t id)
     return order != 0 ? order : strcmp(probe->key, view->key);
 }
 
+static uint64_t uid_of_probe(const void *item)
+{
+    return index_hash_of_uid(((const struct entry_probe *)item)->uid);
+}
+
+static uint64_t uid_of_item(const void *context, uint32_t id)
+{
+    return index_hash_of_uid(entry_at(context, id)->head->view.uid);
+}
+
+static const struct index_hash uid_hash = {uid_of_probe, uid_of_item};
+
 static int by_hash(const void *context, const void *item, uint32_t id)
 {
     const struct entry_probe *probe = item;
@@ -98,7 +110,7 @@ void entries_init(struct store *store)
 {
     slab_init(&store->entries, sizeof(struct entry));
     index_init(&store->entries_by_key, by_key, store);
-    index_init(&store->entries_by_uid, by_uid, store);
+    index_init_hashed(&store->entries_by_uid, by_uid, &uid_hash, store);
     index_init_hashed(&store->entries_by_hash, by_hash, &entry_hash, store);
     index_init(&store->entries_by_version, by_version, store);
     index_init(&store->tombstones, by_age, store);

@@ -81,6 +81,18 @@ static int by_node(const void *context, const void *item, uint32_t id)
     return order != 0 ? order : compare_uid(probe->pod_uid, record->pod_uid);
 }
 
+static uint64_t publisher_of_probe(const void *item)
+{
+    return ((const struct record_probe *)item)->node;
+}
+
+static uint64_t publisher_of_item(const void *context, uint32_t id)
+{
+    return node_id(record_node_at(context, record_at(context, id)->node));
+}
+
+static const struct index_hash publisher_hash = {publisher_of_probe, publisher_of_item};
+
 static int by_hash(const void *context, const void *item, uint32_t id)
 {
     const struct record_probe *probe = item;
@@ -110,6 +122,18 @@ static int by_slot(const void *context, const void *item, uint32_t id)
         order = compare_node(context, probe, record);
     return order != 0 ? order : compare_uid(probe->pod_uid, record->pod_uid);
 }
+
+static uint64_t slot_of_probe(const void *item)
+{
+    return index_hash_of_uid(((const struct record_probe *)item)->workload_uid);
+}
+
+static uint64_t slot_of_item(const void *context, uint32_t id)
+{
+    return index_hash_of_uid(workload_uid(context, record_at(context, id)));
+}
+
+static const struct index_hash slot_hash = {slot_of_probe, slot_of_item};
 
 static int by_node_hash(const void *context, const void *item, uint32_t id)
 {
@@ -152,9 +176,9 @@ void records_init(struct store *store)
     slab_init(&store->nodes, sizeof(struct node));
     slab_init(&store->workloads, sizeof(struct workload));
     slab_init(&store->timers, sizeof(struct timer));
-    index_init(&store->records_by_node, by_node, store);
+    index_init_hashed(&store->records_by_node, by_node, &publisher_hash, store);
     index_init_hashed(&store->records_by_hash, by_hash, &record_hash, store);
-    index_init(&store->assignments_by_slot, by_slot, store);
+    index_init_hashed(&store->assignments_by_slot, by_slot, &slot_hash, store);
     index_init(&store->declines_by_slot, by_slot, store);
     index_init_hashed(&store->nodes_by_hash, by_node_hash, &node_hash, store);
     index_init(&store->workloads_by_uid, by_workload_uid, store);
@@ -234,6 +258,8 @@ void record_set_workload(struct store *store, struct record *record, const uint8
 {
     ASSERT(record->blob == NULL);
     uint32_t before = record->workload;
+    if (memcmp(workload_at(store, before)->uid, uid, 16) == 0)
+        return;
     record->workload = workload_get(store, uid);
     workload_put(store, before);
 }
