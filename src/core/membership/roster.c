@@ -191,6 +191,7 @@ uint32_t roster_add(struct roster *roster, const struct record *record)
     index_insert(roster, &roster->by_address, BY_ADDRESS, slot);
     index_insert(roster, &roster->by_name, BY_NAME, slot);
     roster->count_of[MEMBER_UNKNOWN]++;
+    roster->revision++;
     return slot;
 }
 
@@ -207,6 +208,7 @@ void roster_remove(struct roster *roster, uint32_t slot)
     index_remove(roster, &roster->by_address, BY_ADDRESS, slot);
     index_remove(roster, &roster->by_name, BY_NAME, slot);
     record_free(roster->shared, entry->record);
+    roster->revision++;
     entry_forget_peer(entry);
     *entry = (struct entry){.record = NULL};
     slots_push(&roster->free_slots, slot);
@@ -220,6 +222,7 @@ void roster_replace(struct roster *roster, uint32_t slot, const struct record *r
     index_remove(roster, &roster->by_address, BY_ADDRESS, slot);
     index_remove(roster, &roster->by_name, BY_NAME, slot);
     record_free(roster->shared, entry->record);
+    roster->revision++;
     entry->record = record;
     index_insert(roster, &roster->by_address, BY_ADDRESS, slot);
     index_insert(roster, &roster->by_name, BY_NAME, slot);
@@ -237,6 +240,7 @@ void roster_set_status(struct roster *roster, uint32_t slot, enum member_status 
     roster->count_of[status]++;
     roster->view_hash ^= hash_of(entry);
     struct slots *set_new = set_of(roster, slot);
+    roster->revision += set != &roster->live || set_new != &roster->live;
     if (set == set_new)
         return;
     if (set != NULL)
@@ -253,6 +257,8 @@ struct entry *roster_at(struct roster *roster, uint32_t slot)
 
 uint32_t roster_find(const struct roster *roster, uint64_t node)
 {
+    if (roster->self != SLOT_NONE && entry_node(&roster->entries[roster->self]) == node)
+        return roster->self; /* Every step looks up this node. */
     size_t at = lower_bound_id(roster, &roster->by_id, node);
     if (at == roster->by_id.count)
         return SLOT_NONE;

@@ -71,6 +71,7 @@ struct roster {
     struct slots lost; /* Sorted by ID. */
     size_t count_of[MEMBER_STATUS_COUNT];
     uint64_t view_hash; /* XOR of the live members' (node, generation, incarnation) hashes. */
+    uint64_t revision;  /* See `member_revision`. */
     uint32_t self;      /* This node's slot. */
 };
 

@@ -70,6 +70,20 @@ void member_at(const struct member_table *table, size_t index, struct member_vie
     fill_view(table, table->roster.by_id.items[index], ret_view);
 }
 
+const struct wire_member *member_record_at(const struct member_table *table, size_t index,
+                                           enum member_status *ret_status)
+{
+    ASSERT(index < table->roster.by_id.count);
+    const struct entry *entry = &table->roster.entries[table->roster.by_id.items[index]];
+    *ret_status = (enum member_status)entry->status;
+    return &entry->record->value;
+}
+
+uint64_t member_revision(const struct member_table *table)
+{
+    return table->roster.revision;
+}
+
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view)
 {
     uint32_t slot = roster_find(&table->roster, node);

@@ -271,7 +271,7 @@ struct core {
     bool is_joining;
     bool watched;             /* See `core_watch_protocol`. */
     bool members_changed;     /* Membership changed, so the controllers must be notified. */
-    bool candidates_stale;    /* `candidates` must be rebuilt. */
+    bool candidates_stale;    /* `candidates` must be rebuilt, even at the same revision. */
     bool unknown_nodes_stale; /* The store may have records of nodes that membership does not know.
                                */
     boot_ms_t start_boot_ms;
@@ -286,6 +286,7 @@ struct core {
     boot_ms_t assignments_complete_boot_ms;
     bool assignments_complete;
 
+    uint64_t candidates_revision;      /* The `member_revision` that `candidates` reflects. */
     struct control_member *candidates; /* Cached placement candidates. */
     size_t candidates_count, candidates_capacity;
     /* Some member runs a release without start permits. Refreshed with `candidates`. */
@@ -400,7 +401,9 @@ void swim_set_metadata(struct core *core, struct bytes encoded);
 void swim_flush(struct core *core);
 void swim_refresh_candidates(struct core *core);
 /* Refreshes only the candidate whose status changed. */
-void swim_refresh_candidate(struct core *core, const struct wire_node_status *status);
+void swim_refresh_candidate(struct core *core, uint64_t node);
+/* Asserts that the refreshed candidates match the member table and the store. */
+void swim_validate_candidates(const struct core *core);
 struct address swim_address_of(const struct wire_address *address);
 /* Gets the member's address. Returns false if the member is unknown. */
 bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);

@@ -435,6 +435,7 @@ void core_validate(struct core *core)
 {
     struct control_view view = control_view_of(core);
     member_validate(core->members);
+    swim_validate_candidates(core);
     gossip_validate(core->gossip);
     gossip_validate(core->outbox);
     batches_validate(core->batches);

@@ -371,14 +371,8 @@ static void mark(struct core *core, const struct store_change *change)
             quarantine_apply(core);
         if (core->started && core_ban_node(change->key) != 0)
             bans_apply(core);
-    } else if (change->type == WIRE_MESSAGE_NODE_STATUS && !core->candidates_stale) {
-        struct wire_node_status space;
-        const struct wire_node_status *status =
-            store_node_status_transient(core->store, change->node_status->node, &space);
-        if (status != NULL)
-            swim_refresh_candidate(core, status);
-        else
-            core->candidates_stale = true;
+    } else if (change->type == WIRE_MESSAGE_NODE_STATUS) {
+        swim_refresh_candidate(core, change->node_status->node);
     }
 }
 

@@ -442,7 +442,6 @@ static void settle(struct core *core)
     core->could_heal = may_heal;
     if (core->members_changed)
         keys_members_changed(core);
-    core->candidates_stale = core->candidates_stale || core->members_changed;
     core->members_changed = false;
     if (!core->control_paused && may_decide(core) &&
         control_has_work(core->control, core->now.boot_ms)) {

@@ -69,22 +69,36 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
     return address_is_set(ret_address);
 }
 
+/* Returns the oldest schema of the members that have neither left nor been banned. */
+static uint16_t oldest_schema(const struct core *core)
+{
+    uint16_t oldest = UINT16_MAX;
+    for (size_t i = 0, count = member_count(core->members); i < count; i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        if (record->schema < oldest && status != MEMBER_LEFT && !core_is_banned(core, record->node))
+            oldest = record->schema;
+    }
+    return oldest;
+}
+
 bool core_all_support(const struct core *core, uint16_t schema)
 {
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        if (view.status != MEMBER_LEFT && !core_is_banned(core, view.node) &&
-            (view.record == NULL || view.record->schema < schema))
-            return false;
-    }
-    return true;
+    return oldest_schema(core) >= schema;
 }
 
 /* ---- Candidates and failover */
 
-static void set_allocated(struct control_member *candidate, const struct wire_node_status *status)
+static bool is_live(enum member_status status)
 {
+    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+}
+
+static void read_allocated(const struct core *core, struct control_member *candidate)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        store_node_status_transient(core->store, candidate->node, &space);
     candidate->allocated = (struct wire_resources){.pods = 0};
     if (status == NULL)
         return;
@@ -94,50 +108,78 @@ static void set_allocated(struct control_member *candidate, const struct wire_no
     candidate->allocated.unknown = (struct bytes){.data = NULL};
 }
 
-void swim_refresh_candidates(struct core *core)
+/* Rebuilds the list. Nodes that stay in it keep their usage, which is costly to decode. */
+static void list_candidates(struct core *core)
 {
-    if (!core->candidates_stale)
-        return;
-    core->candidates_stale = false;
+    const size_t old_count = core->candidates_count;
+    struct control_member *old = mem_dup(core->candidates, old_count * sizeof(*old));
     core->candidates_count = 0;
     core->unknown_count = 0;
     core->repelled = false;
     core->expected_count = 0;
-    core->has_old_members = !core_all_support(core, CONTROL_SCHEMA_PERMITS);
-    core->replicates_volumes = core_all_support(core, CORE_FEATURE_VOLUME_REPLICAS);
-    core->stores_pods = core_all_support(core, CORE_FEATURE_POD_OBJECTS);
-    core->relays_batches = core_all_support(core, CORE_FEATURE_BATCHES);
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        struct wire_node_status space;
-        member_at(core->members, i, &view);
-        core->unknown_count += view.status == MEMBER_UNKNOWN;
-        core->expected_count += view.status != MEMBER_LEFT && !core_is_banned(core, view.node);
-        if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
+    for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        core->unknown_count += status == MEMBER_UNKNOWN;
+        core->expected_count += status != MEMBER_LEFT && !core_is_banned(core, record->node);
+        if (!is_live(status))
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
         struct control_member *candidate = &core->candidates[core->candidates_count++];
-        *candidate = (struct control_member){.node = view.node, .record = view.record};
-        set_allocated(candidate, store_node_status_transient(core->store, view.node, &space));
-        core->repelled = core->repelled || place_has_no_execute_taint(view.record);
+        *candidate = (struct control_member){.node = record->node, .record = record};
+        while (at < old_count && old[at].node < record->node)
+            at++;
+        if (at < old_count && old[at].node == record->node)
+            candidate->allocated = old[at].allocated;
+        else
+            read_allocated(core, candidate);
+        core->repelled = core->repelled || place_has_no_execute_taint(record);
     }
+    mem_free(old);
 }
 
-void swim_refresh_candidate(struct core *core, const struct wire_node_status *status)
+void swim_refresh_candidates(struct core *core)
+{
+    if (!core->candidates_stale && core->candidates_revision == member_revision(core->members))
+        return;
+    const uint16_t schema = oldest_schema(core);
+    core->candidates_stale = false;
+    core->candidates_revision = member_revision(core->members);
+    core->has_old_members = schema < CONTROL_SCHEMA_PERMITS;
+    core->replicates_volumes = schema >= CORE_FEATURE_VOLUME_REPLICAS;
+    core->stores_pods = schema >= CORE_FEATURE_POD_OBJECTS;
+    core->relays_batches = schema >= CORE_FEATURE_BATCHES;
+    list_candidates(core);
+}
+
+void swim_refresh_candidate(struct core *core, uint64_t node)
 {
     size_t low = 0;
     size_t high = core->candidates_count;
-    if (core->candidates_stale)
-        return; /* The whole list will be rebuilt anyway. */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (core->candidates[middle].node < status->node)
+        if (core->candidates[middle].node < node)
             low = middle + 1;
         else
             high = middle;
     }
-    if (low < core->candidates_count && core->candidates[low].node == status->node)
-        set_allocated(&core->candidates[low], status);
+    if (low < core->candidates_count && core->candidates[low].node == node)
+        read_allocated(core, &core->candidates[low]);
+}
+
+void swim_validate_candidates(const struct core *core)
+{
+    ASSERT(core->candidates_count == member_live_count(core->members));
+    for (size_t i = 0; i < core->candidates_count; i++) {
+        const struct control_member *cached = &core->candidates[i];
+        struct control_member fresh = {.node = cached->node};
+        struct member_view view;
+        ASSERT(member_find(core->members, cached->node, &view));
+        ASSERT(is_live(view.status) && view.record == cached->record);
+        read_allocated(core, &fresh);
+        ASSERT(fresh.allocated.pods == cached->allocated.pods &&
+               fresh.allocated.cpu_milli == cached->allocated.cpu_milli);
+    }
 }
 
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms)
@@ -218,11 +260,6 @@ static void set_stale(struct core *core, uint64_t node, uint64_t generation)
     notify_assignments_of(core, node, UINT64_MAX, false);
 }
 
-static bool is_live(enum member_status status)
-{
-    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
-}
-
 /* Returns true if a member only changed between alive and suspect, which does not affect
  * placement. */
 static bool is_suspicion_change(const struct member_output_item *item)
@@ -238,7 +275,6 @@ static void member_changed(struct core *core, const struct member_output_item *i
     struct member_view view;
     uint8_t key[8];
     core->members_changed = core->members_changed || !is_suspicion_change(item);
-    core->candidates_stale = true;
     if (is_live(item->status_old) != is_live(item->status_new) ||
         item->change == MEMBER_CHANGE_RESTARTED)
         coordinator_members_changed(core);
@@ -303,7 +339,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         member_update_self(core->members, core->now, &record, &core->member_output);
         swim_flush(core);
         /* Membership reports no change of this node's own record. */
-        core->members_changed = core->candidates_stale = true;
+        core->members_changed = true;
         /* Local pods may have to be evicted, or no longer. */
         if (was_tainted || place_has_no_execute_taint(&record))
             records_mark_node(core, core->node);
@@ -320,7 +356,6 @@ static void member_evictable(struct core *core, uint64_t node)
         return;
     set_stale(core, node, view.record->generation);
     core->members_changed = true;
-    core->candidates_stale = true;
     effects_trace_member(core->effects, node, "evictable", "member %016llx may be replaced",
                          (unsigned long long)node);
 }
@@ -333,12 +368,12 @@ static void member_forgotten(struct core *core, uint64_t node)
     effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_VANISHED, node_key(node, key),
                    (struct bytes){.data = NULL});
     store_forget_node(core->store, core->now, node);
+    swim_refresh_candidate(core, node);
     digests_forget(core, node);
     core->unknown_nodes_stale = true;
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
                     node_key(node, key), (struct bytes){.data = NULL});
     core->members_changed = true;
-    core->candidates_stale = true;
 }
 
 static void execute(struct core *core, const struct member_output_item *item)
@@ -402,12 +437,6 @@ void swim_flush(struct core *core)
     for (size_t i = 0; i < core->member_output.count; i++)
         if (core->member_output.items[i].kind == MEMBER_BROADCAST)
             execute(core, &core->member_output.items[i]);
-    /* Any item other than a send may have replaced a member record, to which `candidates`
-     * points. */
-    for (size_t i = 0; i < core->member_output.count; i++)
-        if (core->member_output.items[i].kind != MEMBER_SEND_DATAGRAM &&
-            core->member_output.items[i].kind != MEMBER_SEND_STREAM)
-            core->candidates_stale = true;
     for (size_t i = 0; i < core->member_output.count; i++)
         if (core->member_output.items[i].kind != MEMBER_BROADCAST)
             execute(core, &core->member_output.items[i]);

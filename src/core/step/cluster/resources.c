@@ -91,7 +91,7 @@ void resources_publish(struct core *core)
             control_set_devices(core->control, &record.capacity);
             member_update_self(core->members, core->now, &record, &core->member_output);
             swim_flush(core);
-            core->members_changed = core->candidates_stale = true;
+            core->members_changed = true;
         }
     }
     wire_arena_fini(&arena);

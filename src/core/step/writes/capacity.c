@@ -37,8 +37,9 @@ static void survey(struct core *core)
     capacity->objects_max = capacity_own_objects_max(&core->config);
     capacity->smallest_node = core->node;
     for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
+        struct member_view view = {.node = 0};
+        view.record = member_record_at(core->members, i, &view.status);
+        view.node = view.record->node;
         if (!belongs(core, &view))
             continue;
         size_t objects_max =

@@ -164,6 +164,12 @@ struct member_view {
 size_t member_count(const struct member_table *table);
 /* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
+/* Like `member_at`, but gets only the record and the status, which is several times faster. */
+const struct wire_member *member_record_at(const struct member_table *table, size_t index,
+                                           enum member_status *ret_status);
+/* Returns a number that rises whenever a record is added, replaced or removed, or a status changes
+ * other than between alive and suspect. Pointers to records stay valid until it does. */
+uint64_t member_revision(const struct member_table *table);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
 /* Returns the number of alive and suspect members, including this node unless it has left. This is
