@@ -254,6 +254,8 @@ static void gather(const struct services *services, const struct services_source
     for (size_t i = 0; i < services->workloads_count && entry->spec.selector.count > 0; i++) {
         const struct workload *workload = &services->workloads[i];
         bool selected = false;
+        if (!services_may_select(entry, workload))
+            continue;
         for (size_t j = 0; j < workload->templates_count && !selected; j++)
             selected = services_template_selected(entry, &workload->templates[j]);
         if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)

@@ -50,8 +50,9 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
                            const struct wire_assignment *assignment)
 {
     const struct model_pairs *selector = &entry->spec.selector;
-    char index[12];
-    (void)snprintf(index, sizeof(index), "%u", assignment->slot.ordinal);
+    char index[12] = "";
+    if (pod_template->spec.index_label != NULL)
+        (void)snprintf(index, sizeof(index), "%u", assignment->slot.ordinal);
     for (size_t i = 0; i < selector->count; i++) {
         const struct model_pair *pair = &selector->items[i];
         if (is_label(pod_template->spec.name_label, pair->key) &&
@@ -142,14 +143,29 @@ static void mark_selecting(struct services *services, const struct workload *wor
 {
     bool found;
     size_t i = services_index_of(services, workload->namespace_name, "", &found);
-    for (; i < services->entries_count &&
-           strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;
-         i++)
-        for (size_t j = 0; j < workload->templates_count; j++)
-            if (services_template_selected(services->entries[i], &workload->templates[j])) {
-                services_mark_entry(services, services->entries[i]);
-                break;
-            }
+    /* Names are ASCII, so this one sorts after all of them. */
+    size_t end = services_index_of(services, workload->namespace_name, "\x7f", &found);
+    for (; i < end; i++) {
+        struct entry *entry = services->entries[i];
+        if (!services_may_select(entry, workload))
+            continue;
+        for (size_t j = 0; j < workload->templates_count && !entry->stale; j++)
+            if (services_template_selected(entry, &workload->templates[j]))
+                services_mark_entry(services, entry);
+    }
+}
+
+static uint64_t label_bits_of(const struct workload *workload)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < workload->templates_count; i++) {
+        const struct pod_template *pod_template = &workload->templates[i];
+        if (pod_template->spec.name_label != NULL || pod_template->spec.index_label != NULL)
+            return UINT64_MAX; /* These labels have another value in each pod. */
+        for (size_t j = 0; j < pod_template->spec.labels.count; j++)
+            bits |= services_filter_bits(pod_template->filters[j]);
+    }
+    return bits;
 }
 
 /* ---- Reloading a workload */
@@ -288,6 +304,7 @@ void services_read_workload(struct services *services, const struct services_sou
     store_each_assignment_of(source->store, uid, visit, &reading);
     if (reading.workload == NULL)
         return;
+    reading.workload->label_bits = label_bits_of(reading.workload);
     /* Do this before dropping the templates that no pod runs anymore. */
     mark_selecting(services, reading.workload);
     drop_unused(reading.workload);

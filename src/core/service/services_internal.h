@@ -59,6 +59,8 @@ struct workload {
     char *namespace_name;           /* Owned. */
     struct pod_template *templates; /* The templates that its pods run. */
     size_t templates_count, templates_capacity;
+    /* A Bloom filter of the templates' labels; see `services_may_select`. */
+    uint64_t label_bits;
     bool changed; /* The templates must be reloaded. */
 };
 
@@ -155,6 +157,15 @@ bool services_ingresses_use_port(const struct services *services, const struct e
 
 /* ---- pod_templates.c */
 uint64_t services_filter(const struct model_pair *pair);
+static inline uint64_t services_filter_bits(uint64_t filter)
+{
+    return UINT64_C(1) << (filter & 63) | UINT64_C(1) << (filter >> 58);
+}
+/* Returns false for most workloads that the Service does not select, without reading labels. */
+static inline bool services_may_select(const struct entry *entry, const struct workload *workload)
+{
+    return (services_filter_bits(entry->filter) & ~workload->label_bits) == 0;
+}
 /* Returns true if the Service selects all or some pods of this template. */
 bool services_template_selected(const struct entry *entry, const struct pod_template *pod_template);
 bool services_pod_selected(const struct entry *entry, const struct pod_template *pod_template,
