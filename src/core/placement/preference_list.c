@@ -74,3 +74,19 @@ void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t 
     if (candidates_count > 1)
         qsort(candidates, candidates_count, sizeof(*candidates), compare_candidates);
 }
+
+size_t place_rank(const uint8_t workload_uid[static 16], uint32_t ordinal,
+                  const struct place_candidate *candidates, size_t candidates_count, size_t index,
+                  size_t rank_max)
+{
+    ASSERT(index < candidates_count);
+    struct place_candidate own = candidates[index];
+    size_t rank = 0;
+    own.score = place_score(workload_uid, ordinal, own.node, own.weight);
+    for (size_t i = 0; i < candidates_count && rank < rank_max; i++) {
+        struct place_candidate other = candidates[i];
+        other.score = place_score(workload_uid, ordinal, other.node, other.weight);
+        rank += compare_candidates(&other, &own) < 0;
+    }
+    return rank;
+}

@@ -250,6 +250,23 @@ START_TEST(more_weight_only_attracts_slots)
 }
 END_TEST
 
+START_TEST(rank_agrees_with_sorting)
+{
+    enum { COUNT = 60, RANK_MAX = 16 };
+    struct place_candidate unsorted[COUNT], sorted[COUNT];
+    for (uint32_t i = 0; i < COUNT; i++)
+        sorted[i] = unsorted[i] = (struct place_candidate){
+            .node = i + 1, .weight = 1000 + i, .points = i % 2, .replicas = i % 3};
+    place_sort_preference_list(uid, 7, sorted, COUNT);
+    for (size_t rank = 0; rank < COUNT; rank++) {
+        size_t index = sorted[rank].node - 1;
+        ck_assert_uint_eq(place_rank(uid, 7, unsorted, COUNT, index, SIZE_MAX), rank);
+        ck_assert_uint_eq(place_rank(uid, 7, unsorted, COUNT, index, RANK_MAX),
+                          rank < RANK_MAX ? rank : RANK_MAX);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/placement/preference_list");
@@ -272,6 +289,7 @@ int main(void)
     tcase_add_test(laws, first_place_is_proportional_to_weight);
     tcase_add_test(laws, a_node_that_leaves_changes_nothing_else);
     tcase_add_test(laws, more_weight_only_attracts_slots);
+    tcase_add_test(laws, rank_agrees_with_sorting);
     suite_add_tcase(suite, laws);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

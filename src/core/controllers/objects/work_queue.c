@@ -320,9 +320,9 @@ uint32_t object_rank(const struct reconcile_context *ctx, const struct store_obj
              self = ctx->control->config.node;
     uint64_t own = hash64_pair(seed, self);
     uint32_t rank = 0;
-    for (size_t i = 0; i < ctx->view->members_count; i++)
+    for (size_t i = 0; i < ctx->view->members_count && rank < RANK_MAX; i++)
         rank += hash64_pair(seed, ctx->view->members[i].node) > own;
-    return rank < RANK_MAX ? rank : RANK_MAX;
+    return rank;
 }
 
 uint64_t object_coordinator(const struct control_view *view, const struct store_object *object)

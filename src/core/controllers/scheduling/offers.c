@@ -208,7 +208,7 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
         plan.chosen[i] = node;
     }
     for (size_t i = 0; i < ctx->view->members_count; i++)
-        if (ctx->view->members[i].node != self)
+        if (plan.tentative[i] > 0 && ctx->view->members[i].node != self)
             send_to(ctx, workload, &plan, ctx->view->members[i].node);
     run_bytes = ctx->control->run_bytes;
     for (uint32_t i = 0; i < workload->slots_count; i++)

@@ -98,23 +98,49 @@ static void move_to_front(struct preferences *preferences, uint64_t node)
     }
 }
 
+void preference_list_sort(struct preferences *preferences, const struct control_workload *workload,
+                          uint32_t ordinal)
+{
+    const size_t preferred_count = preferences->preferred_count;
+    if (preferences->count == 0)
+        return;
+    place_sort_preference_list(workload->uid, ordinal, preferences->nodes, preferred_count);
+    place_sort_preference_list(workload->uid, ordinal, preferences->nodes + preferred_count,
+                               preferences->count - preferred_count);
+    if (ordinal == 0 && workload->warm_node != 0)
+        move_to_front(preferences, workload->warm_node);
+}
+
+bool preference_list_is_behind(const struct preferences *preferences,
+                               const struct control_workload *workload, uint32_t ordinal,
+                               uint64_t node, size_t count)
+{
+    size_t index = 0;
+    while (index < preferences->count && preferences->nodes[index].node != node)
+        index++;
+    if (index == preferences->count || preferences->preferred_count <= count ||
+        node == workload->warm_node)
+        return false;
+    return index >= preferences->preferred_count ||
+           place_rank(workload->uid, ordinal, preferences->nodes, preferences->preferred_count,
+                      index, count) == count;
+}
+
 /* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* Builds the slot's preference list. `whole` keeps the nodes that declined or that inter-pod rules
+/* Finds the nodes of the slot's list. `whole` keeps the nodes that declined or that inter-pod rules
  * exclude. */
-static struct preferences build_preference_list(const struct reconcile_context *ctx,
-                                                const struct control_workload *workload,
-                                                const struct model_workload *spec,
-                                                struct candidates *candidates, uint32_t ordinal,
-                                                bool whole)
+static struct preferences find_nodes(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload,
+                                     const struct model_workload *spec,
+                                     struct candidates *candidates, uint32_t ordinal, bool whole)
 {
     struct preferences preferences = {.decline_expiry_boot_ms = BOOT_MS_NEVER};
     if (candidates->count == 0)
         return preferences;
     struct decliners decliners = decliners_of(ctx, workload, ordinal);
     struct volume_constraints place;
-    size_t preferred_count = 0;
     volume_constraints(ctx->view, spec, ordinal, &place);
     ctx->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->affinity.count;
     preferences.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
@@ -129,21 +155,16 @@ static struct preferences build_preference_list(const struct reconcile_context *
                         !affinity_allows(&candidates->affinity, candidates->members[i]))))
             continue;
         preferences.nodes[preferences.count++] = candidate_at(candidates, i);
-        preferred_count += i < candidates->preferred_count;
+        preferences.preferred_count += i < candidates->preferred_count;
     }
     affinity_restore(&candidates->affinity);
-    place_sort_preference_list(workload->uid, ordinal, preferences.nodes, preferred_count);
-    place_sort_preference_list(workload->uid, ordinal, preferences.nodes + preferred_count,
-                               preferences.count - preferred_count);
-    if (ordinal == 0 && workload->warm_node != 0)
-        move_to_front(&preferences, workload->warm_node);
     mem_free(decliners.nodes);
     return preferences;
 }
 
-struct preferences slot_preference_list(const struct reconcile_context *ctx,
-                                        const struct control_workload *workload,
-                                        struct candidates *candidates, uint32_t ordinal)
+struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
+                                      const struct control_workload *workload,
+                                      struct candidates *candidates, uint32_t ordinal)
 {
     struct version own = {.spec = NULL};
     struct candidates others = {.found = false};
@@ -155,10 +176,18 @@ struct preferences slot_preference_list(const struct reconcile_context *ctx,
         candidates = &others;
         candidates_find(ctx, workload, spec, candidates);
     }
-    struct preferences preferences =
-        build_preference_list(ctx, workload, spec, candidates, ordinal, false);
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
     candidates_fini(&others);
     version_fini(&own);
+    return preferences;
+}
+
+struct preferences slot_preference_list(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload,
+                                        struct candidates *candidates, uint32_t ordinal)
+{
+    struct preferences preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    preference_list_sort(&preferences, workload, ordinal);
     return preferences;
 }
 
@@ -167,7 +196,9 @@ struct preferences slot_full_preference_list(const struct reconcile_context *ctx
                                              const struct model_workload *spec,
                                              struct candidates *candidates, uint32_t ordinal)
 {
-    return build_preference_list(ctx, workload, spec, candidates, ordinal, true);
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, true);
+    preference_list_sort(&preferences, workload, ordinal);
+    return preferences;
 }
 
 struct preferences slot_successors(const struct reconcile_context *ctx,
@@ -177,9 +208,9 @@ struct preferences slot_successors(const struct reconcile_context *ctx,
 {
     size_t kept = 0;
     candidates_count_in_zone(candidates, node, false);
-    struct preferences preferences =
-        build_preference_list(ctx, workload, spec, candidates, ordinal, false);
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
     candidates_count_in_zone(candidates, node, true);
+    preference_list_sort(&preferences, workload, ordinal);
     for (size_t i = 0; i < preferences.count; i++)
         if (preferences.nodes[i].node != node)
             preferences.nodes[kept++] = preferences.nodes[i];

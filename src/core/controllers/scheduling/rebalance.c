@@ -6,7 +6,6 @@
  * Only pods that can move without harm do so: those of Deployments that allow a surge, have no data
  * in volumes, and lack the annotation `shoal.dev/rebalance: never`. A move never worsens the spread
  * of replicas. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -37,21 +36,15 @@ void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
 
 /* ---- New nodes */
 
-static int compare_states(const void *left, const void *right)
+/* Searches `states`, which are sorted by ID, from `*at` on. Leaves `*at` where the search for a
+ * higher ID can resume. */
+static bool is_among(const struct member_state *states, size_t count, size_t *at,
+                     const struct member_state *wanted)
 {
-    const struct member_state *a = left, *b = right;
-    if (a->node != b->node)
-        return a->node < b->node ? -1 : 1;
-    if (a->generation != b->generation)
-        return a->generation < b->generation ? -1 : 1;
-    return (int)a->cordoned - (int)b->cordoned;
-}
-
-static bool is_among(const struct member_state *states, size_t count,
-                     const struct member_state *member_state)
-{
-    return count > 0 &&
-           bsearch(member_state, states, count, sizeof(*member_state), compare_states) != NULL;
+    while (*at < count && states[*at].node < wanted->node)
+        ++*at;
+    return *at < count && states[*at].node == wanted->node &&
+           states[*at].generation == wanted->generation && states[*at].cordoned == wanted->cordoned;
 }
 
 static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
@@ -68,15 +61,15 @@ static void note_members(const struct reconcile_context *ctx)
     struct balance *balance = &ctx->control->balance;
     const struct control_view *view = ctx->view;
     struct member_state *states = mem_alloc(view->members_count + 1, sizeof(*states));
-    for (size_t i = 0; i < view->members_count; i++) {
+    for (size_t i = 0, at = 0; i < view->members_count; i++) {
         const struct wire_member *record = view->members[i].record;
         states[i] =
             (struct member_state){view->members[i].node, record->generation, record->unschedulable};
-        if (balance->has_begun && !is_among(balance->known, balance->known_count, &states[i]))
+        if (balance->has_begun && !is_among(balance->known, balance->known_count, &at, &states[i]))
             note_newcomer(ctx, states[i].node);
     }
-    for (size_t i = 0; i < balance->known_count; i++)
-        if (!is_among(states, view->members_count, &balance->known[i]))
+    for (size_t i = 0, at = 0; i < balance->known_count; i++)
+        if (!is_among(states, view->members_count, &at, &balance->known[i]))
             note_newcomer(ctx, balance->known[i].node);
     mem_free(balance->known);
     balance->known = states;

@@ -59,6 +59,7 @@ struct place_candidate candidate_at(const struct candidates *candidates, size_t 
 struct preferences {
     struct place_candidate *nodes;
     size_t count;
+    size_t preferred_count;           /* As in `struct candidates`. */
     boot_ms_t decline_expiry_boot_ms; /* When the first decline expires; BOOT_MS_NEVER if there is
                                          none. */
     uint32_t rejections_count;        /* Nodes that recently failed to start the pod. */
@@ -66,6 +67,17 @@ struct preferences {
 struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         struct candidates *candidates, uint32_t ordinal);
+/* The two halves of `slot_preference_list`. Sorting costs far more than finding the nodes. */
+struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
+                                      const struct control_workload *workload,
+                                      struct candidates *candidates, uint32_t ordinal);
+void preference_list_sort(struct preferences *preferences, const struct control_workload *workload,
+                          uint32_t ordinal);
+/* Returns true only if `node` is in the unsorted list, and sorting would put at least `count` nodes
+ * before it. */
+bool preference_list_is_behind(const struct preferences *preferences,
+                               const struct control_workload *workload, uint32_t ordinal,
+                               uint64_t node, size_t count);
 /* Returns the slot's preference list, including nodes that declined or that inter-pod rules
  * exclude. `candidates` must already be computed. */
 struct preferences slot_full_preference_list(const struct reconcile_context *ctx,

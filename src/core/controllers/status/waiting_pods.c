@@ -75,7 +75,7 @@ static bool derive(const struct store *store, const struct control_workload *wor
 static bool fits_nowhere(const struct reconcile_context *ctx, struct control_workload *workload,
                          struct candidates *candidates, uint32_t ordinal)
 {
-    struct preferences preferences = slot_preference_list(ctx, workload, candidates, ordinal);
+    struct preferences preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
     bool is_empty = preferences.count == 0;
     preference_list_fini(&preferences);
     return is_empty;

@@ -31,6 +31,9 @@ static void stop_unwanted(const struct reconcile_context *ctx,
 #define SLOT_BYTES 16
 /* Matching one workload's affinity rules costs `attempt_bytes` divided by this. */
 #define RULES_SHARE 2
+/* A node whose turn to fill a slot is more than this many turns away does not compute its exact
+ * rank yet. By then (5 s), another node has nearly always filled the slot. */
+#define TURNS_AHEAD 16
 
 /* ---- One slot */
 
@@ -149,6 +152,40 @@ static void wake_beside(const struct reconcile_context *ctx, struct control_work
         candidates_add_replica(candidates, ctx->control->config.node);
 }
 
+/* Fills the slot if this node's turn has come, and otherwise waits for it. */
+static void heal_in_turn(const struct reconcile_context *ctx, struct control_workload *workload,
+                         struct candidates *candidates, uint32_t ordinal, bool keeps_old,
+                         const struct preferences *preferences)
+{
+    struct control *control = ctx->control;
+    uint32_t rank = 0;
+    while (rank < preferences->count && preferences->nodes[rank].node != control->config.node)
+        rank++;
+    if (rank == preferences->count) {
+        workload_schedule(control, workload, preferences->decline_expiry_boot_ms);
+        return;
+    }
+    bool crowded = preferences->nodes[rank].replicas > preferences->nodes[0].replicas;
+    boot_ms_t at_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view->now) +
+                           (boot_ms_t)rank * SUCCESSOR_STEP_MS +
+                           (crowded ? SUCCESSOR_CROWDED_MS : 0);
+    uint64_t targets[TOP_CANDIDATES];
+    size_t targets_count = 0;
+    for (size_t i = 0; i < preferences->count && targets_count < TOP_CANDIDATES; i++)
+        if (preferences->nodes[i].node != control->config.node)
+            targets[targets_count++] = preferences->nodes[i].node;
+    bool wakes = wakes_here(control, workload, ordinal);
+    if (ctx->view->now.boot_ms < at_boot_ms)
+        workload_schedule(control, workload, at_boot_ms);
+    else if (assign_vacant_slot(ctx, workload, ordinal, keeps_old,
+                                &(struct assign_options){.rank = rank,
+                                                         .round = targets_count > 0 && !wakes,
+                                                         .decline_if_full = true,
+                                                         .notify_first = targets,
+                                                         .notify_first_count = targets_count}))
+        candidates_add_replica(candidates, control->config.node);
+}
+
 static void heal(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, bool keeps_old)
 {
@@ -159,31 +196,13 @@ static void heal(const struct reconcile_context *ctx, struct control_workload *w
         workload_schedule(control, workload, begin_boot_ms);
         return;
     }
-    struct preferences preferences = slot_preference_list(ctx, workload, candidates, ordinal);
-    uint32_t rank = 0;
-    while (rank < preferences.count && preferences.nodes[rank].node != control->config.node)
-        rank++;
-    if (rank < preferences.count) {
-        bool crowded = preferences.nodes[rank].replicas > preferences.nodes[0].replicas;
-        boot_ms_t at_boot_ms = begin_boot_ms + (boot_ms_t)rank * SUCCESSOR_STEP_MS +
-                               (crowded ? SUCCESSOR_CROWDED_MS : 0);
-        uint64_t targets[TOP_CANDIDATES];
-        size_t targets_count = 0;
-        for (size_t i = 0; i < preferences.count && targets_count < TOP_CANDIDATES; i++)
-            if (preferences.nodes[i].node != control->config.node)
-                targets[targets_count++] = preferences.nodes[i].node;
-        bool wakes = wakes_here(control, workload, ordinal);
-        if (ctx->view->now.boot_ms < at_boot_ms)
-            workload_schedule(control, workload, at_boot_ms);
-        else if (assign_vacant_slot(ctx, workload, ordinal, keeps_old,
-                                    &(struct assign_options){.rank = rank,
-                                                             .round = targets_count > 0 && !wakes,
-                                                             .decline_if_full = true,
-                                                             .notify_first = targets,
-                                                             .notify_first_count = targets_count}))
-            candidates_add_replica(candidates, control->config.node);
+    struct preferences preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    size_t turns = (ctx->view->now.boot_ms - begin_boot_ms) / SUCCESSOR_STEP_MS + TURNS_AHEAD;
+    if (preference_list_is_behind(&preferences, workload, ordinal, control->config.node, turns)) {
+        workload_schedule(control, workload, begin_boot_ms + turns * SUCCESSOR_STEP_MS);
     } else {
-        workload_schedule(control, workload, preferences.decline_expiry_boot_ms);
+        preference_list_sort(&preferences, workload, ordinal);
+        heal_in_turn(ctx, workload, candidates, ordinal, keeps_old, &preferences);
     }
     preference_list_fini(&preferences);
 }

@@ -51,7 +51,7 @@ void workload_schedule(struct control *control, struct control_workload *workloa
 {
     if (boot_ms >= workload->due_boot_ms)
         return;
-    RB_REMOVE(control_due, &control->due, workload);
+    workload_unschedule(control, workload);
     workload->due_boot_ms = boot_ms;
     RB_INSERT(control_due, &control->due, workload);
 }
@@ -67,9 +67,9 @@ bool workload_must_pause(const struct reconcile_context *ctx, struct control_wor
 
 void workload_unschedule(struct control *control, struct control_workload *workload)
 {
-    RB_REMOVE(control_due, &control->due, workload);
+    if (workload->due_boot_ms != BOOT_MS_NEVER)
+        RB_REMOVE(control_due, &control->due, workload);
     workload->due_boot_ms = BOOT_MS_NEVER;
-    RB_INSERT(control_due, &control->due, workload);
 }
 
 struct control_workload *workloads_next_due(const struct control *control)
@@ -200,7 +200,6 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
     RB_INIT(&workload->pods);
     ASSERT(RB_INSERT(control_workloads, &control->workloads, workload) == NULL);
     ASSERT(RB_INSERT(control_names, &control->names, workload) == NULL);
-    RB_INSERT(control_due, &control->due, workload);
     return workload;
 }
 
@@ -230,7 +229,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     ASSERT(!workload_has_pods(workload));
     RB_REMOVE(control_workloads, &control->workloads, workload);
     RB_REMOVE(control_names, &control->names, workload);
-    RB_REMOVE(control_due, &control->due, workload);
+    workload_unschedule(control, workload);
     free_spec(control, workload);
     run_free(workload);
     waiting_free(control, &workload->waiting_pods);

@@ -35,4 +35,10 @@ uint64_t place_score(const uint8_t workload_uid[static 16], uint32_t ordinal, ui
 void place_sort_preference_list(const uint8_t workload_uid[static 16], uint32_t ordinal,
                                 struct place_candidate *candidates, size_t candidates_count);
 
+/* Returns the position that sorting would give `candidates[index]`, or `rank_max` if that is lower.
+ * Most candidates are far down the list, which takes only a few scores to find out. */
+size_t place_rank(const uint8_t workload_uid[static 16], uint32_t ordinal,
+                  const struct place_candidate *candidates, size_t candidates_count, size_t index,
+                  size_t rank_max);
+
 #endif
