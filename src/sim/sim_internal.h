@@ -25,6 +25,7 @@ enum sim_event_kind {
     SIM_POD_GONE,
     SIM_POD_UNTIL, /* The shim stops a pod whose deadline was not extended. */
     SIM_WAKE,      /* The core's timer expires. */
+    SIM_SERVICES,  /* The agent updates its Service table. */
     SIM_BOOT,      /* The agent starts. */
     SIM_RESUME,    /* A paused agent resumes. */
     SIM_FAULT,
@@ -108,6 +109,7 @@ struct sim_node {
     int32_t drift_ppm;     /* Applies to the wall clock and the boot clock. */
     bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
     bool newer;            /* Uses a newer protocol version. */
+    const struct services *services; /* The core's table as last updated, or NULL. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
     uint64_t disk_busy_until_ms;

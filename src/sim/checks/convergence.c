@@ -196,6 +196,22 @@ struct core *sim_any_core(const struct sim *sim, uint32_t but)
     return core;
 }
 
+/* Returns true if every node knows the status of every member. O(nodes squared). */
+static bool members_decided(const struct sim *sim, char *reason)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct undecided undecided = {.node = 0};
+        if (sim->nodes[i].core != NULL)
+            core_each_member(sim->nodes[i].core, find_undecided, &undecided);
+        if (undecided.node != 0) {
+            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
+                           i, (unsigned long long)undecided.node);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool check_quiet(struct sim *sim, char *reason)
 {
     struct core_stats first = {.objects = 0};
@@ -215,13 +231,6 @@ bool check_quiet(struct sim *sim, char *reason)
                            "the state of m%u differs from that of the preceding nodes", i);
             return false;
         }
-        struct undecided undecided = {.node = 0};
-        core_each_member(node->core, find_undecided, &undecided);
-        if (undecided.node != 0) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
-                           i, (unsigned long long)undecided.node);
-            return false;
-        }
         if (any && stats.members_alive != first.members_alive) {
             (void)snprintf(reason, SIM_REASON_BYTES,
                            "m%u sees %u members alive, but another node sees %u", i,
@@ -233,13 +242,15 @@ bool check_quiet(struct sim *sim, char *reason)
     }
     if (core == NULL)
         return true;
+    if (!apps_settled(sim, core, reason) || !members_decided(sim, reason))
+        return false;
     for (uint32_t i = 0; i < sim->workloads_count; i++)
         if (!workload_settled(sim, core, sim->workloads[i].key, reason) ||
             !workload_settled(sim, sim_any_core(sim, UINT32_MAX), sim->workloads[i].key, reason))
             return false;
-    if (!apps_settled(sim, core, reason) || !jobs_settled(sim, reason) ||
-        !daemons_settled(sim, reason) || !affinity_settled(sim, reason) ||
-        !volumes_settled(sim, reason) || !statefulset_settled(sim, reason))
+    if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason) ||
+        !affinity_settled(sim, reason) || !volumes_settled(sim, reason) ||
+        !statefulset_settled(sim, reason))
         return false;
     struct assignment_count assignments = {.voters_lost = durability_lost_disks(sim)};
     core_each_assignment(core, count_assignment, &assignments);

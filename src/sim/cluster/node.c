@@ -9,6 +9,10 @@
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
+/* In large clusters, a node batches the changes to its Service table for this long. */
+#define SERVICES_BATCH_MS        500
+#define SERVICES_BATCH_NODES_MIN 100
+
 static uint64_t drifted_ms(const struct sim_node *node, uint64_t now_ms)
 {
     return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * node->drift_ppm / 1000000);
@@ -41,6 +45,19 @@ static void notice(struct sim *sim, struct sim_node *node, const struct effect *
         stats_member(sim, node, node_id);
         check_rollout_member(sim, node, node_id);
     }
+}
+
+static void update_services(struct sim *sim, struct sim_node *node)
+{
+    const struct sim_event later = {.kind = SIM_SERVICES,
+                                    .to = node->index,
+                                    .from = node->index,
+                                    .incarnation = node->incarnation,
+                                    .at_ms = sim->now_ms + SERVICES_BATCH_MS};
+    if (sim->options.nodes < SERVICES_BATCH_NODES_MIN)
+        node->services = core_services(node->core);
+    else
+        sim_schedule(sim, &later);
 }
 
 static void apply_effect(struct sim *sim, struct sim_node *node, const struct effect *effect,
@@ -85,7 +102,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
                   (const char *)effect->text.data);
         return;
     case EFFECT_SERVICES:
-        (void)core_services(node->core);
+        update_services(sim, node);
         return;
     case EFFECT_ADMIT:
         admission_sim_request(sim, node, effect);
@@ -186,6 +203,7 @@ void node_kill_agent(struct sim *sim, struct sim_node *node)
     sim_trace(sim, "m%u: the agent is killed", node->index);
     core_free(node->core);
     node->core = NULL;
+    node->services = NULL;
     node->stalled = false;
     sim_disk_die(sim, node);
     node->incarnation++;
@@ -255,6 +273,9 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         out.kind = EVENT_UNREACHABLE;
         out.refused = true;
         break;
+    case SIM_SERVICES:
+        node->services = core_services(node->core);
+        return;
     case SIM_ADMITTED:
         admission_sim_deliver(sim, node, event);
         return;

@@ -132,14 +132,25 @@ static const struct service *service_of(const struct sim_node *node, const struc
     return services_find(core_services(node->core), "default", app->name);
 }
 
+static const struct service_endpoint *endpoint_of(const struct services *services,
+                                                  const struct app *app, const struct sim_pod *pod)
+{
+    const struct service *service =
+        services != NULL ? services_find(services, "default", app->name) : NULL;
+    for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
+        if (memcmp(service->endpoints[i].pod_uid, pod->uid, sizeof(pod->uid)) == 0)
+            return &service->endpoints[i];
+    return NULL;
+}
+
 static bool forwards_to(const struct sim_node *node, const struct app *app,
                         const struct sim_pod *pod)
 {
-    const struct service *service = node->core != NULL ? service_of(node, app) : NULL;
-    for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
-        if (memcmp(service->endpoints[i].pod_uid, pod->uid, sizeof(pod->uid)) == 0)
-            return service->endpoints[i].ready && !service->endpoints[i].terminating;
-    return false;
+    const struct service_endpoint *endpoint = endpoint_of(node->services, app, pod);
+    /* Termination is final, so batched changes matter only if the table does not show it yet. */
+    if (node->core != NULL && (endpoint == NULL || !endpoint->terminating))
+        endpoint = endpoint_of(core_services(node->core), app, pod);
+    return endpoint != NULL && endpoint->ready && !endpoint->terminating;
 }
 
 void apps_check_stop(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod)
