@@ -20,18 +20,18 @@ void sim_release(struct bytes bytes)
     mem_free(data);
 }
 
-/* ---- Event queue: a binary heap by (time, order) */
+/* ---- Event queue: a binary heap by (time, rank) */
 
-static bool earlier(const struct sim_event *a, const struct sim_event *b)
+static bool earlier(struct sim_queued a, struct sim_queued b)
 {
-    return a->at_ms != b->at_ms ? a->at_ms < b->at_ms : a->order < b->order;
+    return a.at_ms != b.at_ms ? a.at_ms < b.at_ms : a.rank < b.rank;
 }
 
 static void swap(struct sim *sim, size_t i, size_t j)
 {
-    struct sim_event *event = sim->heap[i];
+    struct sim_queued entry = sim->heap[i];
     sim->heap[i] = sim->heap[j];
-    sim->heap[j] = event;
+    sim->heap[j] = entry;
 }
 
 void sim_schedule(struct sim *sim, const struct sim_event *event)
@@ -41,7 +41,10 @@ void sim_schedule(struct sim *sim, const struct sim_event *event)
     struct sim_event *copy = mem_dup(event, sizeof(*event));
     copy->order = sim->orders++;
     size_t at = sim->heap_count++;
-    sim->heap[at] = copy;
+    /* A large cluster does not fit in the CPU cache, so simultaneous events run node by node. */
+    uint64_t group = sim->options.nodes > SIM_SMALL_NODES ? event->to : 0;
+    sim->heap[at] = (struct sim_queued){
+        .at_ms = event->at_ms, .rank = group << 44 | copy->order, .event = copy};
     while (at > 0 && earlier(sim->heap[at], sim->heap[(at - 1) / 2])) {
         swap(sim, at, (at - 1) / 2);
         at = (at - 1) / 2;
@@ -50,9 +53,9 @@ void sim_schedule(struct sim *sim, const struct sim_event *event)
 
 bool sim_next(struct sim *sim, uint64_t until_ms, struct sim_event *ret_event)
 {
-    if (sim->heap_count == 0 || sim->heap[0]->at_ms > until_ms)
+    if (sim->heap_count == 0 || sim->heap[0].at_ms > until_ms)
         return false;
-    struct sim_event *first = sim->heap[0];
+    struct sim_event *first = sim->heap[0].event;
     sim->heap[0] = sim->heap[--sim->heap_count];
     for (size_t at = 0;;) {
         size_t child = 2 * at + 1;
@@ -72,8 +75,8 @@ bool sim_next(struct sim *sim, uint64_t until_ms, struct sim_event *ret_event)
 void sim_events_free(struct sim *sim)
 {
     for (size_t i = 0; i < sim->heap_count; i++) {
-        sim_release(sim->heap[i]->payload);
-        mem_free(sim->heap[i]);
+        sim_release(sim->heap[i].event->payload);
+        mem_free(sim->heap[i].event);
     }
     mem_free(sim->heap);
 }

@@ -39,7 +39,7 @@ enum sim_event_kind {
 
 struct sim_event {
     uint64_t at_ms;
-    uint64_t order; /* Events with the same time run in this order. */
+    uint64_t order; /* A node's events with the same time run in this order. */
     enum sim_event_kind kind;
     uint32_t to; /* Node index. */
     uint32_t from;
@@ -49,6 +49,12 @@ struct sim_event {
     uint8_t pod_uid[16];
     struct address address;
     struct bytes payload; /* Owned. */
+};
+
+/* An entry of the event queue. It has the sort key, so that sorting reads no events. */
+struct sim_queued {
+    uint64_t at_ms, rank;
+    struct sim_event *event; /* Owned. */
 };
 
 /* ---- Simulated nodes */
@@ -198,7 +204,7 @@ struct sim {
     struct prng liar_prng, job_prng, daemon_prng, affinity_prng, volume_prng, statefulset_prng;
     struct sim_mix mix;
     uint64_t now_ms;
-    struct sim_event **heap;
+    struct sim_queued *heap;
     size_t heap_count, heap_capacity;
     uint64_t orders;
     struct sim_node *nodes;

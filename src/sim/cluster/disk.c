@@ -116,7 +116,7 @@ void sim_disk_die(struct sim *sim, struct sim_node *node)
 {
     struct sim_event *first = NULL;
     for (size_t i = 0; i < sim->heap_count; i++) {
-        struct sim_event *event = sim->heap[i];
+        struct sim_event *event = sim->heap[i].event;
         if (event->kind == SIM_PERSISTED && event->to == node->index &&
             event->incarnation == node->incarnation &&
             (first == NULL || event->number < first->number))
