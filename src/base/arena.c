@@ -7,7 +7,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define BLOCK_BYTES_MIN ((size_t)4096)
+/* Small, because every Service keeps its endpoints in an arena of its own. */
+#define BLOCK_BYTES_MIN ((size_t)512)
 /* `arena_clear` keeps a block for reuse only if it is at most this large. */
 #define KEEP_BYTES ((size_t)64 << 10)
 
