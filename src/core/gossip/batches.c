@@ -24,10 +24,11 @@ struct batch {
     uint32_t id;
     uint32_t sent;       /* Rounds of announcements, or requests. */
     uint32_t size_bytes; /* 0 if the batch is missing. */
-    uint8_t records[];
+    const void *records; /* Interned; NULL if the batch is missing. */
 };
 
 struct batches {
+    struct intern *shared;
     RB_HEAD(batch_ids, batch) by_id;
     RB_HEAD(batch_schedule, batch) announcements, requests;
     TAILQ_HEAD(, batch) by_age;
@@ -80,6 +81,7 @@ static void drop(struct batches *batches, struct batch *batch)
     TAILQ_REMOVE(&batches->by_age, batch, by_age);
     batches->count--;
     batches->size_bytes -= batch->size_bytes;
+    intern_release(batches->shared, batch->records);
     mem_free(batch);
 }
 
@@ -88,7 +90,7 @@ static struct batch *insert(struct batches *batches, boot_ms_t now_boot_ms, uint
 {
     while (batches->count == BATCHES_MAX || batches->size_bytes + size_bytes > BATCHES_BYTES_MAX)
         drop(batches, TAILQ_FIRST(&batches->by_age));
-    struct batch *batch = mem_alloc(1, sizeof(*batch) + size_bytes);
+    struct batch *batch = MEM_NEW(struct batch);
     batch->id = id;
     batch->added_boot_ms = now_boot_ms;
     batch->due_boot_ms = BOOT_MS_NEVER;
@@ -100,9 +102,10 @@ static struct batch *insert(struct batches *batches, boot_ms_t now_boot_ms, uint
     return batch;
 }
 
-struct batches *batches_new(void)
+struct batches *batches_new(struct intern *shared)
 {
     struct batches *batches = MEM_NEW(struct batches);
+    batches->shared = shared;
     TAILQ_INIT(&batches->by_age);
     return batches;
 }
@@ -117,8 +120,8 @@ void batches_free(struct batches *batches)
 struct bytes batches_find(struct batches *batches, uint32_t id)
 {
     const struct batch *batch = find(batches, id);
-    return batch != NULL ? (struct bytes){batch->records, batch->size_bytes}
-                         : (struct bytes){.data = NULL};
+    return batch != NULL && batch->records != NULL ? intern_key(batch->records)
+                                                   : (struct bytes){.data = NULL};
 }
 
 void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, struct bytes records,
@@ -130,7 +133,8 @@ void batches_add(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id, st
     if (batch != NULL)
         drop(batches, batch);
     batch = insert(batches, now_boot_ms, id, records.size_bytes);
-    memcpy(batch->records, records.data, records.size_bytes);
+    bool is_new = false;
+    batch->records = intern_hold(batches->shared, records, 0, &is_new);
     batch->requested_boot_ms = requested_boot_ms;
     if (announce)
         set_due(batches, batch, now_boot_ms + BATCHES_SETTLE_MS);

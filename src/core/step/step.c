@@ -67,7 +67,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->heard = gossip_heard_new(hash64_pair(config->seed, 4));
     core->outbox =
         gossip_new(&(struct gossip_config){.sends_once = true, .round_gap_ms = GOSSIP_WAIT_MS});
-    core->batches = batches_new();
+    core->batches = batches_new(config->shared);
     core->store = new_store(config);
     core->control = new_control(config);
     core->registers = strong_new(config);

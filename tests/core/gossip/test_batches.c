@@ -11,7 +11,7 @@ static uint64_t peer;
 
 static void begin(void)
 {
-    batches = batches_new();
+    batches = batches_new(NULL);
 }
 
 static void end(void)

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/intern.h"
 #include "base/time.h"
 
 /* Enough for 5,000 pods that start at once. */
@@ -34,8 +35,8 @@
 
 struct batches;
 
-struct batches *batches_new(void);
-void batches_free(struct batches *batches); /* Accepts NULL. */
+struct batches *batches_new(struct intern *shared); /* `shared` may be NULL. */
+void batches_free(struct batches *batches);         /* Accepts NULL. */
 
 /* Returns the records of a batch, valid until the table changes, or no bytes if it is not held. */
 struct bytes batches_find(struct batches *batches, uint32_t id);
