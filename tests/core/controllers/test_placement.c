@@ -39,6 +39,25 @@ START_TEST(a_second_reconcile_starts_nothing)
 }
 END_TEST
 
+/* Only node 1 hears of the workload. With one replica, it is last of 23 for the other slot. */
+START_TEST(a_distant_successor_fills_the_slot_in_its_turn)
+{
+    const uint64_t turn_ms =
+        FIRST_PLACEMENT_WAIT_MS + 22 * SUCCESSOR_STEP_MS + SUCCESSOR_CROWDED_MS;
+    world_fini(&world);
+    world_init(&world, 24);
+    for (size_t i = 2; i < world.nodes_count; i++)
+        world.hold_updates[i] = true;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 2, .image = 1});
+    world_run(&world, 20);
+    world_kill(&world, 0);
+    world_run(&world, turn_ms - 100);
+    ck_assert_uint_eq(world_count(&world, 1, 1).pods, 1);
+    world_run(&world, SUCCESSOR_STEP_MS);
+    ck_assert_uint_eq(world_count(&world, 1, 1).pods, 2);
+}
+END_TEST
+
 /* Returns the most replicas of one workload on one node. Workload N, from 1 to `count`, uses image
  * N. */
 static uint32_t most_together(int count)
@@ -677,6 +696,7 @@ int main(void)
     tcase_add_test(tcase, duplicate_pods_yield_to_a_ready_winner);
     tcase_add_test(tcase, a_started_pod_does_not_yield_to_an_unstarted_one);
     tcase_add_test(tcase, generated_pod_names_are_valid_host_names);
+    tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
