@@ -166,14 +166,17 @@ static void wait_for_change(struct network_watch *watch)
         ASSERT(uv_poll_start(&watch->poll, UV_READABLE, on_notification) == 0);
 }
 
+static bool was_just_repaired(const struct network_watch *watch)
+{
+    return agent_now().boot_ms - watch->repaired_boot_ms < BACKOFF_RESET_MS;
+}
+
 static void back_off(struct network_watch *watch)
 {
-    boot_ms_t now_boot_ms = agent_now().boot_ms;
-    bool again = now_boot_ms - watch->repaired_boot_ms < BACKOFF_RESET_MS;
-    watch->pause_ms = again ? 2 * watch->pause_ms : GATHER_MS;
+    watch->pause_ms = was_just_repaired(watch) ? 2 * watch->pause_ms : GATHER_MS;
     if (watch->pause_ms > PAUSE_MS_MAX)
         watch->pause_ms = PAUSE_MS_MAX;
-    watch->repaired_boot_ms = now_boot_ms;
+    watch->repaired_boot_ms = agent_now().boot_ms;
 }
 
 /* ---- Peers */
@@ -288,7 +291,8 @@ static void wake(struct network_watch *watch)
     if (watch->working || watch->stopped || uv_is_active((uv_handle_t *)&watch->timer))
         return;
     (void)uv_poll_stop(&watch->poll);
-    (void)uv_timer_start(&watch->timer, on_timer, watch->pause_ms, 0);
+    (void)uv_timer_start(&watch->timer, on_timer,
+                         was_just_repaired(watch) ? watch->pause_ms : GATHER_MS, 0);
 }
 
 void network_start_reconciling(struct agent *agent)

@@ -21,6 +21,8 @@
 
 /* Fits one nf_tables or link message with all its attributes. */
 #define MESSAGE_BYTES_MAX 32768
+/* Fits the events of a full node's pods starting at once. libnl's default fits those of three. */
+#define RECEIVE_BUFFER_BYTES (4 << 20)
 
 /* ---- Subscribing */
 
@@ -38,6 +40,9 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
         nl_socket_free(socket);
         return podnet_nl_error(error, code, "cannot watch for network changes");
     }
+    /* A failure only makes overflows more likely. */
+    (void)setsockopt(nl_socket_get_fd(socket), SOL_SOCKET, SO_RCVBUFFORCE,
+                     &(int){RECEIVE_BUFFER_BYTES}, sizeof(int));
     *ret_socket = socket;
     return 0;
 }
@@ -239,26 +244,26 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
         read_rules(podnet, header);
 }
 
-static void read_all(struct podnet *podnet, struct nl_sock *socket,
+/* Returns false if events were lost, because the socket's buffer overflowed. */
+static bool read_all(struct podnet *podnet, struct nl_sock *socket,
                      struct podnet_changes *ret_changes)
 {
     _Alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
+    bool is_complete = true;
     while (socket != NULL) {
         ssize_t size_bytes = recv(nl_socket_get_fd(socket), buffer, sizeof(buffer), MSG_DONTWAIT);
-        /* The socket buffer overflowed, so events were lost. */
         if (size_bytes < 0 && errno == ENOBUFS) {
-            mark_all_dirty(podnet);
-            podnet->rules_dirty = podnet->frontends_dirty = ret_changes->host_changed = true;
-            podnet->policies_lost |= podnet->has_policies;
+            is_complete = false;
             continue;
         }
         if (size_bytes <= 0)
-            return;
+            break;
         int rest_bytes = (int)size_bytes;
         for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)buffer;
              nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
             read_message(podnet, header, ret_changes);
     }
+    return is_complete;
 }
 
 /* ---- Repairing */
@@ -298,8 +303,14 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
 {
     *ret_changes = (struct podnet_changes){.host_changed = false};
     pthread_mutex_lock(&podnet->lock);
-    read_all(podnet, podnet->network_events, ret_changes);
-    read_all(podnet, podnet->rules_events, ret_changes);
+    if (!read_all(podnet, podnet->network_events, ret_changes)) {
+        mark_all_dirty(podnet);
+        ret_changes->host_changed = true;
+    }
+    if (!read_all(podnet, podnet->rules_events, ret_changes)) {
+        podnet->rules_dirty = podnet->frontends_dirty = true;
+        podnet->policies_lost |= podnet->has_policies;
+    }
     ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty || podnet->frontends_dirty;
     if (ret_changes->host_changed) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)

@@ -87,7 +87,7 @@ START_TEST(removed_state_is_restored)
 }
 END_TEST
 
-/* The kernel reports thousands of elements, which overflows the socket buffer. */
+/* The kernel reports thousands of elements, which could overflow the socket buffer. */
 START_TEST(a_large_table_is_restored_once)
 {
     enum { FRONTENDS_COUNT = 50, BACKENDS_COUNT = 10 };
@@ -116,6 +116,20 @@ START_TEST(a_large_table_is_restored_once)
 }
 END_TEST
 
+START_TEST(starting_many_pods_is_not_damage)
+{
+    struct address address;
+    struct error error = ERROR_INIT;
+    netns_enter(netns_new());
+    struct podnet *network = netns_network("10.77.2.0/24");
+    ck_assert_int_eq(podnet_sync(network, &error), 0);
+    for (uint8_t i = 1; i <= 110; i++)
+        netns_attach(network, netns_new(), i, NULL, 0, &address);
+    ck_assert(!reconcile_all(network));
+    podnet_close(network);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/reconcile");
@@ -124,6 +138,7 @@ int main(void)
     tcase_add_loop_test(tcase, removed_state_is_restored, 0,
                         (int)(sizeof(disruptions) / sizeof(disruptions[0])));
     tcase_add_test(tcase, a_large_table_is_restored_once);
+    tcase_add_test(tcase, starting_many_pods_is_not_damage);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
