@@ -305,6 +305,20 @@ START_TEST(a_terminating_pod_shows_its_spec_and_deadline)
 }
 END_TEST
 
+START_TEST(the_pods_of_a_deleted_workload_keep_their_labels_and_spec)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
+    rig_turn(&rig, 100);
+    rig.pods_linger = true;
+    again("DELETE", DEPLOYMENTS "/web", NULL, 200);
+    for (int i = 0; i < 20; i++)
+        rig_turn(&rig, 1000);
+    again("GET", PODS "?labelSelector=app", NULL, 200);
+    expect_at(response.json, "items/1/spec/containers/0/image", "web:1");
+    ck_assert_ptr_nonnull(look(response.json, "items/1/metadata/deletionTimestamp"));
+}
+END_TEST
+
 START_TEST(endpoints_refer_to_a_pod_by_its_uid)
 {
     static const struct core_pod serving = {.state = WIRE_ASSIGNMENT_STATE_RUNNING,
@@ -506,6 +520,7 @@ int main(void)
     tcase_add_test(tcase, each_run_of_a_container_has_its_own_id);
     tcase_add_loop_test(tcase, pods_have_a_qos_class, 0, sizeof(classes) / sizeof(classes[0]));
     tcase_add_test(tcase, a_terminating_pod_shows_its_spec_and_deadline);
+    tcase_add_test(tcase, the_pods_of_a_deleted_workload_keep_their_labels_and_spec);
     tcase_add_test(tcase, endpoints_refer_to_a_pod_by_its_uid);
     tcase_add_test(tcase, a_pod_is_deleted_when_its_toleration_expires);
     tcase_add_loop_test(tcase, a_pod_is_ready_while_all_of_its_gates_are_open, 0, 2);

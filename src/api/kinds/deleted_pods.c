@@ -3,53 +3,77 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/decode/workload.h"
 
-/* Enough for the deletion of a namespace with a few hundred Pods. */
+/* Enough for the deletion of a namespace with a few hundred workloads. */
 #define PODS_MAX  512
 #define BYTES_MAX ((size_t)2 << 20)
-/* How often a Pod is checked. It is forgotten at the second check that finds no assignment, so that
- * watches can still report its last state. */
+/* How often a workload is checked. It is forgotten at the second check that finds no assignment, so
+ * that watches can still report its last state. */
 #define CHECK_MS 5000
 
 struct deleted_pod {
     struct deleted_pod *next;
     uint8_t uid[16];
     boot_ms_t check_boot_ms;
+    uint64_t template_hash; /* 0 for a standalone Pod. */
     bool has_stopped;
     size_t size_bytes;
     uint8_t body[];
 };
 
-void deleted_pods_add(struct api *api, const struct wire_object *object)
+static bool note_found(void *context, const struct wire_assignment *assignment)
 {
-    size_t count = 0, size_bytes = object->body.size_bytes;
+    (void)assignment;
+    *(bool *)context = true;
+    return false;
+}
+
+static bool has_pods(const struct api *api, const uint8_t uid[static 16])
+{
+    bool found = false;
+    core_each_assignment_of(api->host.core, uid, note_found, &found);
+    return found;
+}
+
+static bool has_room(const struct api *api, size_t size_bytes)
+{
+    size_t count = 0;
     for (const struct deleted_pod *pod = api->deleted_pods; pod != NULL; pod = pod->next) {
         count++;
         size_bytes += pod->size_bytes;
     }
-    if (object->body.size_bytes == 0 || count == PODS_MAX || size_bytes > BYTES_MAX)
-        return;
-    struct deleted_pod *pod = mem_alloc(1, sizeof(*pod) + object->body.size_bytes);
-    *pod = (struct deleted_pod){.next = api->deleted_pods, .size_bytes = object->body.size_bytes};
-    memcpy(pod->uid, object->uid, sizeof(pod->uid));
-    memcpy(pod->body, object->body.data, pod->size_bytes);
-    api->deleted_pods = pod;
+    return count < PODS_MAX && size_bytes <= BYTES_MAX;
 }
 
-struct bytes deleted_pods_find(const struct api *api, const uint8_t uid[static 16])
+void deleted_pods_add(struct api *api, const struct model_kind_info *kind, struct bytes encoded)
+{
+    struct wire_object object;
+    struct model_workload workload;
+    struct error ignored = ERROR_INIT;
+    wire_arena_reset(&api->arena);
+    if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
+        object.body.size_bytes == 0 || !has_pods(api, object.uid) ||
+        !has_room(api, object.body.size_bytes) ||
+        model_workload_decode(object.body, &workload, &ignored) < 0)
+        return;
+    struct deleted_pod *pod = mem_alloc(1, sizeof(*pod) + object.body.size_bytes);
+    *pod = (struct deleted_pod){.next = api->deleted_pods,
+                                .template_hash = kind->standalone ? 0 : workload.template_hash,
+                                .size_bytes = object.body.size_bytes};
+    memcpy(pod->uid, object.uid, sizeof(pod->uid));
+    memcpy(pod->body, object.body.data, pod->size_bytes);
+    api->deleted_pods = pod;
+    model_workload_fini(&workload);
+}
+
+struct bytes deleted_pods_find(const struct api *api, const struct wire_assignment *assignment)
 {
     for (const struct deleted_pod *pod = api->deleted_pods; pod != NULL; pod = pod->next)
-        if (memcmp(pod->uid, uid, sizeof(pod->uid)) == 0)
+        if (memcmp(pod->uid, assignment->slot.workload_uid, sizeof(pod->uid)) == 0 &&
+            (pod->template_hash == 0 || pod->template_hash == assignment->template_hash))
             return (struct bytes){pod->body, pod->size_bytes};
     return (struct bytes){.data = NULL};
-}
-
-static bool note_running(void *context, const struct wire_assignment *assignment)
-{
-    struct deleted_pod *pod = context;
-    (void)assignment;
-    pod->has_stopped = false;
-    return false;
 }
 
 void deleted_pods_tick(struct api *api)
@@ -66,8 +90,7 @@ void deleted_pods_tick(struct api *api)
         }
         if (is_due) {
             pod->check_boot_ms = now_boot_ms + CHECK_MS;
-            pod->has_stopped = true;
-            core_each_assignment_of(api->host.core, pod->uid, note_running, pod);
+            pod->has_stopped = !has_pods(api, pod->uid);
         }
         link = &pod->next;
     }

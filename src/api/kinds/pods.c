@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "deleted_pods.h"
+#include "early_pods.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -96,7 +97,7 @@ static const json_t *version_of(struct pod_listing *listing,
     if (json_object_get(listing->versions, hash) == NULL) {
         struct bytes body = core_assignment_body(listing->api->host.core, assignment);
         if (body.size_bytes == 0 && !listing->needs_exact_version)
-            body = deleted_pods_find(listing->api, assignment->slot.workload_uid);
+            body = deleted_pods_find(listing->api, assignment);
         json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
         json_t *template = field_at(json, "spec.template");
         template = template != NULL ? template : json;
@@ -407,16 +408,17 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pod_listing *listing = context;
     struct model_key key;
-    bool in_namespace = pods_workload_key(assignment, &key) &&
-                        (listing->namespace_name[0] == '\0' ||
-                         strcmp(key.namespace_name, listing->namespace_name) == 0);
+    bool is_listed = pods_workload_key(assignment, &key) &&
+                     !early_pods_contain(listing->api, assignment) &&
+                     (listing->namespace_name[0] == '\0' ||
+                      strcmp(key.namespace_name, listing->namespace_name) == 0);
     struct wire_assignment copy =
         *assignment; /* The data that the copy points to is valid until the next store access. */
     json_t *item = NULL;
-    if (in_namespace && copy.node != 0) /* A waiting pod has no node, and a different status. */
+    if (is_listed && copy.node != 0) /* A waiting pod has no node, and a different status. */
         item = pod_texts_render(&listing->texts, listing->api, listing->cursor, &copy,
                                 key.namespace_name);
-    if (in_namespace && item == NULL)
+    if (is_listed && item == NULL)
         item = present(listing, &copy, &key);
     listing->stopped = !listing->add(listing->context, item);
     if (listing->stopped)
@@ -645,7 +647,7 @@ json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
     struct core_object object;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (pods_assignment(api, namespace_name, name, &assignment))
-        return pods_present(api, &assignment);
+        return early_pods_contain(api, &assignment) ? NULL : pods_present(api, &assignment);
     if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, name))
         return NULL;
     if (core_object(api->host.core, model_key_format(&key, text), &object))

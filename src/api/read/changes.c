@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "events/recorder.h"
 #include "kinds/deleted_pods.h"
+#include "kinds/early_pods.h"
 #include "kinds/endpoints.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
@@ -212,6 +213,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         return;
     (void)model_key_format(&pod, text);
     credentials_on_change(api, bytes_of_string(text));
+    if (early_pods_withhold(api, &pod, change, &assignment))
+        return;
     /* Report a change instead of a deletion if the Pod object still exists, or if a pod with this
      * name now runs elsewhere. */
     struct wire_assignment other;
@@ -235,9 +238,8 @@ static bool was_shown(struct api *api, const char *text, const struct effect *ef
            core_assignment_of_pod(api->host.core, uid) != NULL;
 }
 
-/* Returns true for a deleted Pod that is still visible because its containers have not stopped, and
- * remembers its body. A mirror is visible only with its assignment, unless it waits for finalizers
- * or a node. */
+/* Returns true for a deleted Pod that is still visible because its containers have not stopped. A
+ * mirror is visible only with its assignment, unless it waits for finalizers or a node. */
 static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
 {
     struct wire_assignment assignment;
@@ -254,10 +256,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
                core_assignment_of_pod(api->host.core, object.uid) != NULL;
     struct wire_slot slot = {.ordinal = 0};
     memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));
-    bool is_stopping = pods_in_slot(api, &slot, key.name, &assignment);
-    if (is_stopping)
-        deleted_pods_add(api, &object);
-    return is_stopping;
+    return pods_in_slot(api, &slot, key.name, &assignment);
 }
 
 /* Marks the object's owners as changed, because their status includes data from owned objects. */
@@ -308,6 +307,9 @@ void api_changed(struct api *api, const struct effect *effect)
         const struct model_kind_info *kind = model_key_kind(key);
         if (kind != NULL && api_kind(kind)->record_change != NULL)
             api_kind(kind)->record_change(api, key);
+        if (kind != NULL && model_kind_is_workload(kind) && effect->change == EFFECT_VANISHED)
+            deleted_pods_add(api, kind, effect->payload);
+        early_pods_release(api);
         implicit_note_namespace(api, key, effect->change);
         struct model_key parsed;
         if (kind != NULL && kind->namespaced && model_key_parse(key, &parsed))

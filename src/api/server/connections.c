@@ -17,6 +17,7 @@
 #include "events/events.h"
 #include "events/recorder.h"
 #include "kinds/deleted_pods.h"
+#include "kinds/early_pods.h"
 #include "proxy/proxy.h"
 #include "read/read.h"
 #include "volumes/review.h"
@@ -379,37 +380,30 @@ void api_free(struct api *api)
     mem_free(api->evicted);
     json_decref(api->rights);
     deleted_pods_free(api);
+    early_pods_free(api);
     mem_free(api);
 }
 
 boot_ms_t api_deadline(const struct api *api)
 {
-    boot_ms_t watches_boot_ms = watches_deadline(api);
-    boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? traces_deadline(api) : 0;
-    if (watches_boot_ms < deadline_boot_ms)
-        deadline_boot_ms = watches_boot_ms;
-    if (events_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = events_deadline(api);
-    if (backends_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = backends_deadline(api);
-    if (calls_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = calls_deadline(api);
-    if (definitions_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = definitions_deadline(api);
-    if (webhooks_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = webhooks_deadline(api);
-    if (extensions_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = extensions_deadline(api);
-    if (metric_polls_deadline(api->metric_polls) < deadline_boot_ms)
-        deadline_boot_ms = metric_polls_deadline(api->metric_polls);
-    if (rescaler_deadline(api->rescaler) < deadline_boot_ms)
-        deadline_boot_ms = rescaler_deadline(api->rescaler);
-    if (recorder_deadline(api) < deadline_boot_ms)
-        deadline_boot_ms = recorder_deadline(api);
-    if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
-        deadline_boot_ms = volumes_review_deadline(api->volumes_review);
-    if (alerter_deadline(api->alerter) < deadline_boot_ms)
-        deadline_boot_ms = alerter_deadline(api->alerter);
+    const boot_ms_t deadlines[] = {watches_deadline(api),
+                                   traces_deadline(api),
+                                   events_deadline(api),
+                                   backends_deadline(api),
+                                   calls_deadline(api),
+                                   definitions_deadline(api),
+                                   webhooks_deadline(api),
+                                   extensions_deadline(api),
+                                   metric_polls_deadline(api->metric_polls),
+                                   rescaler_deadline(api->rescaler),
+                                   recorder_deadline(api),
+                                   volumes_review_deadline(api->volumes_review),
+                                   alerter_deadline(api->alerter),
+                                   early_pods_deadline(api)};
+    boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? UINT64_MAX : 0;
+    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
+        if (deadlines[i] < deadline_boot_ms)
+            deadline_boot_ms = deadlines[i];
     for (const struct api_connection *connection = api->connections; connection != NULL;
          connection = connection->next) {
         boot_ms_t due_boot_ms = connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS + 1;
@@ -475,6 +469,7 @@ void api_tick(struct api *api)
     run_work(api);
     recorder_tick(api);
     deleted_pods_tick(api);
+    early_pods_release(api);
     volumes_review_tick(api->volumes_review);
     alerter_tick(api->alerter);
     extensions_tick(api);

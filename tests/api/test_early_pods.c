@@ -1,0 +1,167 @@
+/* Tests what clients see when a peer's assignment arrives before the version of its workload. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "model/encoding/json_field.h"
+#include "watcher.h"
+
+#define PEER_NODE UINT64_C(0x22)
+#define KEY       "deployments.apps/default/web"
+
+static struct rig rig;
+static struct rig_connection watch;
+static struct response response;
+/* The peer's records. The pod runs the second version. */
+static struct buf versions[2], started, running, released;
+
+static void request(const char *method, const char *url, const char *body, int status)
+{
+    response_free(&response);
+    EXPECT(&rig, method, url, body, status, &response);
+}
+
+static void record_version(struct buf *out)
+{
+    struct core_object stored;
+    struct wire_object object;
+    rig_turn(&rig, 100);
+    ck_assert(core_object(rig.core, KEY, &stored));
+    wire_object_init(&object);
+    object.key = bytes_of_string(KEY);
+    object.version = (struct wire_version){.hlc = stored.version.hlc, .node = PEER_NODE};
+    object.generation = stored.generation;
+    object.created_wall_ms = stored.created_wall_ms;
+    object.body = stored.body;
+    memcpy(object.uid, stored.uid, sizeof(object.uid));
+    wire_put_object(out, &object);
+}
+
+static bool record_pod(void *context, const struct wire_assignment *stored)
+{
+    struct wire_assignment assignment = *stored;
+    (void)context;
+    assignment.node = PEER_NODE;
+    assignment.node_generation = 1;
+    wire_put_assignment(&started, &assignment);
+    assignment.seq++;
+    wire_put_assignment(&running, &assignment);
+    assignment.seq++;
+    assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    wire_put_assignment(&released, &assignment);
+    return false;
+}
+
+static void deliver(const struct buf *record)
+{
+    rig_datagram(&rig, PEER_NODE, (struct bytes){record->data, record->size_bytes});
+    rig_turn(&rig, 1);
+}
+
+static void hear_from_peer(uint32_t incarnation)
+{
+    struct buf record = BUF_INIT;
+    struct wire_member member;
+    wire_member_init(&member);
+    member.node = PEER_NODE;
+    member.generation = 1;
+    member.incarnation = incarnation;
+    member.name = bytes_of_string("n2");
+    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
+    wire_put_member(&record, &member);
+    deliver(&record);
+    buf_fini(&record);
+}
+
+/* Takes the records from a node of their own, and then starts the node under test. */
+static void setup(void)
+{
+    char first[] = DEPLOYMENT("web", 0);
+    strstr(first, "web:1")[4] = '0';
+    rig_init(&rig);
+    request("POST", DEPLOYMENTS, first, 201);
+    record_version(&versions[0]);
+    request("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 1), 200);
+    record_version(&versions[1]);
+    core_each_assignment(rig.core, record_pod, NULL);
+    rig_fini(&rig);
+    rig_init(&rig);
+    rig_turn(&rig, 300);
+    hear_from_peer(0);
+    watcher_open(&rig, &watch, PODS, "", "");
+    rig_turn(&rig, 1);
+}
+
+static void teardown(void)
+{
+    struct buf *const records[] = {&versions[0], &versions[1], &started, &running, &released};
+    for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
+        buf_fini(records[i]);
+    rig_hang_up(&watch);
+    response_free(&response);
+    rig_fini(&rig);
+}
+
+/* Expects that a list has `count` pods, and that the watch has just added them. */
+static void expect_pods(size_t count, const char *app)
+{
+    json_t *events = watcher_take(&watch, NULL);
+    request("GET", PODS, NULL, 200);
+    ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), count);
+    ck_assert_uint_eq(json_array_size(events), count);
+    for (size_t i = 0; i < count; i++) {
+        ck_assert_str_eq(field_text(json_array_get(events, i), "type"), "ADDED");
+        ck_assert_str_eq(field_text(json_array_get(events, i), "object.metadata.labels.app"), app);
+    }
+    json_decref(events);
+}
+
+START_TEST(a_pod_appears_with_its_version)
+{
+    if (_i == 1)
+        deliver(&versions[0]);
+    deliver(&started);
+    deliver(&running);
+    expect_pods(0, "");
+    deliver(&versions[1]);
+    expect_pods(1, "web");
+}
+END_TEST
+
+START_TEST(a_pod_that_ends_while_hidden_is_never_reported)
+{
+    deliver(&started);
+    deliver(&released);
+    rig_turn(&rig, 5000);
+    expect_pods(0, "");
+}
+END_TEST
+
+START_TEST(a_pod_is_not_hidden_for_long)
+{
+    deliver(&started);
+    expect_pods(0, "");
+    for (uint32_t i = 1; i <= 50; i++) {
+        rig_turn(&rig, 100);
+        hear_from_peer(i);
+    }
+    expect_pods(1, "");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api/early_pods");
+    TCase *tcase = tcase_create("early_pods");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, a_pod_appears_with_its_version, 0, 2);
+    tcase_add_test(tcase, a_pod_that_ends_while_hidden_is_never_reported);
+    tcase_add_test(tcase, a_pod_is_not_hidden_for_long);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
