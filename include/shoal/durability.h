@@ -8,5 +8,8 @@
  * node's disk. The result affects only latency: the core relies on a write only after
  * EVENT_PERSISTED. */
 bool core_awaits_objects_on_disk(const struct core *core);
+/* Returns true if a client's write is with its coordinator, and so will probably need the disk
+ * after one round trip. O(waiting writes). */
+bool core_awaits_verdicts(const struct core *core);
 
 #endif

@@ -26,6 +26,10 @@
  * batch. */
 #define RETRY_BYTES ((size_t)64 << 20)
 
+/* How long a write waits for concurrent ones that are still with their coordinators, so that they
+ * share its commit. PostgreSQL calls this commit_delay. */
+#define COMMIT_DELAY_MS 2
+
 static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
     [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_ASSIGNMENT] = DISK_ASSIGNMENTS,
@@ -294,8 +298,11 @@ void state_commit(struct agent *agent)
                                      agent->state->filling_ring.size_bytes == 0))
         return;
     if (!agent->state->filling_urgent && !agent->closing) {
-        /* The timer runs after all input that is ready, which may hold more writes. */
-        if (core_awaits_objects_on_disk(agent->core))
+        if (!core_awaits_objects_on_disk(agent->core))
+            return;
+        if (core_awaits_verdicts(agent->core))
+            commit_within(agent, COMMIT_DELAY_MS);
+        else /* The timer runs after all input that is ready, which may hold more writes. */
             (void)uv_timer_start(&agent->state->commit_gather, on_gathered, 0, 0);
         return;
     }

@@ -196,7 +196,9 @@ START_TEST(concurrent_writes_share_datagrams)
         (void)snprintf(key, sizeof(key), "configmaps/default/c%u", i);
         (void)apply_shown(0, key, body);
     }
+    ck_assert(core_awaits_verdicts(c.peers[0].core));
     cluster_run(&c, 30);
+    ck_assert(!core_awaits_verdicts(c.peers[0].core));
     for (uint64_t request = 1; request <= writes_count; request++)
         expect_response(request, ERROR_NONE);
     ck_assert(are_large || commit_datagrams_count < writes_count);

@@ -268,19 +268,14 @@ static void send_queries(struct core *core, struct ack *ack)
     size_t members_count = member_count(core->members);
     for (size_t i = 0; i < members_count && budget > 0; i++) {
         struct member_view view;
-        struct address address;
         size_t at = 0;
         member_at(core->members, i, &view);
         const struct holder *holder = find_holder(ack, view.node, &at);
         if (view.node <= ack->queried_up_to || view.self ||
             (holder != NULL && ack->holders_count > holder->known / 2) ||
-            (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT) ||
-            !swim_address(core, view.node, &address))
+            (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT))
             continue;
-        if (small)
-            effects_datagram(core->effects, view.node, &address, query);
-        else
-            effects_stream(core->effects, view.node, &address, query);
+        commit_outbox_add(core, view.node, query);
         ack->queried_up_to = view.node;
         budget--;
     }
@@ -335,17 +330,13 @@ void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored
 
 static void confirm(struct core *core, const struct confirmation *confirmation, uint32_t known)
 {
-    struct address address;
     struct buf packet = BUF_INIT;
     struct wire_stored stored = {.version = confirmation->version,
                                  .known_members = known,
                                  .in_memory = confirmation->in_memory};
     memcpy(stored.uid, confirmation->uid, sizeof(stored.uid));
-    if (!swim_address(core, confirmation->node, &address))
-        return;
     wire_put_stored(&packet, &stored);
-    effects_datagram(core->effects, confirmation->node, &address,
-                     (struct bytes){packet.data, packet.size_bytes});
+    commit_outbox_add(core, confirmation->node, (struct bytes){packet.data, packet.size_bytes});
     buf_fini(&packet);
 }
 

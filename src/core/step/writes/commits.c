@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "shoal/durability.h"
 #include "shoal/features.h"
 
 /* Limits of the waiting writes. Further ones are rejected before anything is written. */
@@ -299,6 +300,15 @@ void commits_settle(struct core *core)
             commits->items[kept_count++] = commits->items[i];
     }
     commits->count = kept_count;
+}
+
+bool core_awaits_verdicts(const struct core *core)
+{
+    for (size_t i = 0; i < core->commits->count; i++)
+        if (core->commits->items[i]->phase <= COMMIT_PROPOSING &&
+            core->commits->items[i]->request.verb != CORE_FETCH)
+            return true;
+    return false;
 }
 
 boot_ms_t commits_deadline(const struct core *core)

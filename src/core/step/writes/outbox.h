@@ -1,6 +1,6 @@
-/* Collects the messages of the commit protocol until the next EVENT_TIMER, which is due at once.
- * The agent first delivers all input that is ready, so concurrent writes share datagrams and wake
- * each peer once (docs/adr/0127). */
+/* Collects the messages of commits and acknowledgments until the next EVENT_TIMER, which is due at
+ * once. The agent first delivers all input that is ready, so concurrent writes share datagrams and
+ * wake each peer once (docs/adr/0127). */
 #ifndef SHOAL_STEP_WRITES_OUTBOX_H
 #define SHOAL_STEP_WRITES_OUTBOX_H
 
