@@ -30,6 +30,7 @@
 #include "ingress_proxy/drain.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
+#include "json_pool.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/https.h"
@@ -474,6 +475,9 @@ int agent_run(const struct agent_options *options, struct error *error)
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
      * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
+#ifndef __SANITIZE_ADDRESS__ /* The pool would hide a use after free. */
+    json_pool_install();
+#endif
     ASSERT(uv_loop_init(&loop) == 0);
     init_all(agent);
     int result = set_name(agent, options->name, error);

@@ -18,6 +18,7 @@
 #include "images/loaded_images.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "json_pool.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/network_watch.h"
@@ -311,6 +312,7 @@ static void trim_heap(struct agent *agent)
         return;
     agent->stepper->passed_bytes = 0;
     agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
+    (void)json_pool_drain();
     (void)malloc_trim(0);
 }
 
