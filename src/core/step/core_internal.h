@@ -200,7 +200,7 @@ struct core {
     struct member_table *members;
     struct gossip *gossip;
     struct gossip_heard *heard; /* Recently received records. */
-    struct gossip *outbox;      /* This node's writes that wait for the next batch. */
+    struct gossip *batch_queue; /* This node's writes that wait for the next batch. */
     struct batches *batches;
     struct store *store;
     struct control *control;
@@ -322,8 +322,9 @@ struct core {
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
 
 /* ---- replication/relay.c */
-bool relay_is_enabled(struct core *core); /* Returns true if writes belong in `core.outbox`. */
-void relay_flush(struct core *core);      /* Sends the batches, hints and queries that are due. */
+/* Returns true if writes belong in `core.batch_queue`. */
+bool relay_is_enabled(struct core *core);
+void relay_flush(struct core *core); /* Sends the batches, hints and queries that are due. */
 /* Sends a batch to the members in its range, if it has one. */
 void relay_forward(struct core *core, const struct wire_batch *batch);
 void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_hint *hint);

@@ -437,7 +437,7 @@ void core_validate(struct core *core)
     member_validate(core->members);
     swim_validate_candidates(core);
     gossip_validate(core->gossip);
-    gossip_validate(core->outbox);
+    gossip_validate(core->batch_queue);
     batches_validate(core->batches);
     store_validate(core->store);
     control_validate(core->control, &view);

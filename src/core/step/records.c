@@ -317,8 +317,8 @@ static void spread(struct core *core, const struct store_change *change, bool is
         .wait_ms = is_batched ? wait_ms_of(core, change, is_written_here) : 0,
         .message = {record.data, record.size_bytes}};
     if (record.size_bytes > 0)
-        (void)gossip_enqueue(is_batched && is_written_here ? core->outbox : core->gossip, core->now,
-                             &entry);
+        (void)gossip_enqueue(is_batched && is_written_here ? core->batch_queue : core->gossip,
+                             core->now, &entry);
     buf_fini(&record);
 }
 

@@ -65,7 +65,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->members = swim_new_table(config, now);
     core->gossip = gossip_new(&(struct gossip_config){.coalesce_ms = 0});
     core->heard = gossip_heard_new(hash64_pair(config->seed, 4));
-    core->outbox =
+    core->batch_queue =
         gossip_new(&(struct gossip_config){.sends_once = true, .round_gap_ms = GOSSIP_WAIT_MS});
     core->batches = batches_new(config->shared);
     core->store = new_store(config);
@@ -110,7 +110,7 @@ void core_free(struct core *core)
     store_free(core->store);
     gossip_free(core->gossip);
     gossip_heard_free(core->heard);
-    gossip_free(core->outbox);
+    gossip_free(core->batch_queue);
     batches_free(core->batches);
     member_table_free(core->members);
     member_output_fini(&core->member_output);
@@ -509,7 +509,7 @@ boot_ms_t core_deadline(const struct core *core)
         return core->now.boot_ms;
     boot_ms_t deadline = member_deadline(core->members);
     deadline = earlier(deadline, gossip_deadline(core->gossip));
-    deadline = earlier(deadline, gossip_deadline(core->outbox));
+    deadline = earlier(deadline, gossip_deadline(core->batch_queue));
     deadline = earlier(deadline, batches_deadline(core->batches));
     deadline = earlier(deadline, store_deadline(core->store));
     if (may_decide(core))

@@ -448,10 +448,10 @@ void swim_flush(struct core *core)
 void swim_stats(const struct core *core, struct core_stats *stats)
 {
     struct member_stats member;
-    struct gossip_stats gossip, outbox;
+    struct gossip_stats gossip, batch_queue;
     member_stats(core->members, &member);
     gossip_stats(core->gossip, &gossip);
-    gossip_stats(core->outbox, &outbox);
+    gossip_stats(core->batch_queue, &batch_queue);
     stats->probes_sent = member.probes_sent;
     stats->probes_failed = member.probes_failed;
     stats->suspicions_raised = member.suspicions;
@@ -473,13 +473,13 @@ void swim_stats(const struct core *core, struct core_stats *stats)
     stats->gaps = member.gaps;
     stats->updates_system_queued = (uint32_t)gossip.updates_count[GOSSIP_SYSTEM];
     stats->updates_state_queued =
-        (uint32_t)(gossip.updates_count[GOSSIP_STATE] + outbox.updates_count[GOSSIP_STATE]);
+        (uint32_t)(gossip.updates_count[GOSSIP_STATE] + batch_queue.updates_count[GOSSIP_STATE]);
     stats->updates_bytes =
-        gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE] + outbox.bytes[GOSSIP_STATE];
-    stats->updates_accepted = gossip.queued + outbox.queued;
-    stats->updates_sent = gossip.sent + outbox.sent;
+        gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE] + batch_queue.bytes[GOSSIP_STATE];
+    stats->updates_accepted = gossip.queued + batch_queue.queued;
+    stats->updates_sent = gossip.sent + batch_queue.sent;
     stats->updates_hinted = gossip.hinted;
-    stats->updates_superseded = gossip.superseded + outbox.superseded;
-    stats->updates_dropped = gossip.dropped + outbox.dropped;
+    stats->updates_superseded = gossip.superseded + batch_queue.superseded;
+    stats->updates_dropped = gossip.dropped + batch_queue.dropped;
     stats->holding = member_is_healing_paused(core->members);
 }

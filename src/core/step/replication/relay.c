@@ -65,13 +65,14 @@ static void send_to_groups(struct core *core, struct wire_batch batch)
     }
 }
 
-static void flush_outbox(struct core *core)
+static void flush_batch_queue(struct core *core)
 {
     struct buf records = BUF_INIT;
     size_t members_count = member_live_count(core->members);
     for (int i = 0; i < FLUSH_BATCHES_MAX; i++) {
         buf_clear(&records);
-        if (gossip_fill(core->outbox, &records, GOSSIP_SMALL_BYTES_MAX, members_count, true) == 0)
+        if (gossip_fill(core->batch_queue, &records, GOSSIP_SMALL_BYTES_MAX, members_count, true) ==
+            0)
             break;
         const struct wire_batch batch = {.id = (uint32_t)prng_below(&core->prng, UINT32_MAX),
                                          .records = {records.data, records.size_bytes}};
@@ -79,7 +80,7 @@ static void flush_outbox(struct core *core)
         send_to_groups(core, batch);
     }
     buf_fini(&records);
-    gossip_flushed(core->outbox, core->now, members_count);
+    gossip_flushed(core->batch_queue, core->now, members_count);
 }
 
 static void announce(struct core *core)
@@ -118,8 +119,8 @@ static void request_missing(struct core *core)
 void relay_flush(struct core *core)
 {
     batches_expire(core->batches, core->now.boot_ms);
-    if (gossip_flush_due(core->outbox, core->now))
-        flush_outbox(core);
+    if (gossip_flush_due(core->batch_queue, core->now))
+        flush_batch_queue(core);
     if (batches_deadline(core->batches) > core->now.boot_ms)
         return;
     announce(core);
