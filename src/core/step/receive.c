@@ -200,22 +200,11 @@ static void take_batch(struct core *core, const struct wire_batch *batch)
                     core->records_learned != learned);
 }
 
-static bool take(struct core *core, uint64_t node, const struct address *address,
-                 const struct wire_message *message, struct bytes encoded, struct buf *response)
+/* This function and the next two return false for a message of another type. */
+static bool take_replication(struct core *core, uint64_t node, const struct address *address,
+                             const struct wire_message *message)
 {
-    if (bans_should_drop(core, message))
-        return true;
     switch (message->type) {
-    case WIRE_MESSAGE_OBJECT:
-    case WIRE_MESSAGE_ASSIGNMENT:
-    case WIRE_MESSAGE_DECLINE:
-    case WIRE_MESSAGE_NODE_STATUS:
-        take_any(core, message, encoded, response);
-        return true;
-    case WIRE_MESSAGE_KEY_RING:
-        if (response == NULL || !keys_take(core, node, &message->as.key_ring))
-            core->stats.messages_rejected++;
-        return true;
     case WIRE_MESSAGE_WANT:
         if (message->as.want.hinted)
             send_hinted(core, node, address, &message->as.want);
@@ -243,16 +232,14 @@ static bool take(struct core *core, uint64_t node, const struct address *address
     case WIRE_MESSAGE_DELETED_SERIALS:
         archive_take(core, node, address, message);
         return true;
-    case WIRE_MESSAGE_CLOCK_QUERY:
-        clocks_respond(core, node, address, &message->as.clock_query);
-        return true;
-    case WIRE_MESSAGE_CLOCK:
-        clocks_take(core, node, &message->as.clock);
-        return true;
-    case WIRE_MESSAGE_IDENTITY_QUERY:
-        if (response != NULL)
-            clones_respond(core, &message->as.identity_query, response);
-        return true;
+    default:
+        return false;
+    }
+}
+
+static bool take_write(struct core *core, uint64_t node, const struct wire_message *message)
+{
+    switch (message->type) {
     case WIRE_MESSAGE_STORED_QUERY:
         acks_take_query(core, node, &message->as.stored_query);
         return true;
@@ -265,6 +252,26 @@ static bool take(struct core *core, uint64_t node, const struct address *address
     case WIRE_MESSAGE_COMMIT_RESULT:
         coordinator_take_result(core, node, &message->as.commit_result);
         return true;
+    case WIRE_MESSAGE_REGISTER_PREPARE:
+    case WIRE_MESSAGE_REGISTER_PROMISE:
+    case WIRE_MESSAGE_REGISTER_ACCEPT:
+    case WIRE_MESSAGE_REGISTER_ACCEPTED:
+    case WIRE_MESSAGE_REGISTER_REJECT:
+    case WIRE_MESSAGE_REGISTER_LIST:
+    case WIRE_MESSAGE_REGISTER_PAGE:
+    case WIRE_MESSAGE_REGISTER_FORGET:
+    case WIRE_MESSAGE_ROSTER:
+    case WIRE_MESSAGE_ROSTER_QUERY:
+        core->stats.messages_rejected += !strong_receive(core, node, message);
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool take_control(struct core *core, uint64_t node, const struct wire_message *message)
+{
+    switch (message->type) {
     case WIRE_MESSAGE_OFFER:
         take_offer(core, &message->as.offer);
         return true;
@@ -280,20 +287,42 @@ static bool take(struct core *core, uint64_t node, const struct address *address
     case WIRE_MESSAGE_WITHDRAWN:
         withdrawals_take_response(core, node, &message->as.withdrawn);
         return true;
-    case WIRE_MESSAGE_REGISTER_PREPARE:
-    case WIRE_MESSAGE_REGISTER_PROMISE:
-    case WIRE_MESSAGE_REGISTER_ACCEPT:
-    case WIRE_MESSAGE_REGISTER_ACCEPTED:
-    case WIRE_MESSAGE_REGISTER_REJECT:
-    case WIRE_MESSAGE_REGISTER_LIST:
-    case WIRE_MESSAGE_REGISTER_PAGE:
-    case WIRE_MESSAGE_REGISTER_FORGET:
-    case WIRE_MESSAGE_ROSTER:
-    case WIRE_MESSAGE_ROSTER_QUERY:
-        core->stats.messages_rejected += !strong_receive(core, node, message);
+    default:
+        return false;
+    }
+}
+
+/* Returns false if the rest of the payload must be dropped. */
+static bool take(struct core *core, uint64_t node, const struct address *address,
+                 const struct wire_message *message, struct bytes encoded, struct buf *response)
+{
+    if (bans_should_drop(core, message))
+        return true;
+    switch (message->type) {
+    case WIRE_MESSAGE_OBJECT:
+    case WIRE_MESSAGE_ASSIGNMENT:
+    case WIRE_MESSAGE_DECLINE:
+    case WIRE_MESSAGE_NODE_STATUS:
+        take_any(core, message, encoded, response);
+        return true;
+    case WIRE_MESSAGE_KEY_RING:
+        if (response == NULL || !keys_take(core, node, &message->as.key_ring))
+            core->stats.messages_rejected++;
+        return true;
+    case WIRE_MESSAGE_CLOCK_QUERY:
+        clocks_respond(core, node, address, &message->as.clock_query);
+        return true;
+    case WIRE_MESSAGE_CLOCK:
+        clocks_take(core, node, &message->as.clock);
+        return true;
+    case WIRE_MESSAGE_IDENTITY_QUERY:
+        if (response != NULL)
+            clones_respond(core, &message->as.identity_query, response);
         return true;
     default:
-        return take_swim(core, node, address, message, response != NULL);
+        return take_replication(core, node, address, message) || take_write(core, node, message) ||
+               take_control(core, node, message) ||
+               take_swim(core, node, address, message, response != NULL);
     }
 }
 
