@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "registers/trial.h"
 #include "scenario/script.h"
 #include "sim/sim.h"
@@ -163,20 +164,18 @@ static bool parse_faults(struct command *command, const char *text)
     return faults != 0;
 }
 
-/* Applies one option. Returns -1 to continue, otherwise the exit status. */
-static int take_option(struct command *command, int id, const char *value)
+static int take_number(struct command *command, int id, const char *value)
 {
     uint64_t number = 0;
     const char *name = "";
     for (const struct option *option = long_options; option->name != NULL; option++)
         if (option->val == id)
             name = option->name;
-    bool numeric = id >= NODES && id <= WRITES;
     static const uint64_t limits[] = {
         [NODES] = SIM_NODES_MAX, [SEED] = UINT64_MAX, [SEEDS] = UINT64_MAX,
         [DURATION] = 86400,      [LOSS] = 100,        [WRITES] = UINT32_MAX,
         [CRON_RUNS] = UINT32_MAX};
-    if (numeric && !parse_number(value, limits[id], &number))
+    if (!parse_number(value, limits[id], &number))
         return bad_value(name, value);
     switch (id) {
     case NODES:
@@ -194,34 +193,48 @@ static int take_option(struct command *command, int id, const char *value)
     case LOSS:
         command->options.loss_ppm = (uint32_t)number * 10000;
         return -1;
-    case WRITES:
+    case CRON_RUNS:
+        command->options.cron_runs = (uint32_t)number;
+        return number > 0 ? -1 : bad_value(name, value);
+    default:
+        ASSERT(id == WRITES);
         command->options.writes_max = (uint32_t)number;
         return -1;
+    }
+}
+
+/* Returns the field that an option sets to true, or NULL. */
+static bool *flag_of(struct command *command, int id)
+{
+    bool *const flags[] = {
+        [LIAR] = &command->options.liar,
+        [ADMISSION] = &command->options.admission,
+        [RUN_ONCE] = &command->options.run_once,
+        [ON_DEMAND] = &command->options.on_demand,
+        [REPLICAS] = &command->options.replicas,
+        [CRON_FORBIDS] = &command->options.cron_forbids,
+        [NO_SHRINK] = &command->no_shrink,
+        [TRACE] = &command->options.trace,
+        [QUIET] = &command->quiet,
+    };
+    return (size_t)id < sizeof(flags) / sizeof(flags[0]) ? flags[id] : NULL;
+}
+
+/* Applies one option. Returns -1 to continue, otherwise the exit status. */
+static int take_option(struct command *command, int id, const char *value)
+{
+    bool *flag = flag_of(command, id);
+    if (flag != NULL) {
+        *flag = true;
+        return -1;
+    }
+    if (id >= NODES && id <= WRITES)
+        return take_number(command, id, value);
+    switch (id) {
     case FAULTS:
         return parse_faults(command, value) ? -1 : bad_faults(value);
     case NO_FAULTS:
         return parse_faults(command, "none") ? -1 : 2;
-    case LIAR:
-        command->options.liar = true;
-        return -1;
-    case ADMISSION:
-        command->options.admission = true;
-        return -1;
-    case RUN_ONCE:
-        command->options.run_once = true;
-        return -1;
-    case ON_DEMAND:
-        command->options.on_demand = true;
-        return -1;
-    case REPLICAS:
-        command->options.replicas = true;
-        return -1;
-    case CRON_RUNS:
-        command->options.cron_runs = (uint32_t)number;
-        return number > 0 ? -1 : bad_value(name, value);
-    case CRON_FORBIDS:
-        command->options.cron_forbids = true;
-        return -1;
     case SCENARIO:
         command->options.script = script_load(value);
         return command->options.script != NULL ? -1 : 2;
@@ -230,15 +243,6 @@ static int take_option(struct command *command, int id, const char *value)
         return command->options.csv != NULL ? -1 : 2;
     case SVG:
         command->svg_path = value;
-        return -1;
-    case NO_SHRINK:
-        command->no_shrink = true;
-        return -1;
-    case TRACE:
-        command->options.trace = true;
-        return -1;
-    case QUIET:
-        command->quiet = true;
         return -1;
     case HELP:
         (void)fputs(usage, stdout);
