@@ -44,7 +44,7 @@ ALLOWED = [
     ("msgpack_*", {"wire", "wire_runtime"}, "msgpack-c on memory"),
 ]
 # Symbols that compilers add for 128-bit division, the stack protector, PIC, sanitizers, coverage and fuzzing.
-COMPILER = re.compile(r"^(_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|__(u)?(div|mod)ti3|__mulodi4|__popcountdi2"
+COMPILER = re.compile(r"^(_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|__u?(divti3|modti3|divmodti4)|__mulodi4|__popcountdi2"
                       r"|__(asan|ubsan|sanitizer|sancov|gcov|llvm|start___sancov|stop___sancov).*)$")
 COMPILER_STATE = re.compile(r"^(__(asan|ubsan|sancov|gcov|llvm|odr_asan|profc|profd).*|\.L.*|)$")
 
