@@ -1,0 +1,127 @@
+/* Tests when a node delivers Events to their holders (proto/events.md 2). The linker replaces the
+ * member list and the results of requests. */
+#include <check.h>
+
+#include "api_internal.h"
+#include "events/events_internal.h"
+#include "rig.h"
+#include "shoal/features.h"
+
+#define KEY      "events/default/e"
+#define DELAY_MS 30 /* Every new Event waits this long. */
+
+static struct rig rig;
+static size_t members_count;
+static uint64_t self, version;
+static exchange_done pending_done;
+
+__typeof__(core_each_member) __wrap_core_each_member;
+__typeof__(exchange_run) __wrap_exchange_run, __real_exchange_run;
+
+void __wrap_core_each_member(const struct core *core,
+                             bool (*each)(void *context, const struct core_member *member),
+                             void *context)
+{
+    const struct wire_member record = {.schema = CORE_FEATURE_EVENT_STORE};
+    (void)core;
+    for (uint64_t node = 1; node <= members_count; node++)
+        (void)each(context, &(struct core_member){.node = node,
+                                                  .self = node == self,
+                                                  .status = CORE_MEMBER_ALIVE,
+                                                  .record = &record});
+}
+
+static void ignore(void *user, const struct exchange_result *result)
+{
+    (void)user;
+    (void)result;
+}
+
+void __wrap_exchange_run(struct exchange *exchange, uint64_t timeout_ms, exchange_done done,
+                         void *user)
+{
+    __real_exchange_run(exchange, timeout_ms, ignore, user);
+    pending_done = done;
+}
+
+static void setup(void)
+{
+    rig_init(&rig);
+}
+
+static void teardown(void)
+{
+    rig_fini(&rig);
+}
+
+/* Records an Event, and returns how long it waited for its delivery, which takes `duration_ms`. */
+static uint64_t deliver(const char *key, uint64_t duration_ms)
+{
+    const boot_ms_t start_boot_ms = rig.now.boot_ms;
+    events_keep(rig.api->events,
+                &(struct text_object){.key = key, .text = "{}", .version = ++version}, 0);
+    pending_done = NULL;
+    for (int ticks = 0; pending_done == NULL; ticks++) {
+        ck_assert_msg(ticks < 10, "the timer spins");
+        if (events_deadline(rig.api) > rig.now.boot_ms)
+            rig.now.boot_ms = events_deadline(rig.api);
+        events_tick(rig.api);
+    }
+    const uint64_t waited_ms = rig.now.boot_ms - start_boot_ms;
+    rig.now.boot_ms += duration_ms;
+    pending_done(rig.api->events, &(struct exchange_result){.failures_count = 0});
+    return waited_ms;
+}
+
+static const struct {
+    size_t members_count;
+    bool is_holder;
+    uint64_t spread_ms, pause_ms;
+} rows[] = {
+    {16, false, 0, 0},
+    {17, false, 340, 850},
+    {100, true, 0, 0},
+    {1000, false, 10000, 10000},
+};
+
+START_TEST(waits_grow_with_the_cluster)
+{
+    uint64_t shortest_ms = UINT64_MAX, longest_ms = 0;
+    members_count = rows[_i].members_count;
+    self = rows[_i].is_holder ? holders_of(rig.api, "default").nodes[0] : 0;
+    for (int i = 0; i < 10; i++) {
+        uint64_t first_ms = deliver(KEY, 100) - DELAY_MS;
+        shortest_ms = first_ms < shortest_ms ? first_ms : shortest_ms;
+        longest_ms = first_ms > longest_ms ? first_ms : longest_ms;
+        ck_assert_uint_eq(deliver(KEY, 0), rows[_i].pause_ms);
+        events_tick(rig.api); /* Finds that nothing is left to deliver. */
+        events_tick(rig.api);
+    }
+    ck_assert_uint_le(longest_ms, rows[_i].spread_ms);
+    ck_assert_uint_ge(longest_ms - shortest_ms, rows[_i].spread_ms / 2);
+}
+END_TEST
+
+START_TEST(a_paused_namespace_does_not_delay_another)
+{
+    members_count = 17;
+    self = 0;
+    (void)deliver(KEY, 1000);
+    ck_assert_uint_le(deliver("events/kube-system/e", 0), DELAY_MS + 340);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api/event_pacing");
+    TCase *tcase = tcase_create("event_pacing");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, waits_grow_with_the_cluster, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_test(tcase, a_paused_namespace_does_not_delay_another);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
