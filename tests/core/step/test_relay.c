@@ -120,6 +120,56 @@ START_TEST(a_batch_of_an_unknown_generation_stays_missing)
 }
 END_TEST
 
+static size_t digests_count;
+
+static void count_digests(const struct effects *effects)
+{
+    struct wire_arena arena;
+    wire_arena_init(&arena, 1 << 20);
+    for (size_t i = 0; i < effects->count; i++) {
+        struct wire_message message;
+        struct bytes rest = effects->items[i].payload;
+        size_t size_bytes = 0;
+        while (effects->items[i].kind == EFFECT_DATAGRAM &&
+               wire_message_decode(rest, &arena, &message, &size_bytes) == WIRE_OK) {
+            digests_count += message.type == WIRE_MESSAGE_DIGEST;
+            rest = (struct bytes){rest.data + size_bytes, rest.size_bytes - size_bytes};
+        }
+    }
+    wire_arena_fini(&arena);
+}
+
+/* Returns how many anti-entropy rounds peer 0 begins in 30 s, while it has to request batches. A
+ * late batch arrives again after the response. */
+static size_t rounds_while_batches_are_missing(bool are_late)
+{
+    struct buf records = BUF_INIT, hint = BUF_INIT;
+    wire_put_member_query(&records, &(struct wire_member_query){.node = 1});
+    digests_count = 0;
+    for (int i = 0; i < 20; i++) {
+        uint32_t id = (uint32_t)c.now_ms;
+        wire_put_batch_hint(&hint, &(struct wire_batch_hint){.ids = &id, .ids_count = 1});
+        receive(&hint);
+        cluster_run(&c, 500);
+        (void)receive_batch(id, &records);
+        cluster_run(&c, 1000);
+        if (are_late)
+            (void)receive_batch(id, &records);
+    }
+    buf_fini(&records);
+    return digests_count;
+}
+
+START_TEST(anti_entropy_backs_off_only_while_batches_are_late)
+{
+    c.step_ended = count_digests;
+    ck_assert_uint_ge(rounds_while_batches_are_missing(false), 12);
+    size_t rounds_count = rounds_while_batches_are_missing(true);
+    ck_assert_msg(rounds_count >= 2 && rounds_count <= 8, "%zu rounds", rounds_count);
+    ck_assert_uint_ge(rounds_while_batches_are_missing(false), 9);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/relay");
@@ -131,6 +181,7 @@ int main(void)
     tcase_add_test(tcase, records_are_gossiped_while_a_member_is_older);
     tcase_add_test(tcase, a_batch_holds_only_records);
     tcase_add_test(tcase, a_batch_of_an_unknown_generation_stays_missing);
+    tcase_add_test(tcase, anti_entropy_backs_off_only_while_batches_are_late);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
