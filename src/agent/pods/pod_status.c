@@ -237,3 +237,9 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
         memcpy(ret_pod->ip, status->ip.ip, sizeof(ret_pod->ip));
     summarize(status, report, &ret_pod->reason, &ret_pod->message);
 }
+
+bool pod_status_can_skip(const struct runtime_status *status, const struct agent_pod *pod,
+                         bool has_policies)
+{
+    return status->is_transient && pod != NULL && pod->reason[0] == '\0' && !has_policies;
+}

@@ -7,6 +7,7 @@
 #include "shoal/core.h"
 
 struct agent;
+struct agent_pod;
 
 void pod_id_parse(const char *id, uint8_t ret_uid[static 16]);
 struct pod_status {
@@ -27,6 +28,11 @@ void pod_status_prepend_message(struct pod_status *report, const struct core_pod
                                 const char *line);
 /* Returns true if this waiting reason means that the pod cannot start on this node. */
 bool pod_status_is_rejection(const char *reason);
+/* Returns true if the cluster can do without this status, which every node would have to receive
+ * and process (ADR 0137). It cannot if the status replaces a reason for waiting, or if
+ * NetworkPolicies need the pod's IP before its first packet. */
+bool pod_status_can_skip(const struct runtime_status *status, const struct agent_pod *pod,
+                         bool has_policies);
 /* Converts a runtime status for the core. `ret_pod` points into `status` and `report`. */
 void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
                              struct pod_status *report, struct core_pod *ret_pod);

@@ -292,16 +292,6 @@ static void retry_writers(struct agent *agent)
         start_soon(agent);
 }
 
-/* Returns true if the cluster can do without this status, which every node would have to receive
- * and process (ADR 0137). It cannot if the status replaces a reason for waiting, or if
- * NetworkPolicies need the pod's IP before its first packet. */
-static bool can_skip(const struct agent *agent, const struct agent_pod *pod,
-                     const struct runtime_status *status)
-{
-    return status->is_transient && pod != NULL && pod->reason[0] == '\0' &&
-           !policies_are_active(agent);
-}
-
 static void on_status(void *user, const struct runtime_status *status)
 {
     struct agent *agent = user;
@@ -328,7 +318,7 @@ static void on_status(void *user, const struct runtime_status *status)
                  status->phase == RUNTIME_PHASE_FAILED;
     if (pod != NULL && !status->gone)
         pods_set_ip(agent, pod, ended ? 0 : load_be32(event.pod.ip + 12));
-    if (!can_skip(agent, pod, status))
+    if (!pod_status_can_skip(status, pod, policies_are_active(agent)))
         agent_step(agent, &event);
     if (ended)
         retry_writers(agent);

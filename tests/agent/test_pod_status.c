@@ -1,0 +1,31 @@
+/* Tests which statuses of the runtime the agent publishes (docs/adr/0137). */
+#include <check.h>
+
+#include "pods/pod_status.h"
+#include "pods/pod_table.h"
+
+START_TEST(only_a_transient_status_that_nothing_needs_is_skipped)
+{
+    const struct runtime_status transient = {.is_transient = true},
+                                lasting = {.is_transient = false};
+    const struct agent_pod pod = {.reason = ""}, waiting = {.reason = "ErrImagePull"};
+    ck_assert(pod_status_can_skip(&transient, &pod, false));
+    ck_assert(!pod_status_can_skip(&lasting, &pod, false));
+    ck_assert(!pod_status_can_skip(&transient, &waiting, false));
+    ck_assert(!pod_status_can_skip(&transient, NULL, false));
+    ck_assert(!pod_status_can_skip(&transient, &pod, true));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("agent/pod_status");
+    TCase *tcase = tcase_create("pod_status");
+    tcase_add_test(tcase, only_a_transient_status_that_nothing_needs_is_skipped);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
