@@ -1,0 +1,96 @@
+/* Tests that a slow image load leaves the thread pool free for commits. The linker replaces the
+ * image store. */
+#include <check.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "image/store.h"
+#include "images/image_api.h"
+#include "images/images_internal.h"
+#include "jobs.h"
+
+static _Thread_local bool is_needed_for_commits;
+static int calls_count, blocking_calls_count;
+
+__typeof__(image_load_begin) __wrap_image_load_begin;
+__typeof__(image_load_finish) __wrap_image_load_finish;
+__typeof__(image_load_abort) __wrap_image_load_abort;
+
+int __wrap_image_load_begin(struct image_store *store, const struct image_load_options *options,
+                            struct image_load **ret_load, int *ret_fd, struct error *error)
+{
+    (void)store, (void)options, (void)ret_load, (void)error;
+    int fds[2];
+    ck_assert_int_eq(pipe(fds), 0);
+    *ret_fd = fds[1];
+    return close(fds[0]);
+}
+
+void __wrap_image_load_abort(struct image_load *load)
+{
+    (void)load;
+    calls_count++;
+    blocking_calls_count += is_needed_for_commits;
+}
+
+int __wrap_image_load_finish(struct image_load *load, struct image_load_result *ret_result,
+                             struct error *error)
+{
+    (void)ret_result;
+    __wrap_image_load_abort(load);
+    return error_set(error, ERROR_INVALID, "empty archive");
+}
+
+static void mark_thread(uv_work_t *work)
+{
+    (void)work;
+    is_needed_for_commits = true;
+}
+
+static void on_done(void *user, const char *references, const struct error *error)
+{
+    (void)user, (void)references;
+    ck_assert_int_eq(error->code, ERROR_INVALID);
+}
+
+START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
+{
+    static struct images images;
+    static struct agent agent = {.images = &images};
+    uv_work_t work;
+    void *load = NULL;
+    ck_assert_int_eq(setenv("UV_THREADPOOL_SIZE", "1", 1), 0);
+    agent.loop = uv_default_loop();
+    agent.jobs = jobs_new(agent.loop, &agent);
+    mark_thread(NULL);
+    ck_assert_int_eq(uv_queue_work(agent.loop, &work, mark_thread, NULL), 0);
+
+    ck_assert_int_eq(host_images.load_begin(&agent, NULL, &load, &ERROR_INIT), 0);
+    if (_i == 0)
+        host_images.load_finish(&agent, load, on_done, NULL);
+    else
+        host_images.load_abort(&agent, load);
+    while (!LIST_EMPTY(&images.uploads))
+        (void)uv_run(agent.loop, UV_RUN_ONCE);
+    ck_assert_int_eq(calls_count, 1);
+    ck_assert_int_eq(blocking_calls_count, 0);
+
+    jobs_close(agent.jobs);
+    (void)uv_run(agent.loop, UV_RUN_DEFAULT);
+    ck_assert_int_eq(uv_loop_close(agent.loop), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("agent/image_load");
+    TCase *tcase = tcase_create("image_load");
+    tcase_add_loop_test(tcase, a_load_blocks_neither_the_loop_nor_the_pool, 0, 2);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
