@@ -15,11 +15,14 @@ test('node/runtime/codec', executable('test_runtime_codec', 'test_codec.c', runt
 reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
   override_options: ['b_sanitize=none', 'b_coverage=false'])
 
+runtime_rig = static_library('runtime_rig', 'rig.c', c_args: runtime_test_args,
+  include_directories: runtime_test_inc, dependencies: runtime_test_deps)
+
 # These tests need root, namespaces and cgroups. Each can also run in a virtual machine:
 #   tests/vm/boot build-sanitize/tests/node/runtime/test_runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
 foreach name : ['attach', 'exec', 'failures', 'freeze', 'lifecycle', 'localhost_profile', 'log_history', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
-  test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', 'rig.c',
+  test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', link_whole: runtime_rig,
     c_args: runtime_test_args + reach_args, include_directories: runtime_test_inc, dependencies: runtime_test_deps,
     link_depends: reach_exe), suite: 'integration', timeout: 300)
 endforeach
