@@ -175,6 +175,7 @@ struct reading {
     const struct services_source *source;
     struct workload *workload; /* NULL if not known yet. */
     size_t place;
+    size_t ready_count;
     bool reload; /* The templates may have changed. */
 };
 
@@ -251,6 +252,7 @@ static bool visit(void *context, const struct wire_assignment *assignment)
     struct pod_template read;
     if (reading->workload == NULL)
         add_workload(reading, assignment);
+    reading->ready_count += assignment->ready;
     struct workload *workload = reading->workload;
     struct pod_template *pod_template = services_template(workload, assignment);
     /* A pod keeps its own labels while it terminates after the deletion of its object. */
@@ -304,6 +306,7 @@ void services_read_workload(struct services *services, const struct services_sou
     store_each_assignment_of(source->store, uid, visit, &reading);
     if (reading.workload == NULL)
         return;
+    reading.workload->ready_count = reading.ready_count;
     reading.workload->label_bits = label_bits_of(reading.workload);
     /* Do this before dropping the templates that no pod runs anymore. */
     mark_selecting(services, reading.workload);

@@ -111,14 +111,32 @@ static void mark_workload(struct services *services, const uint8_t uid[static 16
     services->dirty_count++;
 }
 
-void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16])
+static void mark_within(struct services *services, const uint8_t workload_uid[static 16],
+                        uint64_t delay_ms)
 {
     if (services->all || is_idle(services))
         return;
+    if (services->dirty_count == 0 || delay_ms < services->dirty_delay_ms)
+        services->dirty_delay_ms = delay_ms;
     if (services->dirty_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
     else
         mark_workload(services, workload_uid);
+}
+
+void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16])
+{
+    mark_within(services, workload_uid, 0);
+}
+
+void services_pod_starts(struct services *services, const uint8_t workload_uid[static 16])
+{
+    size_t place;
+    const struct workload *workload = services_workload(services, workload_uid, &place);
+    /* A NetworkPolicy drops the new pod's packets until it knows the pod. */
+    bool may_wait = workload != NULL && workload->ready_count >= SERVICES_BATCH_PODS_MIN &&
+                    services->policies_count == 0;
+    mark_within(services, workload_uid, may_wait ? SERVICES_BATCH_MS : 0);
 }
 
 void services_workload_changed(struct services *services, const uint8_t uid[static 16])
@@ -141,11 +159,13 @@ void services_node_changed(struct services *services, const struct store *store,
         store_each_workload_of_node(store, node, mark_assignments, services);
 }
 
-bool services_stale(const struct services *services)
+uint64_t services_delay_ms(const struct services *services)
 {
-    return services->all || services->keys_count > 0 || services->dirty_count > 0 ||
-           services->stale_count > 0 || services->addresses_stale || services->ingresses_stale ||
-           services->policies_stale || services->pools_stale;
+    if (services->all || services->keys_count > 0 || services->stale_count > 0 ||
+        services->addresses_stale || services->ingresses_stale || services->policies_stale ||
+        services->pools_stale)
+        return 0;
+    return services->dirty_count > 0 ? services->dirty_delay_ms : UINT64_MAX;
 }
 
 /* ---- Processing */
@@ -204,6 +224,7 @@ static void expand_all(struct services *services, const struct store *store)
     if (services->keys_count > 0)
         store_each_node(store, add_node, &everyone);
     services->all = false;
+    services->dirty_delay_ms = 0;
 }
 
 static void read_service(struct services *services, const struct model_key *key,
@@ -348,5 +369,5 @@ bool services_refresh(struct services *services, const struct services_source *s
         services->policies_revision++;
         services->policies_stale = false;
     }
-    return !services_stale(services);
+    return services_delay_ms(services) == UINT64_MAX;
 }

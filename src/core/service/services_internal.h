@@ -61,7 +61,8 @@ struct workload {
     size_t templates_count, templates_capacity;
     /* A Bloom filter of the templates' labels; see `services_may_select`. */
     uint64_t label_bits;
-    bool changed; /* The templates must be reloaded. */
+    size_t ready_count; /* Its Ready pods, when it was last read. */
+    bool changed;       /* The templates must be reloaded. */
 };
 
 /* A user-written Endpoints or EndpointSlice object. */
@@ -114,8 +115,9 @@ struct services {
     size_t keys_count, keys_capacity;
     struct dirty_workload *dirty;
     size_t dirty_count, dirty_capacity;
-    size_t stale_count;   /* The number of stale entries. */
-    bool addresses_stale; /* Addresses and ports must be reassigned. */
+    uint64_t dirty_delay_ms; /* How long the most urgent workload in `dirty` may wait. */
+    size_t stale_count;      /* The number of stale entries. */
+    bool addresses_stale;    /* Addresses and ports must be reassigned. */
     bool ingresses_stale, pools_stale;
     struct ingress_table ingresses;
     uint16_t ingress_ports[2];

@@ -209,6 +209,7 @@ struct core {
     struct services *services;
     /* Readers were notified of a Service change and have not read it yet. */
     bool services_notified;
+    boot_ms_t services_due_boot_ms; /* When to notify them; BOOT_MS_NEVER if nothing has changed. */
     struct register_member *voter_candidates; /* Scratch space for cluster/registers.c. */
     size_t voter_candidates_capacity;
     struct bindings bindings;

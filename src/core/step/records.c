@@ -414,11 +414,24 @@ void record_changed(struct core *core, const struct store_change *change)
 
 /* ---- Records from peers */
 
-static void mark_slot(struct core *core, const struct wire_message *message)
+/* Returns true if the message, which is not applied yet, cannot take a Ready pod away. */
+static bool is_of_starting_pod(const struct core *core, const struct wire_message *message)
+{
+    const struct wire_assignment *next = &message->as.assignment;
+    if (message->type != WIRE_MESSAGE_ASSIGNMENT || next->state > WIRE_ASSIGNMENT_STATE_RUNNING)
+        return false;
+    const struct wire_assignment *stored = store_assignment(core->store, next->node, next->pod_uid);
+    return stored == NULL || (!stored->ready && stored->ready_wall_ms == 0);
+}
+
+static void mark_slot(struct core *core, const struct wire_message *message, bool is_starting)
 {
     if (message->type == WIRE_MESSAGE_ASSIGNMENT) {
         control_assignment_received(core->control, &message->as.assignment, core->now.boot_ms);
-        services_assignments_changed(core->services, message->as.assignment.slot.workload_uid);
+        if (is_starting)
+            services_pod_starts(core->services, message->as.assignment.slot.workload_uid);
+        else
+            services_assignments_changed(core->services, message->as.assignment.slot.workload_uid);
     } else if (message->type == WIRE_MESSAGE_DECLINE) {
         control_assignments_changed(core->control, message->as.decline.slot.workload_uid,
                                     core->now.boot_ms);
@@ -495,6 +508,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
                       struct buf *response)
 {
     struct store_change change;
+    const bool is_starting = is_of_starting_pod(core, message);
     mark_before(core, message);
     if (message->type == WIRE_MESSAGE_ASSIGNMENT)
         pods_assignment_arrives(core, message->as.assignment.node, &message->as.assignment);
@@ -516,7 +530,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
     apply_change(core, &change);
     core->unknown_nodes_stale = core->unknown_nodes_stale || is_from_unknown_node(core, message);
     if (change.visible || change.spread)
-        mark_slot(core, message);
+        mark_slot(core, message, is_starting);
     if (verdict == STORE_FOREIGN_OWN && core->adoption_done)
         refute(core, message);
     bool holds = verdict == STORE_NEW || verdict == STORE_REPLACED || verdict == STORE_DUPLICATE;

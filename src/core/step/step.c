@@ -56,6 +56,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->sync_boot_ms = BOOT_MS_NEVER;
     core->first_exchange_boot_ms = BOOT_MS_NEVER;
     core->assignments_complete_boot_ms = BOOT_MS_NEVER;
+    core->services_due_boot_ms = BOOT_MS_NEVER;
     core->keys.check_boot_ms = BOOT_MS_NEVER;
     core->members_changed = true;
     core->candidates_stale = true;
@@ -420,6 +421,20 @@ static bool may_decide(const struct core *core)
     return core->adoption_done && !core->clock.unverified && !blank;
 }
 
+/* A delayed notification stays due if one reader refreshes the table, because others have not. */
+static void notify_services(struct core *core)
+{
+    const uint64_t delay_ms = services_delay_ms(core->services);
+    if (!core->services_notified && delay_ms != UINT64_MAX &&
+        core->now.boot_ms + delay_ms < core->services_due_boot_ms)
+        core->services_due_boot_ms = core->now.boot_ms + delay_ms;
+    if (core->services_due_boot_ms > core->now.boot_ms)
+        return;
+    core->services_due_boot_ms = BOOT_MS_NEVER;
+    core->services_notified = true;
+    effects_services(core->effects);
+}
+
 static void settle(struct core *core)
 {
     /* Runs first, so that the digest can piggyback on the membership packets sent below. */
@@ -452,10 +467,7 @@ static void settle(struct core *core)
     }
     if (core->leave.step != LEAVE_NONE)
         leaving_tick(core);
-    if (!core->services_notified && services_stale(core->services)) {
-        core->services_notified = true;
-        effects_services(core->effects);
-    }
+    notify_services(core);
     if (!core->clock.unverified)
         quarantine_tick(core);
     deferred_settle(core);
@@ -518,6 +530,7 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = earlier(deadline, rounds_deadline(core));
     deadline = earlier(deadline, archive_deadline(core));
     deadline = earlier(deadline, clocks_deadline(core));
+    deadline = earlier(deadline, core->services_due_boot_ms);
     deadline = earlier(deadline, core->assignments_complete_boot_ms);
     deadline = earlier(deadline, acks_deadline(core));
     deadline = earlier(deadline, leaving_deadline(core));

@@ -18,6 +18,12 @@ void services_object_changed(struct services *services, const char *key);
 void services_workload_changed(struct services *services, const uint8_t uid[static 16]);
 /* Marks a workload's assignments, or their validity, as changed. */
 void services_assignments_changed(struct services *services, const uint8_t workload_uid[static 16]);
+/* The same, for a pod that was not Ready before. A refresh is linear in the workload's pods, so it
+ * may wait SERVICES_BATCH_MS if at least SERVICES_BATCH_PODS_MIN of them are Ready (docs/adr/0138).
+ */
+void services_pod_starts(struct services *services, const uint8_t workload_uid[static 16]);
+#define SERVICES_BATCH_MS       1000
+#define SERVICES_BATCH_PODS_MIN 16
 /* Marks all workloads that have assignments on `node`. O(assignments of the node). */
 void services_node_changed(struct services *services, const struct store *store, uint64_t node);
 
@@ -29,7 +35,8 @@ struct services_source {
     uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
 };
-bool services_stale(const struct services *services);
+/* Returns how long the marked changes may wait for a refresh, or UINT64_MAX if there are none. */
+uint64_t services_delay_ms(const struct services *services);
 /* Processes at most `steps_max` objects and workloads. Returns true if no changes remain. */
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max);
