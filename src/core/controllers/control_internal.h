@@ -27,6 +27,11 @@
 #include "workload/adopted.h"
 #include "workload/controller.h"
 
+static inline uint64_t stretched_ms(const struct control_view *view, uint64_t timeout_ms)
+{
+    return timeout_ms * (1 + view->congestion);
+}
+
 /* The successor of rank r takes over a vacant slot after r times this delay. */
 #define SUCCESSOR_STEP_MS 300
 /* Extra delay for a successor that runs more of the workload's replicas than the first successor.

@@ -12,6 +12,11 @@
 #define LAG_DECAY_MS 20
 /* One sample closes a quarter of the difference, so a single slow peer has little effect. */
 #define LAG_GAIN 4
+/* A batch and the reaction to it pass this many event loops, which may all be as late as this one.
+ */
+#define HOPS_COUNT 4
+/* Requests per lag. Without a limit, they displace the very batches that they ask for. */
+#define REQUESTS_PER_LAG 16
 
 /* A batch that this node holds, or one that it lacks and requests. */
 struct batch {
@@ -33,7 +38,7 @@ struct batches {
     RB_HEAD(batch_schedule, batch) announcements, requests;
     TAILQ_HEAD(, batch) by_age;
     size_t count, size_bytes;
-    boot_ms_t next_round_boot_ms;
+    boot_ms_t next_round_boot_ms, next_request_boot_ms;
     boot_ms_t lag_end_boot_ms; /* When the lag will have decayed to 0. */
 };
 
@@ -72,6 +77,21 @@ uint64_t batches_lag_ms(const struct batches *batches, boot_ms_t now_boot_ms)
 {
     boot_ms_t end_boot_ms = batches->lag_end_boot_ms;
     return end_boot_ms > now_boot_ms ? (end_boot_ms - now_boot_ms) / LAG_DECAY_MS : 0;
+}
+
+static void sample_lag(struct batches *batches, boot_ms_t now_boot_ms, uint64_t sample_ms)
+{
+    uint64_t old_ms = batches_lag_ms(batches, now_boot_ms);
+    if (sample_ms > BATCHES_LAG_MS_MAX)
+        sample_ms = BATCHES_LAG_MS_MAX;
+    if (sample_ms > old_ms)
+        batches->lag_end_boot_ms =
+            now_boot_ms + (old_ms + (sample_ms - old_ms) / LAG_GAIN) * LAG_DECAY_MS;
+}
+
+void batches_note_late_timer(struct batches *batches, boot_ms_t now_boot_ms, uint64_t late_ms)
+{
+    sample_lag(batches, now_boot_ms, HOPS_COUNT * late_ms);
 }
 
 static void drop(struct batches *batches, struct batch *batch)
@@ -156,13 +176,8 @@ bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint
     if (batch == NULL || batch->size_bytes == 0)
         return false;
     /* The last request was unnecessary. Waiting twice its round-trip time allows for variance. */
-    uint64_t old_ms = batches_lag_ms(batches, now_boot_ms);
-    uint64_t sample_ms = 2 * (now_boot_ms - batch->requested_boot_ms);
-    if (sample_ms > BATCHES_LAG_MS_MAX)
-        sample_ms = BATCHES_LAG_MS_MAX;
-    if (batch->requested_boot_ms != 0 && sample_ms > old_ms)
-        batches->lag_end_boot_ms =
-            now_boot_ms + (old_ms + (sample_ms - old_ms) / LAG_GAIN) * LAG_DECAY_MS;
+    if (batch->requested_boot_ms != 0)
+        sample_lag(batches, now_boot_ms, 2 * (now_boot_ms - batch->requested_boot_ms));
     return true;
 }
 
@@ -187,11 +202,15 @@ size_t batches_take_requests(struct batches *batches, boot_ms_t now_boot_ms, siz
                              uint32_t *ret_ids, uint64_t *ret_peer)
 {
     size_t count = 0;
+    if (now_boot_ms < batches->next_request_boot_ms)
+        return 0;
     while (count < ids_max && first_due(&batches->requests) <= now_boot_ms) {
         struct batch *batch = RB_MIN(batch_schedule, &batches->requests);
         if (count > 0 && batch->peer != *ret_peer)
             break;
         *ret_peer = batch->peer;
+        batches->next_request_boot_ms =
+            now_boot_ms + batches_lag_ms(batches, now_boot_ms) / REQUESTS_PER_LAG;
         batch->requested_boot_ms = now_boot_ms;
         ret_ids[count++] = batch->id;
         set_due(batches, batch,
@@ -216,6 +235,8 @@ boot_ms_t batches_deadline(struct batches *batches)
     boot_ms_t round = first_due(&batches->announcements), request = first_due(&batches->requests);
     if (round < batches->next_round_boot_ms)
         round = batches->next_round_boot_ms;
+    if (request < batches->next_request_boot_ms)
+        request = batches->next_request_boot_ms;
     return round < request ? round : request;
 }
 

@@ -56,6 +56,8 @@
 /* A disk that completes no write for this long counts as full or broken, and slots that wait for it
  * go to other nodes. A commit takes milliseconds, or a second under load. */
 #define DISK_LATE_MS 1000
+/* The limit to which that time grows on a slow disk or in an overloaded cluster. */
+#define DISK_LATE_MS_MAX 15000
 /* Maximum requests that wait for the disk. */
 #define REPLIES_MAX 4096
 
@@ -224,6 +226,7 @@ struct core {
     uint64_t persisted_sequence;
     uint64_t controller_write_sequence; /* Of the last object that a controller wrote. */
     boot_ms_t disk_moved_boot_ms;       /* When the disk was last idle or completed a write. */
+    uint64_t commit_took_ms;            /* Duration of the last one. */
     struct pending_reply *replies;
     size_t replies_count, replies_capacity;
     struct ack *acks; /* Replies that wait for other nodes' disks. */

@@ -10,6 +10,9 @@
 #include "shoal/durability.h"
 #include "writes/deletion_scope.h"
 
+/* The lag of batches that counts as one unit of congestion. */
+#define CONGESTION_LAG_MS 100
+
 /* ---- Inputs and outputs of the controllers */
 
 static bool has_clients(void *context, const struct wire_assignment *assignment)
@@ -37,8 +40,17 @@ static struct control_node find_node(void *context, uint64_t node)
     };
 }
 
+/* Returns how long a commit may take before the disk counts as stuck. */
+static uint64_t disk_patience_ms(const struct core *core, uint32_t congestion)
+{
+    uint64_t patience_ms = (uint64_t)DISK_LATE_MS * (1 + congestion) + 2 * core->commit_took_ms;
+    return patience_ms < DISK_LATE_MS_MAX ? patience_ms : DISK_LATE_MS_MAX;
+}
+
 struct control_view control_view_of(struct core *core)
 {
+    const uint32_t congestion =
+        (uint32_t)(batches_lag_ms(core->batches, core->now.boot_ms) / CONGESTION_LAG_MS);
     swim_refresh_candidates(core);
     return (struct control_view){
         .now = core->now,
@@ -47,7 +59,8 @@ struct control_view control_view_of(struct core *core)
         .members_count = core->candidates_count,
         .disk_late_boot_ms = core->persisted_sequence == core->persist_sequence
                                  ? BOOT_MS_NEVER
-                                 : core->disk_moved_boot_ms + DISK_LATE_MS,
+                                 : core->disk_moved_boot_ms + disk_patience_ms(core, congestion),
+        .congestion = congestion,
         .pressure = core->pressure[0] != '\0' ? core->pressure : NULL,
         .may_heal = swim_may_heal(core),
         .leaving = core->leaving || core->is_banned,

@@ -402,6 +402,7 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
         core->persisted_sequence = event->sequence;
+        core->commit_took_ms = core->now.boot_ms - core->disk_moved_boot_ms;
         core->disk_moved_boot_ms = core->now.boot_ms;
         keys_persisted(core);
         control_persisted(core->control, event->sequence, core->now.boot_ms);

@@ -39,6 +39,19 @@ START_TEST(a_second_reconcile_starts_nothing)
 }
 END_TEST
 
+START_TEST(late_messages_in_a_congested_cluster_cause_no_duplicates)
+{
+    world.congestion = 10;
+    for (size_t i = 0; i < world.nodes_count; i++)
+        world.hold_updates[i] = i != 1;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1});
+    world_run(&world, 3000);
+    memset(world.hold_updates, 0, sizeof(world.hold_updates));
+    world_run(&world, 1000);
+    ck_assert_uint_eq(world.pods_started, 6);
+}
+END_TEST
+
 /* Only node 1 hears of the workload. With one replica, it is last of 23 for the other slot. */
 START_TEST(a_distant_successor_fills_the_slot_in_its_turn)
 {
@@ -696,6 +709,7 @@ int main(void)
     tcase_add_test(tcase, duplicate_pods_yield_to_a_ready_winner);
     tcase_add_test(tcase, a_started_pod_does_not_yield_to_an_unstarted_one);
     tcase_add_test(tcase, generated_pod_names_are_valid_host_names);
+    tcase_add_test(tcase, late_messages_in_a_congested_cluster_cause_no_duplicates);
     tcase_add_test(tcase, a_distant_successor_fills_the_slot_in_its_turn);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

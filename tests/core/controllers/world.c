@@ -208,6 +208,7 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .disk_late_boot_ms = disk_late_boot_ms(node),
                                  .pressure = world->pressure[node - world->nodes],
                                  .may_heal = true,
+                                 .congestion = world->congestion,
                                  .repelled = world->repelled,
                                  .has_clients = has_clients,
                                  .context = (void *)(uintptr_t)world};

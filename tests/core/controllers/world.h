@@ -68,6 +68,7 @@ struct world {
     uint32_t rejected_at[WORLD_BROKEN_MAX];
     bool disk_stuck[WORLD_NODES_MAX];
     struct world_lease leases[WORLD_LEASES_MAX];
+    uint32_t congestion;
     bool no_majority;                      /* The lease voters do not respond. */
     bool repelled;                         /* Set by world_repel(). */
     bool has_clients;                      /* All pods have clients. */

@@ -67,6 +67,23 @@ START_TEST(a_request_names_the_missing_batches_of_one_peer)
 }
 END_TEST
 
+START_TEST(a_node_that_misses_its_deadlines_paces_its_requests)
+{
+    struct batches *late = batches_new(NULL);
+    uint32_t id = 0;
+    size_t requests_count = 0;
+    for (uint32_t i = 1; i <= 1000; i++) {
+        batches_announced(late, 1000, i, i);
+        batches_note_late_timer(late, 1000, 300);
+    }
+    for (boot_ms_t now = 2000; now < 3000; now++)
+        while (batches_deadline(late) <= now)
+            requests_count += batches_take_requests(late, now, 1, &id, &peer);
+    ck_assert(requests_count >= 16 && requests_count <= 20);
+    batches_free(late);
+}
+END_TEST
+
 START_TEST(an_unnecessary_request_delays_the_next_ones_for_a_while)
 {
     batches_announced(batches, 1000, 1, 100);
@@ -101,6 +118,7 @@ int main(void)
     tcase_add_test(tcase, a_batch_is_announced_three_times_and_expires);
     tcase_add_test(tcase, a_missing_batch_is_requested_from_the_last_announcer_with_backoff);
     tcase_add_test(tcase, a_request_names_the_missing_batches_of_one_peer);
+    tcase_add_test(tcase, a_node_that_misses_its_deadlines_paces_its_requests);
     tcase_add_test(tcase, an_unnecessary_request_delays_the_next_ones_for_a_while);
     tcase_add_loop_test(tcase, a_full_table_drops_the_oldest_batch, 0, 2);
     suite_add_tcase(suite, tcase);

@@ -58,7 +58,7 @@ static void persist(struct cluster *cluster, struct peer *peer)
 {
     if (peer->disk_stuck || peer->persisted_due_ms != 0 || peer->written == peer->persisted)
         return;
-    peer->persisted_due_ms = cluster->now_ms + 2;
+    peer->persisted_due_ms = cluster->now_ms + 2 + peer->disk_extra_ms;
 }
 
 /* ---- pods */

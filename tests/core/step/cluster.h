@@ -32,6 +32,7 @@ struct peer {
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck;
+    uint64_t disk_extra_ms; /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
     struct trail_subject culprit;
     size_t objects_max;          /* Applies from the next start; 0 for the default. */

@@ -440,6 +440,19 @@ START_TEST(nothing_starts_before_it_is_on_disk)
 }
 END_TEST
 
+START_TEST(pods_start_although_every_disk_is_slow)
+{
+    start(3, CORE_PROFILE_LAN);
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].disk_extra_ms = 3000;
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
+                      2);
+    cluster_fini(&c);
+}
+END_TEST
+
 /* The pod requests more CPU than any node has, and every node can explain why it is pending. */
 START_TEST(an_unschedulable_slot_has_a_reason)
 {
@@ -614,6 +627,7 @@ int main(void)
     tcase_add_test(tcase, messages_are_traced_only_while_watched);
     tcase_add_test(tcase, distances_are_learned);
     tcase_add_test(tcase, nothing_starts_before_it_is_on_disk);
+    tcase_add_test(tcase, pods_start_although_every_disk_is_slow);
     tcase_add_test(tcase, an_unschedulable_slot_has_a_reason);
     tcase_add_test(tcase, a_waiting_pod_reports_its_reason);
     tcase_add_test(tcase, a_large_workload_is_offered_by_stream);

@@ -121,7 +121,8 @@ static void count_outstanding(const struct reconcile_context *ctx,
         size_t index =
             offer.offered_boot_ms == BOOT_MS_NEVER ? SIZE_MAX : index_of(ctx->view, offer.node);
         if (assignments[i].count == 0 && index != SIZE_MAX &&
-            ctx->view->now.boot_ms < offer.offered_boot_ms + OFFER_RETRY_MS)
+            ctx->view->now.boot_ms <
+                offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS))
             plan_pod(ctx, plan, offer.node);
     }
 }
@@ -134,7 +135,7 @@ bool offer_is_outstanding(const struct reconcile_context *ctx, struct control_wo
         return false;
     if (slot_declined(ctx, workload, ordinal, offer.node))
         return false;
-    boot_ms_t until_boot_ms = offer.offered_boot_ms + OFFER_RETRY_MS;
+    boot_ms_t until_boot_ms = offer.offered_boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS);
     if (ctx->view->now.boot_ms >= until_boot_ms)
         return false;
     workload_schedule(ctx->control, workload, until_boot_ms);
@@ -166,7 +167,8 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
     if (offers_count > 0) {
         ctx->output->send_offers(ctx->output->context, node, workload->key, offers, offers_count,
                                  again);
-        workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + OFFER_RETRY_MS);
+        workload_schedule(ctx->control, workload,
+                          ctx->view->now.boot_ms + stretched_ms(ctx->view, OFFER_RETRY_MS));
     }
     mem_free(offers);
 }

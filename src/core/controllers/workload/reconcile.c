@@ -98,9 +98,10 @@ static void start_if_due(const struct reconcile_context *ctx, struct control_wor
 /* Returns when the first node in the preference list may fill the vacant slot. Each further node
  * waits SUCCESSOR_STEP_MS longer. */
 static boot_ms_t successors_start_time(const struct control_workload *workload, uint32_t ordinal,
-                                       bool keeps_old, struct instant now)
+                                       bool keeps_old, const struct control_view *view)
 {
-    bool is_offered = now.wall_ms < workload->written_wall_ms + OFFER_SPAN_MS;
+    const struct instant now = view->now;
+    bool is_offered = now.wall_ms < workload->written_wall_ms + stretched_ms(view, OFFER_SPAN_MS);
     boot_ms_t since_boot_ms = slot_vacant_since(workload, ordinal);
     if (workload->heal_since_boot_ms > since_boot_ms)
         since_boot_ms = workload->heal_since_boot_ms;
@@ -108,7 +109,7 @@ static boot_ms_t successors_start_time(const struct control_workload *workload, 
     if (!keeps_old && pause_end_boot_ms > since_boot_ms)
         since_boot_ms = pause_end_boot_ms;
     bool waits = is_offered && !workload->slots[ordinal].was_assigned;
-    return since_boot_ms + (waits ? FIRST_PLACEMENT_WAIT_MS : 0);
+    return since_boot_ms + (waits ? stretched_ms(view, FIRST_PLACEMENT_WAIT_MS) : 0);
 }
 
 static bool assign_vacant_slot(const struct reconcile_context *ctx,
@@ -166,9 +167,9 @@ static void heal_in_turn(const struct reconcile_context *ctx, struct control_wor
         return;
     }
     bool crowded = preferences->nodes[rank].replicas > preferences->nodes[0].replicas;
-    boot_ms_t at_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view->now) +
-                           (boot_ms_t)rank * SUCCESSOR_STEP_MS +
-                           (crowded ? SUCCESSOR_CROWDED_MS : 0);
+    boot_ms_t at_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view) +
+                           stretched_ms(ctx->view, (boot_ms_t)rank * SUCCESSOR_STEP_MS +
+                                                       (crowded ? SUCCESSOR_CROWDED_MS : 0));
     uint64_t targets[TOP_CANDIDATES];
     size_t targets_count = 0;
     for (size_t i = 0; i < preferences->count && targets_count < TOP_CANDIDATES; i++)
@@ -190,16 +191,17 @@ static void heal(const struct reconcile_context *ctx, struct control_workload *w
                  struct candidates *candidates, uint32_t ordinal, bool keeps_old)
 {
     struct control *control = ctx->control;
-    boot_ms_t begin_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view->now);
+    boot_ms_t begin_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view);
     /* No node may fill the slot yet, so do not build the preference list. */
     if (ctx->view->now.boot_ms < begin_boot_ms) {
         workload_schedule(control, workload, begin_boot_ms);
         return;
     }
     struct preferences preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
-    size_t turns = (ctx->view->now.boot_ms - begin_boot_ms) / SUCCESSOR_STEP_MS + TURNS_AHEAD;
+    const uint64_t step_ms = stretched_ms(ctx->view, SUCCESSOR_STEP_MS);
+    size_t turns = (ctx->view->now.boot_ms - begin_boot_ms) / step_ms + TURNS_AHEAD;
     if (preference_list_is_behind(&preferences, workload, ordinal, control->config.node, turns)) {
-        workload_schedule(control, workload, begin_boot_ms + turns * SUCCESSOR_STEP_MS);
+        workload_schedule(control, workload, begin_boot_ms + turns * step_ms);
     } else {
         preference_list_sort(&preferences, workload, ordinal);
         heal_in_turn(ctx, workload, candidates, ordinal, keeps_old, &preferences);

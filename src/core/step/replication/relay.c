@@ -121,8 +121,10 @@ void relay_flush(struct core *core)
     batches_expire(core->batches, core->now.boot_ms);
     if (gossip_flush_due(core->batch_queue, core->now))
         flush_batch_queue(core);
-    if (batches_deadline(core->batches) > core->now.boot_ms)
+    const boot_ms_t due_boot_ms = batches_deadline(core->batches);
+    if (due_boot_ms > core->now.boot_ms)
         return;
+    batches_note_late_timer(core->batches, core->now.boot_ms, core->now.boot_ms - due_boot_ms);
     announce(core);
     request_missing(core);
 }

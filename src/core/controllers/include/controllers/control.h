@@ -61,6 +61,9 @@ struct control_view {
     /* The disk counts as stuck if no write completes by this time. BOOT_MS_NEVER if no write is
      * pending. */
     boot_ms_t disk_late_boot_ms;
+    /* How overloaded the cluster is; normally 0. Timeouts after which another node takes a slot are
+     * longer by this multiple of themselves (docs/adr/0139). */
+    uint32_t congestion;
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
     /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
      * and is not held back by the isolation guard. */

@@ -48,6 +48,8 @@ void batches_announced(struct batches *batches, boot_ms_t now_boot_ms, uint32_t 
 /* Returns true if a batch that has arrived is already held, and learns from that how slow peers
  * are. */
 bool batches_note_duplicate(struct batches *batches, boot_ms_t now_boot_ms, uint32_t id);
+/* Learns how slow this node is from a deadline that it has missed by `late_ms`. */
+void batches_note_late_timer(struct batches *batches, boot_ms_t now_boot_ms, uint64_t late_ms);
 /* Returns how late batches have recently been. It is 0 on a LAN that is not overloaded. */
 uint64_t batches_lag_ms(const struct batches *batches, boot_ms_t now_boot_ms);
 
