@@ -381,6 +381,35 @@ static void note_delta(void *user, const struct request_delta *delta)
     *(struct request_delta *)user = *delta;
 }
 
+/* Appends the number of routes as a decimal digit. */
+static void note_urgent(void *user, const struct request_delta *deltas, size_t count)
+{
+    size_t *digits = user;
+    (void)deltas;
+    *digits = *digits * 10 + count;
+}
+
+START_TEST(urgent_routes_are_reported_once_per_namespace)
+{
+    static const char *const keys[] = {"a/x * /1 a/x:80", "ab/x * / ab/x:80", "a/y * / a/y:80",
+                                       "a/x * /2 a/x:80"};
+    uint8_t value[8 * (INGRESS_CODES_COUNT + INGRESS_BUCKETS_COUNT + 5)];
+    struct request_counts *counts = request_counts_new();
+    struct buf frames = BUF_INIT;
+    size_t digits = 0;
+    memset(value, 1, sizeof(value));
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        ingress_put_frame(&frames, INGRESS_COUNTS,
+                          (struct bytes){(const uint8_t *)keys[i], strlen(keys[i])},
+                          (struct bytes){value, sizeof(value)});
+    ck_assert(request_counts_parse(counts, frames.data, frames.size_bytes));
+    request_counts_each_urgent(counts, note_urgent, &digits);
+    ck_assert_uint_eq(digits, 31);
+    buf_fini(&frames);
+    request_counts_free(counts);
+}
+END_TEST
+
 START_TEST(only_new_activity_and_held_requests_are_urgent)
 {
     static const struct {
@@ -398,7 +427,8 @@ START_TEST(only_new_activity_and_held_requests_are_urgent)
     struct request_counts *counts = request_counts_new();
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         struct buf value = BUF_INIT, frame = BUF_INIT;
-        struct request_delta urgent = {.service = NULL}, period = {.service = NULL};
+        struct request_delta period = {.service = NULL};
+        size_t urgent = 0;
         for (size_t j = 0; j < INGRESS_CODES_COUNT + INGRESS_BUCKETS_COUNT + 2; j++)
             ingress_put_u64(&value, 0);
         ingress_put_u64(&value, steps[i].admitted_count);
@@ -408,10 +438,10 @@ START_TEST(only_new_activity_and_held_requests_are_urgent)
         ingress_put_frame(&frame, INGRESS_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
                           (struct bytes){value.data, value.size_bytes});
         ck_assert(request_counts_parse(counts, frame.data, frame.size_bytes));
-        request_counts_each_urgent(counts, note_delta, &urgent);
+        request_counts_each_urgent(counts, note_urgent, &urgent);
         if (steps[i].ends_period)
             request_counts_each_delta(counts, note_delta, &period);
-        ck_assert_msg((urgent.service != NULL) == steps[i].is_urgent, "step %zu", i);
+        ck_assert_msg((urgent > 0) == steps[i].is_urgent, "step %zu", i);
         ck_assert_msg(period.is_active == steps[i].is_active, "step %zu", i);
         buf_fini(&value);
         buf_fini(&frame);
@@ -433,6 +463,7 @@ int main(void)
     tcase_add_test(cases, table_cache_reports_changes_and_replays_all);
     tcase_add_test(cases, table_cache_has_a_budget_per_namespace);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
+    tcase_add_test(cases, urgent_routes_are_reported_once_per_namespace);
     tcase_add_test(cases, error_rate_covers_recent_requests);
     tcase_add_test(cases, only_new_activity_and_held_requests_are_urgent);
     suite_add_tcase(suite, cases);

@@ -49,6 +49,9 @@
 #define READ_BYTES       ((size_t)64 << 10)
 /* Interval at which resolv.conf is read for the proxy, which cannot read files. */
 #define RESOLVER_MS 1000
+/* An early report reads all autoscalers of a namespace, and any client can cause one. The next
+ * reports wait this many times as long as the last ones took. */
+#define URGENT_PAUSE_FACTOR 4
 /* Prefixes of object names in the table cache. */
 #define SERVICE_PREFIX     "s/"
 #define INGRESS_PREFIX     "i/"
@@ -72,6 +75,8 @@ struct ingress_proxy {
     bool serves_http;  /* The cluster has Ingresses. */
     uint16_t ports[2]; /* Open Ingress ports. */
     struct request_counts *counts;
+    uv_timer_t urgent_timer;
+    uint64_t urgent_after_us;              /* The end of the pause between early reports. */
     char problem[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
 };
 
@@ -159,14 +164,29 @@ static void on_demand_name(const char *namespace_name, struct buf *name)
     buf_printf(name, ON_DEMAND_PREFIX "%.*s/", (int)strcspn(namespace_name, "/"), namespace_name);
 }
 
-static void report_urgent(void *user, const struct request_delta *delta)
+static void report_urgent(void *user, const struct request_delta *deltas, size_t count)
 {
     struct ingress_proxy *ingress_proxy = user;
     struct buf name = BUF_INIT;
-    on_demand_name(delta->ingress, &name);
+    on_demand_name(deltas[0].ingress, &name);
     if (table_cache_has_prefix(ingress_proxy->mirror, buf_text(&name)))
-        usage_report_early(ingress_proxy->agent, delta);
+        usage_report_early(ingress_proxy->agent, deltas, count);
     buf_fini(&name);
+}
+
+static void on_urgent_timer(uv_timer_t *timer)
+{
+    struct ingress_proxy *ingress_proxy = timer->data;
+    const uint64_t began_us = now_us();
+    request_counts_each_urgent(ingress_proxy->counts, report_urgent, ingress_proxy);
+    ingress_proxy->urgent_after_us = began_us + (now_us() - began_us) * (1 + URGENT_PAUSE_FACTOR);
+}
+
+static void schedule_urgent(struct ingress_proxy *ingress_proxy)
+{
+    const uint64_t at_us = now_us(), after_us = ingress_proxy->urgent_after_us;
+    (void)uv_timer_start(&ingress_proxy->urgent_timer, on_urgent_timer,
+                         after_us > at_us ? (after_us - at_us) / 1000 : 0, 0);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
@@ -176,7 +196,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
         return;
     if (count >= 0 && request_counts_parse(ingress_proxy->counts, buffer->base, (size_t)count)) {
         request_counts_check_canaries(ingress_proxy->counts, check_canary, ingress_proxy->agent);
-        request_counts_each_urgent(ingress_proxy->counts, report_urgent, ingress_proxy);
+        schedule_urgent(ingress_proxy);
         return;
     }
     disconnect(ingress_proxy);
@@ -611,6 +631,8 @@ void ingress_proxy_open(struct agent *agent)
     ASSERT(uv_timer_init(agent->loop, &ingress_proxy->update_timer) == 0);
     ASSERT(uv_timer_init(agent->loop, &ingress_proxy->resolver_check) == 0);
     ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
+    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->urgent_timer) == 0);
+    ingress_proxy->urgent_timer.data = ingress_proxy;
     ingress_proxy->counts = request_counts_new();
     ingress_proxy->ingresses_stale = true;
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))
@@ -631,6 +653,7 @@ void ingress_proxy_close(struct agent *agent)
     disconnect(agent->ingress_proxy);
     uv_close((uv_handle_t *)&agent->ingress_proxy->update_timer, NULL);
     uv_close((uv_handle_t *)&agent->ingress_proxy->resolver_check, NULL);
+    uv_close((uv_handle_t *)&agent->ingress_proxy->urgent_timer, NULL);
 }
 
 void ingress_proxy_free(struct agent *agent)

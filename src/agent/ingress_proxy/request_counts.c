@@ -209,16 +209,26 @@ void request_counts_each_delta(struct request_counts *counts, request_delta_visi
     }
 }
 
-void request_counts_each_urgent(struct request_counts *counts, request_delta_visit visit,
+void request_counts_each_urgent(struct request_counts *counts, request_deltas_visit visit,
                                 void *user)
 {
+    struct request_delta *deltas = NULL;
+    size_t count = 0, capacity = 0;
     struct entry *entry;
     RB_FOREACH (entry, entries, &counts->entries) {
         if (!entry->is_urgent)
             continue;
-        const struct request_delta delta = delta_of(entry);
+        if (count > 0 &&
+            strncmp(deltas[0].ingress, entry->key, strcspn(entry->key, "/") + 1) != 0) {
+            visit(user, deltas, count);
+            count = 0;
+        }
+        MEM_GROW(deltas, count, capacity);
+        deltas[count++] = delta_of(entry);
         entry->is_urgent = false;
         entry->is_known_active = true;
-        visit(user, &delta);
     }
+    if (count > 0)
+        visit(user, deltas, count);
+    mem_free(deltas);
 }

@@ -31,8 +31,9 @@ typedef void (*request_delta_visit)(void *user, const struct request_delta *delt
 void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit,
                                void *user);
 /* Visits the routes whose latest report cannot wait for the end of the period, because they hold
- * requests or are no longer idle. Visits each report once. */
-void request_counts_each_urgent(struct request_counts *counts, request_delta_visit visit,
+ * requests or are no longer idle. Visits each report once, and those of a namespace together. */
+typedef void (*request_deltas_visit)(void *user, const struct request_delta *deltas, size_t count);
+void request_counts_each_urgent(struct request_counts *counts, request_deltas_visit visit,
                                 void *user);
 
 /* Returns true if too many requests to a path failed. The path's counts are reset if so, or after

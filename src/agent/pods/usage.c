@@ -74,23 +74,6 @@ static void add_route(void *user, const struct request_delta *delta)
     add_rate(rates, MODEL_KIND_SERVICE, delta->service, &rate);
 }
 
-void usage_report_early(struct agent *agent, const struct request_delta *delta)
-{
-    struct rates rates = {.agent = agent};
-    const struct wire_request_rate rate = {
-        .concurrent_milli =
-            delta->open_count > 0 ? saturate_u32(delta->open_count * UINT64_C(1000)) : 1,
-        .is_early = true};
-    if (agent->closing || agent->shut_down)
-        return;
-    add_rate(&rates, MODEL_KIND_INGRESS, delta->ingress, &rate);
-    add_rate(&rates, MODEL_KIND_SERVICE, delta->service, &rate);
-    const struct wire_usage usage = {.rates = rates.items, .rates_count = rates.count};
-    if (rates.count > 0)
-        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
-    mem_free(rates.items);
-}
-
 static int compare(const void *a, const void *b)
 {
     const struct wire_request_rate *x = a, *y = b;
@@ -116,6 +99,26 @@ static void add_up(struct rates *rates)
             saturate_u32((uint64_t)last->concurrent_milli + next->concurrent_milli);
     }
     rates->count = count;
+}
+
+void usage_report_early(struct agent *agent, const struct request_delta *deltas, size_t count)
+{
+    struct rates rates = {.agent = agent};
+    if (agent->closing || agent->shut_down)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t open_count = deltas[i].open_count;
+        const struct wire_request_rate rate = {
+            .concurrent_milli = open_count > 0 ? saturate_u32(open_count * 1000) : 1,
+            .is_early = true};
+        add_rate(&rates, MODEL_KIND_INGRESS, deltas[i].ingress, &rate);
+        add_rate(&rates, MODEL_KIND_SERVICE, deltas[i].service, &rate);
+    }
+    add_up(&rates);
+    const struct wire_usage usage = {.rates = rates.items, .rates_count = rates.count};
+    if (rates.count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    mem_free(rates.items);
 }
 
 static void on_timer(uv_timer_t *timer)

@@ -9,8 +9,8 @@ struct request_delta;
 
 /* Call it after the runtime is open. */
 void usage_open(struct agent *agent);
-/* Tells the core at once that a route has requests, which may wake a workload. */
-void usage_report_early(struct agent *agent, const struct request_delta *delta);
+/* Tells the core at once that routes of one namespace have requests, which may wake a workload. */
+void usage_report_early(struct agent *agent, const struct request_delta *deltas, size_t count);
 
 extern const struct api_host_usage host_usage;
 
