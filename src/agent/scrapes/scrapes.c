@@ -31,7 +31,7 @@ struct scrape {
     uv_connect_t connect;
     uv_write_t write;
     bool is_connected;
-    struct buf request;
+    struct buf request; /* Empty until the scrape has begun. */
     size_t received_bytes;
     struct http_response response;
     struct gauges gauges;
@@ -173,21 +173,32 @@ static struct podspec *describe(struct agent *agent, const uint8_t pod_uid[stati
     return pod_object_describe_uid(agent, pod_uid, text);
 }
 
-/* Returns NULL if the pod cannot be scraped. */
-static struct scrape *scrape_open(struct scrapes *scrapes, const uint8_t pod_uid[static 16])
+/* Returns false if the pod cannot be scraped. */
+static bool scrape_begin(struct scrape *scrape)
 {
-    const struct agent_pod *pod = agent_pod_find(scrapes->agent, pod_uid);
+    struct agent *agent = scrape->scrapes->agent;
+    const struct agent_pod *pod = agent_pod_find(agent, scrape->pod_uid);
     char path[PATH_BYTES_MAX], host[INET_ADDRSTRLEN];
     uint16_t port = 0;
     if (pod == NULL || pod->ip == 0)
-        return NULL;
-    struct podspec *podspec = describe(scrapes->agent, pod_uid);
+        return false;
+    struct podspec *podspec = describe(agent, scrape->pod_uid);
     const bool has_endpoint = podspec != NULL && read_endpoint(&podspec->spec, &port, path);
     podspec_free(podspec);
     if (!has_endpoint)
-        return NULL;
+        return false;
     const struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(pod->ip)}};
+    buf_printf(&scrape->request,
+               "GET %s HTTP/1.1\r\nHost: %s:%u\r\nAccept: text/plain;version=0.0.4\r\n"
+               "User-Agent: shoal\r\nConnection: close\r\n\r\n",
+               path, inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port);
+    return uv_tcp_connect(&scrape->connect, &scrape->tcp, (const struct sockaddr *)&address,
+                          on_connected) == 0;
+}
+
+static struct scrape *scrape_new(struct scrapes *scrapes, const uint8_t pod_uid[static 16])
+{
     struct scrape *scrape = MEM_NEW(struct scrape);
     ASSERT(uv_tcp_init(scrapes->agent->loop, &scrape->tcp) == 0);
     scrape->scrapes = scrapes;
@@ -198,15 +209,7 @@ static struct scrape *scrape_open(struct scrapes *scrapes, const uint8_t pod_uid
     scrape->response.on_body = on_body;
     scrape->response.context = &scrape->gauges;
     scrape->request = BUF_INIT;
-    buf_printf(&scrape->request,
-               "GET %s HTTP/1.1\r\nHost: %s:%u\r\nAccept: text/plain;version=0.0.4\r\n"
-               "User-Agent: shoal\r\nConnection: close\r\n\r\n",
-               path, inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port);
-    if (uv_tcp_connect(&scrape->connect, &scrape->tcp, (const struct sockaddr *)&address,
-                       on_connected) == 0)
-        return scrape;
-    scrape_close(scrape);
-    return NULL;
+    return scrape;
 }
 
 /* ---- Rounds */
@@ -219,9 +222,21 @@ static void add_gauge(void *context, const uint8_t pod_uid[static 16], const jso
     while (scrape != NULL && memcmp(scrape->pod_uid, pod_uid, sizeof(scrape->pod_uid)) != 0)
         scrape = LIST_NEXT(scrape, link);
     if (scrape == NULL)
-        scrape = scrape_open(scrapes, pod_uid);
-    if (scrape != NULL)
-        gauges_add(&scrape->gauges, identifier, hash);
+        scrape = scrape_new(scrapes, pod_uid);
+    gauges_add(&scrape->gauges, identifier, hash);
+}
+
+/* Only one scrape begins per tick, because that parses the pod's spec, which can be large. */
+static void begin_next(struct scrapes *scrapes)
+{
+    struct scrape *scrape = LIST_FIRST(&scrapes->open);
+    while (scrape != NULL && scrape->request.size_bytes > 0)
+        scrape = LIST_NEXT(scrape, link);
+    if (scrape == NULL)
+        return;
+    scrapes->until_ms = uv_now(scrapes->agent->loop) + ROUND_MS;
+    if (!scrape_begin(scrape))
+        scrape_close(scrape);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -229,6 +244,7 @@ static void on_tick(uv_timer_t *timer)
     struct scrapes *scrapes = (struct scrapes *)(void *)timer;
     struct agent *agent = scrapes->agent;
     struct scrape *scrape;
+    begin_next(scrapes);
     if (scrapes->open_count > 0 && uv_now(agent->loop) < scrapes->until_ms) {
         LIST_FOREACH (scrape, &scrapes->open, link)
             if (scrape->is_connected)
@@ -248,7 +264,6 @@ void scrapes_start(struct agent *agent)
         return;
     struct scrapes *scrapes = MEM_NEW(struct scrapes);
     scrapes->agent = agent;
-    scrapes->until_ms = uv_now(agent->loop) + ROUND_MS;
     agent->scrapes = scrapes;
     ASSERT(uv_timer_init(agent->loop, &scrapes->tick) == 0);
     (void)uv_timer_start(&scrapes->tick, on_tick, TICK_MS, TICK_MS);

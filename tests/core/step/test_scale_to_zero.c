@@ -230,6 +230,43 @@ START_TEST(a_wake_up_does_not_wait_for_a_terminating_pod)
 }
 END_TEST
 
+static void count_scrape(void *context, const uint8_t pod_uid[static 16], const json_t *identifier,
+                         uint64_t hash)
+{
+    (void)pod_uid, (void)identifier, (void)hash;
+    (*(size_t *)context)++;
+}
+
+/* Adds an autoscaler with one gauge, and returns the number of gauges that the pod is asked for. */
+static size_t add_gauge_autoscaler(int number, int gauge, int labels_count)
+{
+    char key[100], text[4000];
+    struct buf labels = BUF_INIT;
+    size_t count = 0;
+    for (int i = 0; i < labels_count; i++)
+        buf_printf(&labels, "%s'label%d':'value'", i > 0 ? "," : "", i);
+    (void)snprintf(key, sizeof(key), AUTOSCALER "%d", number);
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                   "'name':'web%d'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                   "'Deployment','name':'web'},'maxReplicas':1,'metrics':[{'type':'Pods','pods':{"
+                   "'metric':{'name':'g%d','selector':{'matchLabels':{%s}}},'target':{'type':"
+                   "'AverageValue','averageValue':'5'}}}]}}",
+                   number, gauge, buf_text(&labels));
+    put(key, text);
+    buf_fini(&labels);
+    core_each_scrape(c.peers[node_with_pod()].core, count_scrape, &count);
+    return count;
+}
+
+START_TEST(autoscalers_cannot_multiply_the_cost_of_a_scrape)
+{
+    ck_assert_uint_eq(add_gauge_autoscaler(99, 0, 100), 0);
+    for (int i = 0; i < 18; i++)
+        ck_assert_uint_eq(add_gauge_autoscaler(i, i / 2, 1), i < 16 ? (size_t)i / 2 + 1 : 8);
+}
+END_TEST
+
 START_TEST(concurrent_wake_ups_start_one_pod)
 {
     fall_idle();
@@ -432,6 +469,7 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, any_node_wakes_the_pod_where_it_last_ran);
     tcase_add_loop_test(tcase, a_wake_up_does_not_wait_for_a_terminating_pod, 0, 2);
+    tcase_add_test(tcase, autoscalers_cannot_multiply_the_cost_of_a_scrape);
     tcase_add_test(tcase, concurrent_wake_ups_start_one_pod);
     tcase_add_test(tcase, a_wake_up_does_not_need_the_coordinator);
     tcase_add_test(tcase, one_side_of_a_partition_wakes_and_keeps_its_pod);
