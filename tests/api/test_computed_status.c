@@ -156,7 +156,7 @@ START_TEST(writing_back_an_idle_deployment_keeps_its_autoscaler_active)
     free(shown);
     response_free(&response);
     ask(&rig, "PATCH", DEPLOYMENTS "/a", "application/merge-patch+json",
-        "{\"spec\":{\"minReadySeconds\":1}}", &response);
+        "{\"metadata\":{\"annotations\":null},\"spec\":{\"minReadySeconds\":1}}", &response);
     ck_assert_int_eq(response.status, 200);
     ck_assert_int_eq(stored_replicas(), 2);
     again("PUT", DEPLOYMENTS "/a/scale", "{metadata: {name: a}, spec: {replicas: 0}}", 200);
@@ -172,6 +172,28 @@ START_TEST(writing_back_an_idle_deployment_keeps_its_autoscaler_active)
           "apiVersion: example.com/v1, name: a}, metrics: [{type: External, external: {metric: "
           "{name: m}, target: {type: Value, value: 1}}}]}}",
           422);
+}
+END_TEST
+
+static void expect_no_pods_problem(bool is_expected)
+{
+    rig_turn(&rig, 100);
+    expect_text(INGRESSES, DIAGNOSTICS, is_expected ? "no ready pods" : "\"problems\":[]");
+    expect_text(SERVICES "/s", DIAGNOSTICS,
+                is_expected ? "NoEndpoints" : "\"status\":{\"loadBalancer\":{}}");
+}
+
+START_TEST(an_idle_deployment_is_not_a_problem)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
+    again("POST", SERVICES,
+          "{metadata: {name: s}, spec: {selector: {app: a}, ports: [{port: 80}]}}", 201);
+    again("POST", INGRESSES, INGRESS("other"), 201);
+    expect_no_pods_problem(true);
+    rig_store(&rig, "scaledecisions.shoal.dev/default/deployment.a", "{\"spec\":{\"replicas\":0}}");
+    expect_no_pods_problem(false);
+    again("PUT", DEPLOYMENTS "/a/scale", "{metadata: {name: a}, spec: {replicas: 0}}", 200);
+    expect_no_pods_problem(true);
 }
 END_TEST
 
@@ -227,6 +249,7 @@ int main(void)
     tcase_add_test(tcase, counts_of_zero_are_omitted);
     tcase_add_test(tcase, conditions_have_stable_times);
     tcase_add_test(tcase, writing_back_an_idle_deployment_keeps_its_autoscaler_active);
+    tcase_add_test(tcase, an_idle_deployment_is_not_a_problem);
     tcase_add_test(tcase, diagnostics_are_added_on_request);
     tcase_add_test(tcase, tables_have_the_cells_of_kubernetes);
     tcase_add_test(tcase, reviews_and_token_requests_echo_their_spec);

@@ -6,6 +6,7 @@
 
 #include "api/host/ingress.h"
 #include "api/vault.h"
+#include "autoscalers.h"
 #include "base/address.h"
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -139,8 +140,9 @@ static bool is_port(const struct model_service_port *port, const char *text)
            (strcmp(port->name, text) == 0 || strcmp(number, text) == 0);
 }
 
-static void check_backend(const struct services *services, const char *namespace_name,
-                          const struct model_ingress_route *route, json_t *problems)
+static void check_backend(struct api *api, const struct services *services,
+                          const char *namespace_name, const struct model_ingress_route *route,
+                          size_t *spent_bytes, json_t *problems)
 {
     const struct service *service = services_find(services, namespace_name, route->service);
     size_t port = 0, ready_count = 0;
@@ -163,7 +165,7 @@ static void check_backend(const struct services *services, const char *namespace
     }
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready && service->endpoints[i].ports[port] != 0;
-    if (ready_count == 0)
+    if (ready_count == 0 && !autoscaled_service_is_idle(api, service, spent_bytes))
         add_problem(problems, "Service %s has no ready pods", route->service);
 }
 
@@ -441,6 +443,7 @@ void ingress_diagnose(struct api *api, const struct core_object *object, json_t 
         add_problem(problems, "IngressClass %s belongs to another controller", ingress.class_name);
     } else {
         const struct services *services = core_services(core);
+        size_t spent_bytes = 0;
         served = true;
         check_ports(services, problems);
         check_floating(api, problems);
@@ -450,7 +453,8 @@ void ingress_diagnose(struct api *api, const struct core_object *object, json_t 
             check_access(api, &ingress, problems);
             check_tls_hosts(services, &ingress, problems);
             for (size_t i = 0; i < ingress.routes_count; i++)
-                check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
+                check_backend(api, services, ingress.namespace_name, &ingress.routes[i],
+                              &spent_bytes, problems);
             check_certificates(api, &ingress, problems);
             check_secrets(api, &ingress, problems);
         }

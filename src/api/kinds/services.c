@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "autoscalers.h"
 #include "base/address.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -116,7 +117,9 @@ void service_diagnose(struct api *api, const struct core_object *object, json_t 
     const struct service *service = services_find(
         table_of(api), field_text(item, "metadata.namespace"), field_text(item, "metadata.name"));
     struct buf why = BUF_INIT;
-    if (service != NULL && service_why(table_of(api), service, &why))
+    size_t spent_bytes = 0;
+    if (service != NULL && service_why(table_of(api), service, &why) &&
+        !autoscaled_service_is_idle(api, service, &spent_bytes))
         add_problem(object, json_object_get(item, "status"), "Available", "NoEndpoints", &why);
     buf_fini(&why);
 }

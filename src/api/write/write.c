@@ -4,11 +4,13 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "custom/conversion.h"
+#include "kinds/autoscalers.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "kinds/pod_defaults.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
 #include "model/patch/patch.h"
 #include "pipeline.h"
 #include "server/failures.h"
@@ -185,6 +187,16 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     return NULL;
 }
 
+/* Returns the annotation of a workload that is scaled to zero, or NULL. A patch that replaces all
+ * annotations must not remove it, because that would turn the workload off. */
+static json_t *idle_count_of(const struct request *request, const json_t *document)
+{
+    if (request->definition != NULL || field_number(document, "spec.replicas", 1) != 0)
+        return NULL;
+    return json_incref(json_object_get(field_at(document, "metadata.annotations"),
+                                       MODEL_ANNOTATION_IDLE_REPLICAS));
+}
+
 /* Applies the request's patch to `*document`, which it may replace. Sends an error response and
  * returns false on failure. */
 bool write_patch(struct api_connection *connection, json_t **document,
@@ -193,6 +205,7 @@ bool write_patch(struct api_connection *connection, json_t **document,
     const struct request *request = &connection->request;
     const char *type = buf_text(&request->content_type);
     struct error error = ERROR_INIT;
+    json_t *idle_count = idle_count_of(request, *document);
 
     int result;
     json_t *patch = body_json(connection, &error);
@@ -208,6 +221,8 @@ bool write_patch(struct api_connection *connection, json_t **document,
     bool is_invalid = json_is_array(patch) && strstr(type, "application/json-patch+json") != NULL;
     json_decref(patch);
     body_drop_marks(*document);
+    if (idle_count != NULL)
+        autoscaled_mark_idle(*document, idle_count);
     if (result < 0) {
         error_prefix(&error, "cannot apply the patch");
         respond_status(connection, is_invalid ? 422 : 400, is_invalid ? "Invalid" : "BadRequest",
