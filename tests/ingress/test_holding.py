@@ -33,8 +33,8 @@ def serve(pod):
 
 
 class Holding(unittest.TestCase):
-    def setUp(self):
-        self.edge = Edge(EXE)
+    def setUp(self, files_max=None):
+        self.edge = Edge(EXE, files_max)
         self.edge.agent.settimeout(30)
         self.addCleanup(self.edge.close)
         self.pod = socket.socket()
@@ -134,6 +134,21 @@ class Holding(unittest.TestCase):
         self.await_load(PER_NAMESPACE + 1, 0, 0)
         self.send()
         self.await_load(PER_NAMESPACE + 2, 1, 1)
+
+    def test_other_namespaces_can_wait_when_the_total_is_reached(self):
+        self.setUp(files_max=4096)
+        self.feed()
+        self.edge.feed(frame(ON_DEMAND, b"r/green/c", b"1"), frame(ON_DEMAND, b"r/gray/d", b"1"),
+                       routes("green/c", ("c", "/", False, "green/web:80"), owner="green"),
+                       routes("gray/d", ("d", "/", False, "gray/web:80"), owner="gray"))
+        self.assertEqual(statuses(self.send(1000)[-1:]), {503: 1})
+        # Namespaces share a limit if their hashes collide, so one of three is enough.
+        others = [self.send(1, GET.replace(b"Host: a", b"Host: " + host))[0] for host in (b"b", b"c", b"d")]
+        self.assertEqual(statuses(self.send()), {503: 1})
+        self.pod.listen()
+        threading.Thread(target=serve, args=(self.pod,), daemon=True).start()
+        self.edge.feed(*(backend(f"{name}/web:80", self.pod.getsockname()) for name in ("blue", "green", "gray")))
+        self.assertIn(200, statuses(others))
 
     def test_clients_that_give_up_do_not_flood_the_agent(self):
         self.feed()

@@ -11,6 +11,9 @@
 /* Requests that one namespace may have waiting on this node. All namespaces together may use half
  * of the clients. */
 #define HELD_PER_OWNER_MAX 2048
+/* Beyond that half, this fraction of the clients is divided equally, so that a few namespaces
+ * cannot keep all others from waiting. */
+#define RESERVE_DIVISOR 4
 /* A request waits for as long as its route waits for a response, but no longer than this. */
 #define HELD_MS_MAX 600000
 /* Python's http.server has an accept queue of 5. */
@@ -119,8 +122,10 @@ static bool is_empty(const struct hold_queue *queue)
 /* Counts a request against the limits. Returns false if one has been reached. */
 static bool admit(struct http *http, struct target *target)
 {
-    if (*owner_count(http, target) >= HELD_PER_OWNER_MAX ||
-        http->holding.count >= http->clients_max / 2)
+    const size_t owner_max = http->holding.count < http->clients_max / 2
+                                 ? HELD_PER_OWNER_MAX
+                                 : http->clients_max / RESERVE_DIVISOR / OWNER_BUCKETS_COUNT;
+    if (*owner_count(http, target) >= owner_max)
         return false;
     (*owner_count(http, target))++;
     http->holding.count++;
