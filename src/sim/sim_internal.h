@@ -116,6 +116,7 @@ struct sim_node {
     bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
     bool newer;            /* Uses a newer protocol version. */
     const struct services *services; /* The core's table as last updated, or NULL. */
+    bool services_changed;           /* The core has reported changes that are still batched. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
     uint64_t disk_busy_until_ms;
@@ -280,6 +281,9 @@ bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to);
 void node_init(struct sim *sim, uint32_t index);
 void node_fini(struct sim *sim, struct sim_node *node);
 struct instant node_now(const struct sim *sim, const struct sim_node *node);
+/* Returns the node's Service table, or NULL. Like an agent, updates it only if the core has
+ * reported a change. */
+const struct services *node_services(struct sim_node *node);
 void node_boot(struct sim *sim, struct sim_node *node);
 void node_kill_agent(struct sim *sim, struct sim_node *node);
 void node_power_off(struct sim *sim, struct sim_node *node);
@@ -592,6 +596,9 @@ void check_rollout(struct sim *sim);
 /* Counts the workload's pods that run and are not stopping or draining. O(all pods). */
 void rollout_count_pods(struct sim *sim, const struct sim_rollout *rollout, uint32_t *ret_ready,
                         uint32_t *ret_total);
+/* Counts the slots of the pod's workload that run both its template and another. Two pods of one
+ * template are no surge: a successor starts one if an assignment is late. O(all pods). */
+uint32_t rollout_count_surge(struct sim *sim, const struct sim_pod *started, uint32_t replicas);
 /* Call when a node's view of a member changes. */
 void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
 

@@ -48,6 +48,26 @@ void rollout_count_pods(struct sim *sim, const struct sim_rollout *rollout, uint
         }
 }
 
+uint32_t rollout_count_surge(struct sim *sim, const struct sim_pod *started, uint32_t replicas)
+{
+    enum { SAME = 1, OTHER = 2 };
+    uint8_t *templates = MEM_NEW_ARRAY(uint8_t, replicas);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod))
+            if (pod->slot.ordinal < replicas &&
+                memcmp(pod->slot.workload_uid, started->slot.workload_uid,
+                       sizeof(pod->slot.workload_uid)) == 0 &&
+                !is_stopping(&sim->nodes[i], pod))
+                templates[pod->slot.ordinal] |=
+                    pod->template_hash == started->template_hash ? SAME : OTHER;
+    for (uint32_t i = 0; i < replicas; i++)
+        count += templates[i] == (SAME | OTHER);
+    mem_free(templates);
+    return count;
+}
+
 void check_rollout(struct sim *sim)
 {
     const struct sim_rollout *rollout = &sim->rollout;

@@ -47,6 +47,14 @@ static void notice(struct sim *sim, struct sim_node *node, const struct effect *
     }
 }
 
+const struct services *node_services(struct sim_node *node)
+{
+    if (node->core != NULL && node->services_changed)
+        node->services = core_services(node->core);
+    node->services_changed = false;
+    return node->services;
+}
+
 static void update_services(struct sim *sim, struct sim_node *node)
 {
     const struct sim_event later = {.kind = SIM_SERVICES,
@@ -54,8 +62,9 @@ static void update_services(struct sim *sim, struct sim_node *node)
                                     .from = node->index,
                                     .incarnation = node->incarnation,
                                     .at_ms = sim->now_ms + SERVICES_BATCH_MS};
+    node->services_changed = true;
     if (sim->options.nodes < SERVICES_BATCH_NODES_MIN)
-        node->services = core_services(node->core);
+        (void)node_services(node);
     else
         sim_schedule(sim, &later);
 }
@@ -274,7 +283,7 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         out.refused = true;
         break;
     case SIM_SERVICES:
-        node->services = core_services(node->core);
+        (void)node_services(node);
         return;
     case SIM_ADMITTED:
         admission_sim_deliver(sim, node, event);

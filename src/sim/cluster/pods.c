@@ -74,6 +74,7 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
         sim->result->pods_started++;
         sim->stats->pods_started++;
         check_pod_started(sim, node, &assignment);
+        apps_check_start(sim, node, pod);
         admission_sim_pod_started(sim, node, &assignment, effect->body);
         check_rollout(sim);
         sim_trace(sim, "m%u starts %.*s, slot %u of %.*s", node->index,

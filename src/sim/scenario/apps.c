@@ -127,30 +127,41 @@ void apps_lose_node(struct sim *sim, struct sim_node *node)
     }
 }
 
-static const struct service *service_of(const struct sim_node *node, const struct app *app)
+static const struct service *service_of(const struct services *services, const struct app *app)
 {
-    return services_find(core_services(node->core), "default", app->name);
+    return services != NULL ? services_find(services, "default", app->name) : NULL;
 }
 
 static const struct service_endpoint *endpoint_of(const struct services *services,
                                                   const struct app *app, const struct sim_pod *pod)
 {
-    const struct service *service =
-        services != NULL ? services_find(services, "default", app->name) : NULL;
+    const struct service *service = service_of(services, app);
     for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
         if (memcmp(service->endpoints[i].pod_uid, pod->uid, sizeof(pod->uid)) == 0)
             return &service->endpoints[i];
     return NULL;
 }
 
-static bool forwards_to(const struct sim_node *node, const struct app *app,
-                        const struct sim_pod *pod)
+static bool forwards_to(struct sim_node *node, const struct app *app, const struct sim_pod *pod)
 {
     const struct service_endpoint *endpoint = endpoint_of(node->services, app, pod);
     /* Termination is final, so batched changes matter only if the table does not show it yet. */
-    if (node->core != NULL && (endpoint == NULL || !endpoint->terminating))
-        endpoint = endpoint_of(core_services(node->core), app, pod);
+    if (endpoint == NULL || !endpoint->terminating)
+        endpoint = endpoint_of(node_services(node), app, pod);
     return endpoint != NULL && endpoint->ready && !endpoint->terminating;
+}
+
+void apps_check_start(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod)
+{
+    const struct app *app = app_of(sim, pod);
+    if (app == NULL || !app->has_rolled)
+        return;
+    /* The default maxSurge is a quarter. Two successors of a lost pod may also choose different
+     * templates. */
+    uint32_t surge = (app->replicas + 3) / 4, count = rollout_count_surge(sim, pod, app->replicas);
+    if (count > surge + app->lost_pods)
+        sim_break(sim, "invariant 9: m%u starts a pod of %s, so %u slots surge, but maxSurge is %u",
+                  node->index, app->name, count, surge);
 }
 
 void apps_check_stop(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod)
@@ -192,19 +203,32 @@ bool apps_settled(struct sim *sim, struct core *core, char *reason)
     return true;
 }
 
-static void check_app(struct sim *sim, const struct sim_node *node, const struct app *app)
+static void check_app(struct sim *sim, struct sim_node *node, const struct app *app)
 {
     struct core_object object;
-    uint32_t ready = 0;
     if (!core_object(node->core, app->key, &object) || !bytes_equal_string(object.body, app->body))
         sim_break(sim, "invariants 4 and 5: m%u lacks the last version of %s", node->index,
                   app->name);
-    const struct service *service = service_of(node, app);
-    for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
-        ready += service->endpoints[i].ready;
-    if (ready != app->replicas)
-        sim_break(sim, "invariant 20: m%u has %u endpoints for the %u replicas of %s", node->index,
-                  ready, app->replicas, app->name);
+    const struct service *service = service_of(node_services(node), app);
+    size_t count = service != NULL ? service->endpoints_count : 0;
+    if (count != app->replicas)
+        sim_break(sim, "invariant 20: m%u has %zu endpoints for the %u replicas of %s", node->index,
+                  count, app->replicas, app->name);
+}
+
+/* Checks that every node forwards to a pod that runs on `host`. */
+static void check_endpoint(struct sim *sim, const struct sim_node *host, const struct sim_pod *pod)
+{
+    const struct app *app = app_of(sim, pod);
+    for (uint32_t i = 0; app != NULL && i < sim->options.nodes; i++) {
+        const struct service_endpoint *endpoint =
+            endpoint_of(node_services(&sim->nodes[i]), app, pod);
+        if (sim->nodes[i].core != NULL &&
+            (endpoint == NULL || !endpoint->ready || endpoint->terminating ||
+             endpoint->node != host->node_id))
+            sim_break(sim, "invariant 20: m%u does not forward to the pod of %s on m%u", i,
+                      app->name, host->index);
+    }
 }
 
 void apps_check(struct sim *sim)
@@ -212,6 +236,10 @@ void apps_check(struct sim *sim)
     for (uint32_t i = 0; sim->apps != NULL && i < sim->options.nodes; i++)
         for (uint32_t k = 0; sim->nodes[i].core != NULL && k < sim->apps->count; k++)
             check_app(sim, &sim->nodes[i], &sim->apps->items[k]);
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
+             pod = sim_pods_next(pod))
+            check_endpoint(sim, &sim->nodes[i], pod);
     check_services(sim);
     check_settled(sim);
 }

@@ -15,6 +15,8 @@ void apps_free(struct sim *sim);
 
 /* Call before a node loses power. */
 void apps_lose_node(struct sim *sim, struct sim_node *node);
+/* Checks maxSurge (invariant 9). Call when a pod starts. */
+void apps_check_start(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod);
 /* Checks invariants 9, 11 and 25. Call when a node tells a pod to stop. */
 void apps_check_stop(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod);
 /* Checks invariant 17 for a random application on a random node. */
