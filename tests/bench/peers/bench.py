@@ -285,7 +285,7 @@ def measure_api():
                 raise
     report('get_ms', times)
     for clients in (1, CLIENTS):
-        report(f'conditional_writes_{clients}_clients_per_s', [writes_a_second(clients) for _ in trials(3, 10)])
+        report(f'conditional_writes_{clients}_clients_per_s', [writes_a_second(clients) for _ in trials(9, 12)])
     calm()
     report('watch_ms', watch_delays(system.node, 0.03))
     report('watch_in_a_burst_ms', watch_delays(system.node, 0.002))
