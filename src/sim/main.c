@@ -128,6 +128,8 @@ static FILE *open_output(const char *path)
     FILE *file = fopen(path, "we");
     if (file == NULL)
         (void)fprintf(stderr, "shoal sim: cannot write %s: %s\n", path, strerror(errno));
+    else
+        (void)setvbuf(file, NULL, _IOLBF, 0); /* Shows the progress of a long run. */
     return file;
 }
 

@@ -356,6 +356,7 @@ void users_init(struct sim *sim);
 /* Returns a random node that accepts writes, or NULL. */
 struct sim_node *users_pick(struct sim *sim);
 void users_write(struct sim *sim);
+void users_delete(struct sim *sim, struct sim_node *node, uint32_t number, enum core_ack ack);
 /* Applies a Deployment with this many replicas. */
 void users_apply(struct sim *sim, uint32_t replicas);
 /* Writes a new object whose only purpose is to measure update latency. */
@@ -376,6 +377,8 @@ bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 /* ---- workloads/jobs.c */
 /* Occasionally creates a Job. */
 void jobs_write(struct sim *sim, struct sim_node *node);
+/* Creates the CronJob, and a Job and a gang unless there would be too many Jobs. */
+void jobs_create_pair(struct sim *sim, struct sim_node *node);
 bool jobs_has(const struct wire_assignment *assignment); /* True for a Job's pod. */
 void jobs_pod_started(struct sim *sim, const struct sim_node *node,
                       const struct wire_assignment *assignment);
@@ -442,6 +445,7 @@ bool daemons_settled(struct sim *sim, char *reason);
 uint32_t sim_zone(uint32_t node); /* Returns the node's zone, from 0 to 2. */
 /* Occasionally changes a Deployment with pod affinity rules. */
 void affinity_write(struct sim *sim, struct sim_node *node);
+void affinity_apply_all(struct sim *sim, struct sim_node *node);
 bool affinity_has(
     const struct wire_assignment *assignment); /* True for a pod with affinity rules. */
 /* Returns true if all nodes see the pods running within their affinity rules. Otherwise sets
@@ -450,6 +454,7 @@ bool affinity_settled(struct sim *sim, char *reason);
 /* ---- workloads/statefulset.c */
 /* Occasionally changes the StatefulSet. */
 void statefulset_write(struct sim *sim, struct sim_node *node);
+void statefulset_apply(struct sim *sim, struct sim_node *node);
 bool statefulset_has(const struct wire_assignment *assignment); /* True for a StatefulSet pod. */
 void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
                              const struct wire_assignment *assignment);
@@ -492,6 +497,7 @@ void durability_check(struct sim *sim, const struct sim_node *node, uint32_t wor
 
 /* ---- workloads/leases.c */
 void leases_init(struct sim *sim);
+void leases_start(struct sim *sim); /* Runs the clients in a scenario, until `leases_check`. */
 void leases_fini(struct sim *sim);
 void leases_act(struct sim *sim, uint64_t number);
 bool leases_reply(struct sim *sim,

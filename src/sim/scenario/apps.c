@@ -51,7 +51,7 @@ static void write_service(struct sim *sim, struct sim_node *node, uint32_t numbe
     request_write(sim, node, CORE_APPLY, key, text);
 }
 
-static struct sim_node *pick_writer(struct sim *sim)
+struct sim_node *apps_pick_writer(struct sim *sim)
 {
     struct sim_node *node = users_pick(sim);
     if (node == NULL)
@@ -68,7 +68,7 @@ void apps_create(struct sim *sim, uint32_t count, uint32_t replicas)
         sim_break(sim, "a scenario may have at most %d applications", APPS_MAX);
         return;
     }
-    for (uint32_t i = 0; i < count && (node = pick_writer(sim)) != NULL; i++) {
+    for (uint32_t i = 0; i < count && (node = apps_pick_writer(sim)) != NULL; i++) {
         uint32_t number = sim->apps->count++;
         struct app *app = &sim->apps->items[number];
         app->replicas = replicas;
@@ -87,7 +87,7 @@ void apps_roll(struct sim *sim, uint32_t count)
         sim_break(sim, "'roll' needs an earlier 'apps' statement");
         return;
     }
-    for (uint32_t i = 0; i < count && (node = pick_writer(sim)) != NULL; i++) {
+    for (uint32_t i = 0; i < count && (node = apps_pick_writer(sim)) != NULL; i++) {
         struct app *app = &apps->items[apps->next_to_roll++ % apps->count];
         app->has_rolled = true;
         write_deployment(sim, node, app);

@@ -7,6 +7,8 @@
 
 #define APPS_MAX 2000
 
+/* Returns a random node that accepts writes. Fails the run and returns NULL if there is none. */
+struct sim_node *apps_pick_writer(struct sim *sim);
 /* Creates `count` more applications, each through a random node. */
 void apps_create(struct sim *sim, uint32_t count, uint32_t replicas);
 /* Gives the next `count` applications a new template. The first follows the last. */

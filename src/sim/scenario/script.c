@@ -322,6 +322,8 @@ static const struct {
     {"apply", SCRIPT_APPLY, read_apply},
     {"apps", SCRIPT_APPS, read_apps},
     {"roll", SCRIPT_ROLL, read_roll},
+    {"extras", SCRIPT_EXTRAS, read_nothing},
+    {"change-extras", SCRIPT_CHANGE_EXTRAS, read_nothing},
     {"check", SCRIPT_CHECK, read_nothing},
     {"reset", SCRIPT_RESET, read_nothing},
     {"expect", SCRIPT_EXPECT, read_expect},

@@ -30,6 +30,8 @@ enum script_verb {
     SCRIPT_APPLY,   /* `count` is the number of replicas. */
     SCRIPT_APPS,    /* Creates `count` applications of `number` replicas. */
     SCRIPT_ROLL,    /* Updates `count` applications. */
+    SCRIPT_EXTRAS,
+    SCRIPT_CHANGE_EXTRAS,
     SCRIPT_CHECK,
     SCRIPT_RESET,
     SCRIPT_EXPECT, /* Uses `metric`, `comparison` and `value`. */

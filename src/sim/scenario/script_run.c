@@ -7,11 +7,14 @@
 #include "apps.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "extras.h"
 #include "script.h"
 #include "stats.h"
 
-#define POLL_MS      10
-#define SLOW_POLL_MS 250
+#define POLL_MS 10
+/* Comparing the state of all nodes takes quadratic time, so large clusters do it less often. */
+#define SLOW_POLL_MS        1000
+#define SLOW_POLL_NODES_MIN 100
 /* How often small clusters are checked for false evictions. */
 #define EVICTIONS_PERIOD_MS 250
 
@@ -39,6 +42,7 @@ static void draw_set(struct player *player, uint32_t count)
     struct sim *sim = player->sim;
     uint32_t tries = sim->options.nodes * 64;
     memset(player->drawn, 0, sim->options.nodes * sizeof(bool));
+    count -= extras_mark_nodes(sim, player->drawn, count);
     while (count > 0 && tries-- > 0) {
         uint32_t number = (uint32_t)prng_below(&sim->fault_prng, sim->options.nodes);
         if (player->drawn[number] || !runs(&sim->nodes[number]))
@@ -192,8 +196,8 @@ static void await(struct player *player)
         choose(player, &statement->sets[0]);
     bool waits = statement->condition == SCRIPT_DELIVERED;
     char reason[SIM_REASON_BYTES] = "";
-    /* Comparing the state of all nodes is slow in a large cluster. */
-    bool is_slow = statement->condition == SCRIPT_SETTLED && sim->options.nodes > SIM_SMALL_NODES;
+    bool is_slow =
+        statement->condition == SCRIPT_SETTLED && sim->options.nodes >= SLOW_POLL_NODES_MIN;
     while (!holds(player, reason)) {
         uint64_t from_ms =
             waits && sim->updated_ms > player->acted_ms ? sim->updated_ms : player->acted_ms;
@@ -360,8 +364,15 @@ static uint32_t act(struct player *player, uint32_t at)
     case SCRIPT_ROLL:
         apps_roll(sim, (uint32_t)statement->count);
         break;
+    case SCRIPT_EXTRAS:
+        extras_create(sim);
+        break;
+    case SCRIPT_CHANGE_EXTRAS:
+        extras_change(sim);
+        break;
     case SCRIPT_CHECK:
         apps_check(sim);
+        leases_check(sim);
         break;
     case SCRIPT_RESET:
         stats_reset(sim);

@@ -74,6 +74,12 @@ static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint
     request_write(sim, node, CORE_APPLY, key, text);
 }
 
+void affinity_apply_all(struct sim *sim, struct sim_node *node)
+{
+    for (enum ruled i = 0; i < RULED_COUNT; i++)
+        apply(sim, node, i, table[i].replicas_max);
+}
+
 void affinity_write(struct sim *sim, struct sim_node *node)
 {
     enum ruled ruled = (enum ruled)prng_below(&sim->affinity_prng, RULED_COUNT);

@@ -72,6 +72,20 @@ static void send(struct sim *sim, struct sim_node *node, const struct core_reque
     node_step(sim, node, &event);
 }
 
+void users_delete(struct sim *sim, struct sim_node *node, uint32_t number, enum core_ack ack)
+{
+    const struct core_request request = {
+        .verb = CORE_DELETE, .key = sim->workloads[number].key, .ack = ack};
+    struct core_object object;
+    bool there = core_object(node->core, request.key, &object);
+    sim_trace(sim, "user deletes %s at m%u", request.key, node->index);
+    if (there)
+        durability_deleting(sim, number, object.uid);
+    send(sim, node, &request, &(struct sim_pending){.workload = number, .deletes = true});
+    if (there)
+        durability_deletion_sent(sim, number, core_hlc(node->core));
+}
+
 void users_write(struct sim *sim)
 {
     struct sim_node *node = users_pick(sim);
@@ -92,19 +106,7 @@ void users_write(struct sim *sim)
         .verb = CORE_APPLY, .key = workload->key, .ack = durability_level(sim)};
     struct sim_pending pending = {.workload = number};
     if (workload->exists && choice == 0) {
-        request.verb = CORE_DELETE;
-        pending.deletes = true;
-        struct core_object object;
-        bool there = core_object(node->core, workload->key, &object);
-        uint8_t uid[16] = {0};
-        if (there)
-            memcpy(uid, object.uid, sizeof(uid));
-        sim_trace(sim, "user deletes %s at m%u", workload->key, node->index);
-        if (there)
-            durability_deleting(sim, number, uid);
-        send(sim, node, &request, &pending);
-        if (there)
-            durability_deletion_sent(sim, number, core_hlc(node->core));
+        users_delete(sim, node, number, request.ack);
         return;
     }
     if (!workload->exists || choice < 5)

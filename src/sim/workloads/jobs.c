@@ -44,22 +44,10 @@ static void write_cronjob(struct sim *sim, struct sim_node *node)
         "}}}}}}");
 }
 
-void jobs_write(struct sim *sim, struct sim_node *node)
+static void create(struct sim *sim, struct sim_node *node, uint64_t completions,
+                   uint64_t parallelism, bool gang, bool expires)
 {
     char key[64], text[1024];
-    uint64_t completions = prng_between(&sim->job_prng, 1, SIM_COMPLETIONS_MAX);
-    uint64_t parallelism = prng_between(&sim->job_prng, 1, 3);
-    bool expires = prng_below(&sim->job_prng, 3) == 0;
-    bool gang = prng_below(&sim->job_prng, 3) == 0;
-    if (gang)
-        parallelism = completions;
-    write_cronjob(sim, node);
-    if (sim->jobs_count == SIM_JOBS_MAX || prng_below(&sim->job_prng, 3) != 0)
-        return;
-    if (completions == 1) {
-        runs_write(sim, node, sim->jobs_count++);
-        return;
-    }
     (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", sim->jobs_count);
     int size = snprintf(
         text, sizeof(text),
@@ -77,6 +65,33 @@ void jobs_write(struct sim *sim, struct sim_node *node)
     sim_trace(sim, "user creates %s at m%u: %u completions", key, node->index,
               (unsigned)completions);
     request_write(sim, node, CORE_CREATE, key, text);
+}
+
+void jobs_write(struct sim *sim, struct sim_node *node)
+{
+    uint64_t completions = prng_between(&sim->job_prng, 1, SIM_COMPLETIONS_MAX);
+    uint64_t parallelism = prng_between(&sim->job_prng, 1, 3);
+    bool expires = prng_below(&sim->job_prng, 3) == 0;
+    bool gang = prng_below(&sim->job_prng, 3) == 0;
+    if (gang)
+        parallelism = completions;
+    write_cronjob(sim, node);
+    if (sim->jobs_count == SIM_JOBS_MAX || prng_below(&sim->job_prng, 3) != 0)
+        return;
+    if (completions == 1) {
+        runs_write(sim, node, sim->jobs_count++);
+        return;
+    }
+    create(sim, node, completions, parallelism, gang, expires);
+}
+
+void jobs_create_pair(struct sim *sim, struct sim_node *node)
+{
+    write_cronjob(sim, node);
+    if (sim->jobs_count + 2 > SIM_JOBS_MAX)
+        return;
+    create(sim, node, SIM_COMPLETIONS_MAX, 3, false, false);
+    create(sim, node, 3, 3, true, false);
 }
 
 static bool note_place(void *context, const struct wire_assignment *assignment)

@@ -38,6 +38,7 @@ struct sim_leases {
     size_t history_count[KEYS_COUNT];
     uint64_t token_max[KEYS_COUNT];
     uint64_t done;
+    bool in_scenario; /* The clients run although `sim->quiet` is set. */
 };
 
 static const char *const keys[KEYS_COUNT] = {"plain/r", "leases/default/a", "leases/default/b"};
@@ -60,6 +61,13 @@ void leases_init(struct sim *sim)
         (void)snprintf(leases->clients[i].holder, sizeof(leases->clients[i].holder), "c%u", i);
         plan(sim, i, 6000);
     }
+}
+
+void leases_start(struct sim *sim)
+{
+    sim->leases->in_scenario = true;
+    for (uint32_t i = 0; i < CLIENTS_MAX; i++)
+        plan(sim, i, THINK_MS);
 }
 
 void leases_fini(struct sim *sim)
@@ -143,7 +151,7 @@ void leases_act(struct sim *sim, uint64_t number)
     const struct sim_node *node = &sim->nodes[client->node];
     if (client->request != 0 && client->incarnation != node->incarnation)
         give_up(sim, client);
-    if (sim->quiet)
+    if (sim->quiet && !sim->leases->in_scenario)
         return;
     plan(sim, (uint32_t)number, THINK_MS);
     uint32_t key = (uint32_t)prng_below(&sim->leases->prng, KEYS_COUNT);
@@ -244,6 +252,7 @@ bool leases_reply(struct sim *sim, const struct effect *effect)
 void leases_check(struct sim *sim)
 {
     struct sim_leases *leases = sim->leases;
+    leases->in_scenario = false;
     for (uint32_t i = 0; i < leases->clients_count && !sim->result->broken; i++) {
         struct lease_client *client = &leases->clients[i];
         uint64_t done_before = leases->done;

@@ -19,7 +19,7 @@ bool statefulset_has(const struct wire_assignment *assignment)
            memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
 }
 
-static void apply(struct sim *sim, struct sim_node *node)
+void statefulset_apply(struct sim *sim, struct sim_node *node)
 {
     char text[1024];
     uint32_t replicas = (uint32_t)prng_between(&sim->statefulset_prng, 1, MEMBERS_MAX);
@@ -44,7 +44,7 @@ void statefulset_write(struct sim *sim, struct sim_node *node)
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
         request_delete(sim, node, KEY);
     } else if (choice < 6) {
-        apply(sim, node);
+        statefulset_apply(sim, node);
     }
 }
 
