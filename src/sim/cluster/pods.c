@@ -132,6 +132,7 @@ static enum wire_assignment_state state_of(const struct sim_pod *pod)
 void sim_pods_probe(struct sim *sim, struct sim_node *node, struct sim_pod *pod, bool ready)
 {
     pod->ready = ready;
+    apps_check_ready(sim, node, pod);
     check_rollout(sim);
     if (node->core != NULL)
         report_pod(sim, node, EVENT_POD_STATUS, pod->uid, state_of(pod), ready,

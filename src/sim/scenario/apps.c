@@ -151,6 +151,25 @@ static bool forwards_to(struct sim_node *node, const struct app *app, const stru
     return endpoint != NULL && endpoint->ready && !endpoint->terminating;
 }
 
+/* A settled cluster would hide this fault, because a replacement pod refreshes the endpoints. */
+static void check_lost_endpoints(struct sim *sim, struct sim_node *node, const struct app *app)
+{
+    const struct service *service = service_of(node_services(node), app);
+    struct core_member member;
+    for (size_t i = 0; service != NULL && i < service->endpoints_count; i++)
+        if (service->endpoints[i].ready &&
+            core_member(node->core, service->endpoints[i].node, &member) && member.evictable)
+            sim_break(sim, "invariant 20: m%u forwards %s to a node that it considers dead",
+                      node->index, app->name);
+}
+
+void apps_check_ready(struct sim *sim, struct sim_node *node, const struct sim_pod *pod)
+{
+    const struct app *app = app_of(sim, pod);
+    if (app != NULL && app->lost_pods > 0 && node->core != NULL)
+        check_lost_endpoints(sim, node, app);
+}
+
 void apps_check_start(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod)
 {
     const struct app *app = app_of(sim, pod);

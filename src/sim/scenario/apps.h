@@ -17,6 +17,8 @@ void apps_free(struct sim *sim);
 
 /* Call before a node loses power. */
 void apps_lose_node(struct sim *sim, struct sim_node *node);
+/* Checks invariant 20. Call before a node learns the result of a readiness probe. */
+void apps_check_ready(struct sim *sim, struct sim_node *node, const struct sim_pod *pod);
 /* Checks maxSurge (invariant 9). Call when a pod starts. */
 void apps_check_start(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod);
 /* Checks invariants 9, 11 and 25. Call when a node tells a pod to stop. */
