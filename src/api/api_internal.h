@@ -89,8 +89,8 @@ struct api {
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;
     json_t *rights; /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
-    struct deleted_pod *deleted_pods; /* See kinds/deleted_pods.h. */
-    struct early_pod *early_pods;     /* See kinds/early_pods.h. */
+    struct deleted_pod *deleted_pods; /* See pods/deleted_pods.h. */
+    struct early_pod *early_pods;     /* See pods/early_pods.h. */
 };
 
 #endif

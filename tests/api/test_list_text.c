@@ -123,7 +123,7 @@ static void patch_pod(size_t index, const char *subresource, const char *body)
 }
 
 /* The last assertion fails if pods get a new field whose value differs between replicas. Such a
- * field needs a hole in kinds/pod_text.c. */
+ * field needs a hole in pods/pod_text.c. */
 START_TEST(pods_have_the_same_bytes)
 {
     prng_seed(&prng, (uint64_t)_i);

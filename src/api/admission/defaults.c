@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "custom/definitions.h"
-#include "kinds/pod_defaults.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
+#include "pods/pod_defaults.h"
 #include "write/runtime_classes.h"
 #include "write/write.h"
 

@@ -1,7 +1,7 @@
 /* Writes that are specific to pods: storing the mirror of a workload's pod (docs/adr/0077), and
  * binding a Pod to a node. */
-#ifndef SHOAL_API_KINDS_POD_WRITES_H
-#define SHOAL_API_KINDS_POD_WRITES_H
+#ifndef SHOAL_API_PODS_POD_WRITES_H
+#define SHOAL_API_PODS_POD_WRITES_H
 
 #include "write/write.h"
 

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "deleted_pods.h"
 #include "early_pods.h"
-#include "kinds.h"
+#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"

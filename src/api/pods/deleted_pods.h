@@ -2,8 +2,8 @@
  * only a tombstone, but clients expect a terminating pod to keep its labels and spec. After a
  * restart of the agent, or beyond the size limit, such a pod shows only what its assignment
  * records. */
-#ifndef SHOAL_API_KINDS_DELETED_PODS_H
-#define SHOAL_API_KINDS_DELETED_PODS_H
+#ifndef SHOAL_API_PODS_DELETED_PODS_H
+#define SHOAL_API_PODS_DELETED_PODS_H
 
 #include "api_internal.h"
 

@@ -6,7 +6,7 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/conflict.h"
-#include "kinds.h"
+#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"

@@ -1,8 +1,8 @@
 /* The parts of a pod's status. `spec` is the spec of the version that the pod runs. */
-#ifndef SHOAL_API_KINDS_POD_STATUS_H
-#define SHOAL_API_KINDS_POD_STATUS_H
+#ifndef SHOAL_API_PODS_POD_STATUS_H
+#define SHOAL_API_PODS_POD_STATUS_H
 
-#include "kinds.h"
+#include "kinds/kinds.h"
 
 /* ---- pod_status.c */
 #define POD_CONTAINER_ID_BYTES 73

@@ -1,9 +1,9 @@
 /* The fields that the admission plugins of Kubernetes add to a pod: its priority, and the volume
  * with its ServiceAccount token. Nodes derive both themselves, so they are shown but not stored. */
-#ifndef SHOAL_API_KINDS_POD_DEFAULTS_H
-#define SHOAL_API_KINDS_POD_DEFAULTS_H
+#ifndef SHOAL_API_PODS_POD_DEFAULTS_H
+#define SHOAL_API_PODS_POD_DEFAULTS_H
 
-#include "kinds.h"
+#include "kinds/kinds.h"
 
 /* Adds the fields that `spec` lacks. */
 void pod_defaults_add(struct api *api, const char *namespace_name, json_t *spec);

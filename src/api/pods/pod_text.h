@@ -2,10 +2,10 @@
  * values, such as names, addresses and times. So one pod is rendered as a tree into a *pattern*,
  * which is its text with holes for those values, and the other pods fill the holes.
  * Pending Pod objects with the same spec similarly share everything after their metadata. */
-#ifndef SHOAL_API_KINDS_POD_TEXT_H
-#define SHOAL_API_KINDS_POD_TEXT_H
+#ifndef SHOAL_API_PODS_POD_TEXT_H
+#define SHOAL_API_PODS_POD_TEXT_H
 
-#include "kinds.h"
+#include "kinds/kinds.h"
 
 /* The state of one list. A zeroed struct is ready for use. */
 struct pod_texts {

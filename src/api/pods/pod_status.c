@@ -9,7 +9,7 @@
 #include "base/container_id.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "kinds.h"
+#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/qos.h"
 #include "model/pod/status.h"

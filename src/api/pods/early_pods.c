@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "kinds.h"
+#include "kinds/kinds.h"
 #include "watch/changes.h"
 
 #define PODS_MAX 256

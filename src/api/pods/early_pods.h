@@ -2,8 +2,8 @@
  * not order the two, and the pod would have no labels and no containers. Clients cannot tell a
  * hidden pod from one whose assignment is still on its way. After a few seconds, or beyond the size
  * limit, the pod is shown with what its assignment records. */
-#ifndef SHOAL_API_KINDS_EARLY_PODS_H
-#define SHOAL_API_KINDS_EARLY_PODS_H
+#ifndef SHOAL_API_PODS_EARLY_PODS_H
+#define SHOAL_API_PODS_EARLY_PODS_H
 
 #include "api_internal.h"
 
