@@ -27,20 +27,34 @@ jobs:
           persist-credentials: false
       - run: .ci/in-debian .ci/run
 
-  nightly:
+  parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(scripts/nightly --list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  nightly:
+    needs: parts
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, large, mutations, fuzz, kill, chaos, machines, operators, conformance, differential, tidy]
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The chaos test builds an older version from the history.
+          fetch-depth: 0 # The upgrade tests build the previous release from the history.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm, Go and actionlint.
       - run: .ci/in-debian scripts/nightly "$PART"
         env:
           PART: ${{ matrix.part }}
+      - if: always()
+        run: tail -n 1 tests/nightly/results.tsv >>"$GITHUB_STEP_SUMMARY"
