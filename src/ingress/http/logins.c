@@ -24,7 +24,7 @@ struct fingerprint {
     uint8_t bytes[SHA256_DIGEST_LENGTH];
 };
 
-struct group {
+struct login_group {
     uint64_t last_turn;
     uint32_t waiting_count;
 };
@@ -33,7 +33,7 @@ struct login {
     LIST_ENTRY(login) entry;
     struct password_attempt attempt;
     struct fingerprint fingerprint;
-    struct group *of_namespace, *of_address;
+    struct login_group *of_namespace, *of_address;
     void *user;
 };
 LIST_HEAD(login_list, login);
@@ -47,7 +47,7 @@ struct logins {
     bool is_busy;
     struct fingerprint current; /* What the worker is verifying. */
     uint64_t turns_count;
-    struct group namespaces[GROUPS_COUNT], addresses[GROUPS_COUNT];
+    struct login_group namespaces[GROUPS_COUNT], addresses[GROUPS_COUNT];
     struct fingerprint cache[CACHE_SETS][CACHE_WAYS]; /* Most recently used first. */
 };
 
@@ -156,10 +156,10 @@ struct login *logins_add(struct logins *logins, const struct password_attempt *a
     struct in6_addr address;
     memcpy(&address, ip, sizeof(address));
     uint64_t hash = hash64(namespace_name, strlen(namespace_name), logins->seed);
-    struct group *of_namespace = &logins->namespaces[hash % GROUPS_COUNT];
+    struct login_group *of_namespace = &logins->namespaces[hash % GROUPS_COUNT];
     /* An IPv6 /64 counts as one address. */
     hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&address) ? 16 : 8, hash);
-    struct group *of_address = &logins->addresses[hash % GROUPS_COUNT];
+    struct login_group *of_address = &logins->addresses[hash % GROUPS_COUNT];
     if (logins->waiting_count >= WAITING_MAX ||
         of_namespace->waiting_count >= NAMESPACE_WAITING_MAX ||
         of_address->waiting_count >= ADDRESS_WAITING_MAX)
