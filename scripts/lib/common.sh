@@ -64,11 +64,24 @@ quietly() {
     return "$status"
 }
 
+# _ninja_with_progress ARGUMENT...: runs ninja, and reports each tenth of a long build on descriptor 3.
+_ninja_with_progress() {
+    local line
+    local -i shown=0 percent start_s=$SECONDS
+    NINJA_STATUS='[%f/%t] ' ninja "$@" | while IFS= read -r line; do
+        say "$line"
+        [[ $line =~ ^\[([0-9]+)/([0-9]{3,})\] ]] || continue
+        percent=$((10 * BASH_REMATCH[1] / BASH_REMATCH[2] * 10))
+        ((percent == shown)) || say "    compiling: $percent% after $((SECONDS - start_s)) s" >&3
+        shown=$percent
+    done
+}
+
 # build_release [SETUP_OPTION...]: incrementally builds the static release binary, $SHOAL_BUILD_RELEASE/src/cmd/shoal.
 build_release() {
     if [[ ! -f $SHOAL_BUILD_RELEASE/build.ninja ]]; then
         quietly "$SHOAL_BUILD_RELEASE/setup.log" meson setup "$SHOAL_BUILD_RELEASE" "$SHOAL_ROOT" \
-            -Dstatic_exe=true --buildtype=release -Dstrip=true "$@"
+            -Dstatic_exe=true -Dcombine_sources=true --buildtype=release -Dstrip=true "$@"
     fi
-    quietly "$SHOAL_BUILD_RELEASE/ninja.log" ninja -C "$SHOAL_BUILD_RELEASE" src/cmd/shoal
+    quietly "$SHOAL_BUILD_RELEASE/ninja.log" _ninja_with_progress -C "$SHOAL_BUILD_RELEASE" src/cmd/shoal 3>&2
 }

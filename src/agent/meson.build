@@ -1,6 +1,6 @@
 agent_inc = include_directories('include')
 agent_lib = static_library('agent',
-  files(
+  combine ? units : files(
     'agent.c',
     'api_host.c',
     'health.c',

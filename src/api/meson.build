@@ -1,6 +1,6 @@
 api_inc = include_directories('include')
 api_lib = static_library('api',
-  files(
+  combine ? units : files(
     'admin/backup.c',
     'admin/bans.c',
     'admin/blobs.c',

@@ -1,7 +1,7 @@
 cli_inc = include_directories('include')
 cli_private_inc = include_directories('.') # For tests/cli.
 cli_lib = static_library('cli',
-  files(
+  combine ? units : files(
     'arguments.c',
     'cli.c',
     'command_hints.c',

@@ -1,6 +1,6 @@
 sim_inc = include_directories('include')
 sim_lib = static_library('sim',
-  files(
+  combine ? units : files(
     'events.c',
     'main.c',
     'shrink.c',

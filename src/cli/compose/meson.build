@@ -1,7 +1,7 @@
 compose_inc = include_directories('include')
 compose_private_inc = include_directories('.') # For tests/cli/compose.
 compose_lib = static_library('compose',
-  files(
+  combine ? units : files(
     'project.c',
     'source.c',
     'convert/binds.c',

@@ -1,6 +1,6 @@
 controllers_inc = include_directories('include')
 controllers_lib = static_library('controllers',
-  files(
+  combine ? units : files(
     'control.c',
     'admission/admitter.c',
     'admission/gates.c',

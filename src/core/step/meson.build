@@ -1,4 +1,4 @@
-step_lib = static_library('step', files(
+step_lib = static_library('step', combine ? units : files(
     'limits.c',
     'notify.c',
     'pod_objects.c',

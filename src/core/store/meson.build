@@ -1,6 +1,6 @@
 store_inc = include_directories('include')
 store_lib = static_library('store',
-  files(
+  combine ? units : files(
     'hlc.c',
     'limits.c',
     'store.c',

@@ -1,6 +1,6 @@
 build_inc = include_directories('include')
 build_lib = static_library('build',
-  files(
+  combine ? units : files(
     'apply.c',
     'apply_mounts.c',
     'apply_step.c',

@@ -1,6 +1,6 @@
 image_inc = include_directories('include')
 image_lib = static_library('image',
-  files(
+  combine ? units : files(
     'digest.c',
     'files.c',
     'namespace.c',

@@ -1,5 +1,5 @@
 network_inc = include_directories('include')
-network_lib = static_library('network', files(
+network_lib = static_library('network', combine ? units : files(
     'acd.c',
     'affinity_rules.c',
     'arp.c',

@@ -18,7 +18,8 @@ runtime_codecs = custom_target('runtime_codecs',
   depend_files: wire_generator_files)
 
 runtime_lib = static_library('runtime',
-  files(
+  pause_image, runtime_codecs,
+  combine ? units : files(
     'runtime.c',
     'cgroup/container.c',
     'cgroup/destroy.c',
@@ -124,7 +125,7 @@ runtime_lib = static_library('runtime',
     'storage/trash.c',
     'storage/volume_job.c',
     'storage/volumes.c',
-  ) + [pause_image, runtime_codecs],
+  ),
   c_args: gnu_source,
   include_directories: runtime_inc,
   dependencies: [base_dep, os_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, tls_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
