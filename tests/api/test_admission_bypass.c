@@ -270,6 +270,22 @@ START_TEST(an_autoscaler_cannot_wait_in_a_namespace_without_credentials)
 }
 END_TEST
 
+START_TEST(a_restore_does_not_give_an_autoscaler_a_privileged_target)
+{
+    send_as(tenant, "POST", AUTOSCALERS, AUTOSCALER("h", "3"), 201);
+    json_object_del(json_object_get(response.json, "metadata"), "resourceVersion");
+    json_object_del(json_object_get(response.json, "metadata"), "uid");
+    char *saved = json_dumps(response.json, 0);
+    send_as(tenant, "DELETE", AUTOSCALERS "/h", NULL, 200);
+    settle();
+    send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 201);
+    send_as(NULL, "POST", AUTOSCALERS, saved, 403);
+    send_as(NULL, "PUT", DEPLOYMENTS "/w", WORKLOAD("", SMALL), 200);
+    send_as(NULL, "POST", AUTOSCALERS, saved, 201);
+    free(saved);
+}
+END_TEST
+
 START_TEST(a_quota_counts_the_largest_autoscaler_of_a_target)
 {
     send_as(NULL, "POST", QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':{'pods':'2'}}}", 201);
@@ -314,6 +330,73 @@ START_TEST(an_idle_autoscaler_does_not_hide_a_decision_from_the_quota)
     send_as(tenant, "GET", DEPLOYMENTS "/w", NULL, 200);
     ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 3);
     send_as(tenant, "POST", PODS, "{'metadata':{'name':'p'}," SMALL "}", 403);
+}
+END_TEST
+
+/* ---- When and how often an administrator's pods run */
+
+#define CRONJOBS     "/apis/batch/v1/namespaces/default/cronjobs"
+#define STATEFULSETS "/apis/apps/v1/namespaces/default/statefulsets"
+#define DAEMONSETS   "/apis/apps/v1/namespaces/default/daemonsets"
+#define RUNS_ONCE    "'template':{" SPEC("%s'restartPolicy':'Never',", "10m") "}"
+#define JOB(fields)  "{'metadata':{'name':'w'},'spec':{" fields RUNS_ONCE "}}"
+#define CRONJOB(fields)                                                                            \
+    "{'metadata':{'name':'w'},'spec':{" fields                                                     \
+    "'schedule':'0 0 1 1 *','jobTemplate':{'spec':{" RUNS_ONCE "}}}}"
+#define RUNS_ALWAYS(fields) WORKLOAD(fields, SPEC("%s", "10m"))
+
+/* In `object`, %s stands for the privilege. */
+static const struct {
+    const char *collection, *object, *change;
+    bool only_stops;
+} timings[] = {
+    {JOBS, JOB("'suspend':true,"), "'suspend':false", false},
+    {JOBS, JOB("'suspend':true,"), "'suspend':null", false},
+    {JOBS, JOB(""), "'backoffLimit':99", false},
+    {JOBS, JOB("'activeDeadlineSeconds':60,"), "'activeDeadlineSeconds':null", false},
+    {JOBS, JOB(""), "'suspend':true", true},
+    {JOBS, JOB(""), "'parallelism':0", true},
+    {CRONJOBS, CRONJOB(""), "'schedule':'* * * * *'", false},
+    {CRONJOBS, CRONJOB("'suspend':true,"), "'schedule':'* * * * *'", false},
+    {CRONJOBS, CRONJOB("'suspend':true,"), "'suspend':false", false},
+    {CRONJOBS, CRONJOB("'concurrencyPolicy':'Forbid',"), "'concurrencyPolicy':'Allow'", false},
+    {CRONJOBS, CRONJOB(""), "'jobTemplate':{'spec':{'completions':50}}", false},
+    {CRONJOBS, CRONJOB(""), "'suspend':true", true},
+    {DEPLOYMENTS, RUNS_ALWAYS("'paused':true,"), "'paused':false", false},
+    {DEPLOYMENTS, RUNS_ALWAYS(""), "'strategy':{'rollingUpdate':{'maxSurge':9}}", false},
+    {DEPLOYMENTS, RUNS_ALWAYS(""), "'paused':true,'replicas':0", true},
+    {SETS, RUNS_ALWAYS(""), "'replicas':0", true},
+    {STATEFULSETS, RUNS_ALWAYS("'updateStrategy':{'type':'OnDelete'},"),
+     "'updateStrategy':{'type':'RollingUpdate'}", false},
+    {STATEFULSETS, RUNS_ALWAYS(""), "'replicas':0", true},
+    {DAEMONSETS, RUNS_ALWAYS("'updateStrategy':{'type':'OnDelete'},"),
+     "'updateStrategy':{'type':'RollingUpdate'}", false},
+};
+#define TIMINGS_COUNT ((int)(sizeof(timings) / sizeof(timings[0])))
+
+START_TEST(a_tenant_can_only_stop_a_privileged_workload)
+{
+    const bool is_privileged = _i % 2 == 0;
+    const char *object = timings[_i / 2].object, *gap = strstr(object, "%s");
+    char body[1024], url[256];
+    (void)snprintf(body, sizeof(body), "%.*s%s%s", (int)(gap - object), object,
+                   is_privileged ? "'hostPID':true," : "", gap + 2);
+    send_as(NULL, "POST", timings[_i / 2].collection, body, 201);
+    (void)snprintf(url, sizeof(url), "%s/w", timings[_i / 2].collection);
+    send_as(tenant, "PATCH", url, "{'metadata':{'labels':{'x':'y'}}}", 200);
+    (void)snprintf(body, sizeof(body), "{'spec':{%s}}", timings[_i / 2].change);
+    send_as(tenant, "PATCH", url, body, is_privileged && !timings[_i / 2].only_stops ? 403 : 200);
+}
+END_TEST
+
+START_TEST(a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name)
+{
+#define STEPS "'steps':[{'name':'s','template':{" SPEC("'hostPID':true,", "10m") "}}]"
+    send_as(NULL, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelineruns",
+            "{'metadata':{'name':'r'},'spec':{" STEPS "}}", 201);
+    (void)first_of(JOBS);
+    send_as(tenant, "POST", "/apis/shoal.dev/v1/namespaces/default/pipelines",
+            "{'metadata':{'name':'r'},'spec':{'schedule':'* * * * *'," STEPS "}}", 403);
 }
 END_TEST
 
@@ -899,6 +982,9 @@ int main(void)
     tcase_add_test(tcase, an_autoscaler_cannot_wait_in_a_namespace_without_credentials);
     tcase_add_test(tcase, a_token_review_names_the_namespace_of_a_credential);
     tcase_add_test(tcase, a_token_review_keeps_a_token_confined);
+    tcase_add_test(tcase, a_restore_does_not_give_an_autoscaler_a_privileged_target);
+    tcase_add_loop_test(tcase, a_tenant_can_only_stop_a_privileged_workload, 0, 2 * TIMINGS_COUNT);
+    tcase_add_test(tcase, a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name);
     tcase_add_test(tcase, a_quota_counts_the_largest_autoscaler_of_a_target);
     tcase_add_test(tcase, an_abandoned_decision_does_not_escape_the_quota);
     tcase_add_test(tcase, an_idle_autoscaler_does_not_hide_a_decision_from_the_quota);

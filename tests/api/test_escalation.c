@@ -130,6 +130,127 @@ START_TEST(tenants_cannot_use_an_account_with_rights_elsewhere)
 }
 END_TEST
 
+/* ---- later writers of a token Secret */
+
+#define SECRET_WITH(values)                                                                        \
+    "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"t\",\"annotations\":{"    \
+    "\"kubernetes.io/service-account.name\":\"robot\"}},"                                          \
+    "\"type\":\"kubernetes.io/service-account-token\"" values "}"
+#define MERGE "Content-Type: application/merge-patch+json\r\n"
+
+static const char *const spellings[] = {
+    SECRET_WITH(""),
+    SECRET_WITH(",\"data\":{\"token\":\"\"}"),
+    SECRET_WITH(",\"data\":{\"token\":\"\\n\"}"),
+    SECRET_WITH(",\"data\":{\"token\":\"AAAA\"}"),
+    SECRET_WITH(",\"stringData\":{\"token\":\"\"}"),
+    SECRET_WITH(",\"data\":{\"token\":\"AAAA\"},\"stringData\":{\"token\":\"\"}"),
+};
+#define SPELLINGS_COUNT ((int)(sizeof(spellings) / sizeof(spellings[0])))
+
+enum later_write { LABEL, REPLACE, APPLY, RESTORE, RESTORE_WITHOUT_DATA, LATER_WRITES_COUNT };
+
+static void write_as_administrator(enum later_write way)
+{
+    again("GET", SECRETS "/t", NULL, 200);
+    json_t *secret = json_deep_copy(response.json);
+    json_object_del(json_object_get(secret, "metadata"), "uid");
+    json_object_del(json_object_get(secret, "metadata"), "resourceVersion");
+    if (way == RESTORE_WITHOUT_DATA)
+        json_object_del(secret, "data");
+    char *text = json_dumps(secret, 0);
+    response_free(&response);
+    if (way == LABEL)
+        ask(&rig, "PATCH", SECRETS "/t", "application/merge-patch+json",
+            "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", &response);
+    else if (way == REPLACE)
+        ask(&rig, "PUT", SECRETS "/t", NULL, spellings[0], &response);
+    else if (way == APPLY)
+        ask(&rig, "PATCH", SECRETS "/t?fieldManager=m", "application/apply-patch+yaml",
+            spellings[0], &response);
+    else {
+        again("DELETE", SECRETS "/t", NULL, 200);
+        again("POST", SECRETS, text, 201);
+    }
+    ck_assert_int_eq(response.status / 100, 2);
+    free(text);
+    json_decref(secret);
+}
+
+/* Returns the status of a GET with the token that the tenant finds in the Secret. */
+static int use_secret(const char *url)
+{
+    struct buf decoded = BUF_INIT;
+    ck_assert_int_eq(as(tenant, "GET", SECRETS "/t", NULL), 200);
+    base64_decode(at(&response, "data.token"), &decoded);
+    int status = as(buf_text(&decoded)[0] != '\0' ? buf_text(&decoded) : "none", "GET", url, NULL);
+    buf_fini(&decoded);
+    return status;
+}
+
+START_TEST(no_spelling_of_a_secret_may_name_a_protected_account)
+{
+    again("POST", outside[0], BINDING("b", ROBOT, "cluster-admin"), 201);
+    ck_assert_int_eq(as(tenant, "POST", SECRETS, spellings[_i]), 403);
+}
+END_TEST
+
+/* The account becomes protected either before or after the administrator's first write. */
+START_TEST(a_later_writer_does_not_lend_its_rights_to_a_secret)
+{
+    const enum later_write way = (enum later_write)(_i / 2 % LATER_WRITES_COUNT);
+    ck_assert_int_eq(as(tenant, "POST", SECRETS, spellings[_i / 2 / LATER_WRITES_COUNT]), 201);
+    ck_assert_int_eq(
+        ask_as(&rig, tenant, MERGE, "PATCH", SECRETS "/t",
+               "{\"metadata\":{\"annotations\":{\"shoal.dev/written-by-tenant\":null}}}",
+               &response),
+        200);
+    if (_i % 2 == 0)
+        write_as_administrator(way);
+    again("POST", outside[0], BINDING("b", ROBOT, "cluster-admin"), 201);
+    ck_assert_int_ne(use_secret(ELSEWHERE), 200);
+    write_as_administrator(way);
+    ck_assert_int_eq(strstr(response.head, "gets no token") != NULL, way == RESTORE_WITHOUT_DATA);
+    write_as_administrator(LABEL);
+    ck_assert_int_ne(use_secret(ELSEWHERE), 200);
+}
+END_TEST
+
+START_TEST(a_restored_secret_gets_the_token_that_its_author_had)
+{
+    again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "view"), 201);
+    if (_i == 0) {
+        ck_assert_int_eq(as(tenant, "POST", SECRETS, TOKEN_SECRET), 201);
+    } else {
+        again("POST", outside[0], BINDING("b", ROBOT, "view"), 201);
+        again("POST", SECRETS, TOKEN_SECRET, 201);
+    }
+    ck_assert_int_eq(ask_as(&rig, tenant, MERGE, "PATCH", SECRETS "/t",
+                            "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", &response),
+                     200);
+    write_as_administrator(RESTORE_WITHOUT_DATA);
+    ck_assert_int_eq(use_secret(_i == 0 ? PODS : ELSEWHERE), 200);
+}
+END_TEST
+
+START_TEST(a_tenant_cannot_point_a_secret_at_a_protected_account)
+{
+    again("POST", SECRETS, TOKEN_SECRET, 201);
+    again("POST", outside[0],
+          BINDING("b", "{\"kind\":\"ServiceAccount\",\"name\":\"later\",\"namespace\":\"default\"}",
+                  "view"),
+          201);
+    ck_assert_int_eq(
+        ask_as(
+            &rig, tenant, MERGE, "PATCH", SECRETS "/t",
+            "{\"metadata\":{\"annotations\":{\"kubernetes.io/service-account.name\":\"later\"}}}",
+            &response),
+        403);
+}
+END_TEST
+
+/* ---- other privileges */
+
 START_TEST(a_tenant_cannot_exec_into_a_privileged_pod)
 {
     again("POST", PODS, POD("root", "\"hostPID\":true,"), 201);
@@ -345,6 +466,12 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_later_binding_applies_only_in_the_namespace, 0, 3);
     tcase_add_loop_test(tcase, tenants_cannot_use_an_account_with_rights_elsewhere, 0, 2);
+    tcase_add_loop_test(tcase, no_spelling_of_a_secret_may_name_a_protected_account, 0,
+                        SPELLINGS_COUNT);
+    tcase_add_loop_test(tcase, a_later_writer_does_not_lend_its_rights_to_a_secret, 0,
+                        2 * LATER_WRITES_COUNT * SPELLINGS_COUNT);
+    tcase_add_loop_test(tcase, a_restored_secret_gets_the_token_that_its_author_had, 0, 2);
+    tcase_add_test(tcase, a_tenant_cannot_point_a_secret_at_a_protected_account);
     tcase_add_test(tcase, a_tenant_cannot_exec_into_a_privileged_pod);
     tcase_add_test(tcase, a_tenant_cannot_take_the_default_credential_name);
     tcase_add_test(tcase, a_tenant_cannot_pin_an_image_manually);

@@ -47,6 +47,9 @@ void access_format(const struct access_user *user, struct buf *text);
 
 /* ---- escalation.c, delegation.c: privilege escalation checks. A failed check sends the error
  * response. */
+/* Marks an object that a user other than a cluster administrator has written, so that later writers
+ * and controllers do not act on it with their own rights. */
+#define ESCALATION_BY_TENANT "shoal.dev/written-by-tenant"
 /* Checks that the user would gain no permissions by running a pod as the service account or by
  * getting its token. */
 bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,

@@ -187,7 +187,7 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                   .initial_status = empty_status,
                                   .restricts_namespace = true},
     [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose, .restricts_namespace = true},
-    [MODEL_KIND_SECRET] = {.choose = secret_choose},
+    [MODEL_KIND_SECRET] = {.grant = secret_grant},
     [MODEL_KIND_SERVICE] = {.status = service_status,
                             .diagnose = service_diagnose,
                             .enrich = service_enrich,

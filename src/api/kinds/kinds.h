@@ -126,9 +126,14 @@ struct api_kind {
     void (*enrich)(struct api *api, const struct core_object *object, json_t *json);
     bool enriches_only_implicit; /* `enrich` changes only objects with the implicit name. */
     /* Optional. Fills in server-assigned values before the document is validated. Sends an error
-     * response and returns false on failure. */
+     * response and returns false on failure. It must not check privileges, because validation
+     * still changes the document. */
     bool (*choose)(struct api_connection *connection, const struct resource_path *path,
                    json_t *json);
+    /* Optional. Adds credentials to the validated object. Sends an error response and returns
+     * false on denial. */
+    bool (*grant)(struct api_connection *connection, const struct resource_path *path,
+                  struct model_object *object);
     /* Optional. Sets server-assigned values that depend on the validated object. */
     void (*finish)(struct api *api, struct model_object *object);
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
@@ -203,8 +208,8 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
 bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision);
 
 /* ---- secrets.c: hooks for `struct api_kind` */
-bool secret_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json);
+bool secret_grant(struct api_connection *connection, const struct resource_path *path,
+                  struct model_object *object);
 /* Returns false if the token is bound to a Secret that no longer exists. */
 bool secret_holds_token(struct api *api, const json_t *claims);
 

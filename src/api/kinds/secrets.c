@@ -1,15 +1,19 @@
 /* Secrets of type kubernetes.io/service-account-token. The node that receives the write adds a
- * token for the named account, for use outside the cluster. */
+ * token for the named account, for use outside the cluster. The token never has more rights than
+ * the user who chose the account could have had (docs/adr/0142). */
 #include <string.h>
 
 #include "api/host/keys.h"
 #include "api/host/node.h"
+#include "api/tenants.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 
 #define TYPE       "kubernetes.io/service-account-token"
 #define ANNOTATION "kubernetes.io/service-account.name"
@@ -33,16 +37,14 @@ static void put(json_t *data, const char *key, const char *text)
 
 /* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
  * failure. */
-static bool create_token(struct api_connection *connection, const char *namespace_name,
-                         const json_t *secret, const json_t *account, json_t *data)
+static bool create_token(struct api_connection *connection, const json_t *secret,
+                         const json_t *account, bool confined, json_t *data)
 {
+    const char *namespace_name = field_text(secret, "metadata.namespace");
     const struct api_host *host = &connection->api->host;
     struct wire_ring_key key;
     struct buf token = BUF_INIT, authority = BUF_INIT;
     uint64_t now_wall_s = connection->request.arrived_wall_ms / 1000;
-    if (!escalation_allows_account(connection, namespace_name, account_of(secret)))
-        return false;
-    bool confined = escalation_confines_token(connection, namespace_name, account_of(secret));
     if (!host->node->authority(host->context, &authority) ||
         !host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
         buf_fini(&authority);
@@ -68,44 +70,33 @@ static bool create_token(struct api_connection *connection, const char *namespac
     return true;
 }
 
-/* Keeps the token from an earlier write of the same Secret. */
-static bool keep_token(struct api *api, const char *namespace_name, const json_t *secret,
-                       json_t *data)
+/* Adds a new token to `data`, unless the Secret comes from a tenant who could not get one now.
+ * Sends an error response and returns false on failure. */
+static bool add_token(struct api_connection *connection, const json_t *secret, bool is_of_tenant,
+                      json_t *data)
 {
-    json_t *before =
-        object_find(api, &(struct resource_path){.kind = &model_kind_secret,
-                                                 .namespace_name = namespace_name,
-                                                 .name = field_text(secret, "metadata.name")});
-    bool same = field_text(before, "data.token")[0] != '\0' &&
-                strcmp(account_of(before), account_of(secret)) == 0;
-    if (same)
-        (void)json_object_update_missing(data, json_object_get(before, "data"));
-    json_decref(before);
-    return same;
-}
-
-bool secret_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json)
-{
-    struct api *api = connection->api;
-    const char *namespace_name = path->namespace_name[0] != '\0'
-                                     ? path->namespace_name
-                                     : field_text(json, "metadata.namespace");
-    json_t *data = json_object_get(json, "data");
-    if (strcmp(field_text(json, "type"), TYPE) != 0 || account_of(json)[0] == '\0' ||
-        field_text(json, "metadata.name")[0] == '\0' || field_text(data, "token")[0] != '\0')
+    const char *namespace_name = field_text(secret, "metadata.namespace");
+    const char *name = account_of(secret);
+    if (is_of_tenant && api_protects_account(connection->api, namespace_name, name)) {
+        struct buf text = BUF_INIT;
+        buf_printf(&text,
+                   "Secret %s/%s gets no token: service account \"%s\" is protected, and no "
+                   "cluster administrator chose it; delete the Secret, and create it without the "
+                   "annotation " ESCALATION_BY_TENANT,
+                   namespace_name, field_text(secret, "metadata.name"), name);
+        respond_warning(connection, buf_text(&text));
+        buf_fini(&text);
         return true;
-    if (!json_is_object(data)) {
-        data = json_object();
-        (void)json_object_set_new(json, "data", data);
     }
-    if (keep_token(api, namespace_name, json, data))
-        return true;
-    json_t *account = serviceaccounts_find(api, namespace_name, account_of(json));
+    if (!escalation_allows_account(connection, namespace_name, name))
+        return false;
+    json_t *account = serviceaccounts_find(connection->api, namespace_name, name);
     const char *dry_run = request_query(&connection->request, "dryRun");
     bool good = account != NULL;
     if (good)
-        good = create_token(connection, namespace_name, json, account, data);
+        good = create_token(
+            connection, secret, account,
+            is_of_tenant || escalation_confines_token(connection, namespace_name, name), data);
     else if (dry_run != NULL && dry_run[0] != '\0')
         /* Allow a missing account in a dry run, because the same manifest may create it. */
         good = true;
@@ -113,8 +104,74 @@ bool secret_choose(struct api_connection *connection, const struct resource_path
         respond_failure(connection, 422, "Invalid", NULL,
                         "metadata.annotations[" ANNOTATION
                         "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
-                        account_of(json), namespace_name);
+                        name, namespace_name);
     json_decref(account);
+    return good;
+}
+
+static bool has_tenant_mark(const json_t *secret)
+{
+    return json_object_get(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT) != NULL;
+}
+
+/* Adds the token and the mark of a tenant. `before` is the stored Secret if it names the same
+ * account. Otherwise the writer chooses the account, which needs the right to use it even if the
+ * Secret has a token, because a restore replaces that. */
+static bool complete_secret(struct api_connection *connection, const json_t *before, json_t *secret)
+{
+    const bool is_of_tenant = has_tenant_mark(secret) || has_tenant_mark(before);
+    if (before == NULL &&
+        !escalation_allows_account(connection, field_text(secret, "metadata.namespace"),
+                                   account_of(secret)))
+        return false;
+    if (is_of_tenant || (before == NULL && !access_is_owner(&connection->user)))
+        (void)json_object_set_new(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT,
+                                  json_string("true"));
+    if (field_text(secret, "data.token")[0] != '\0')
+        return true;
+    if (json_object_get(secret, "data") == NULL)
+        (void)json_object_set_new(secret, "data", json_object());
+    json_t *data = json_object_get(secret, "data");
+    (void)json_object_del(data, "token");
+    if (field_text(before, "data.token")[0] == '\0')
+        return add_token(connection, secret, is_of_tenant, data);
+    (void)json_object_update_missing(data, json_object_get(before, "data"));
+    return true;
+}
+
+/* Validates the Secret again, because the additions count toward its limits. */
+static bool reload_secret(struct api_connection *connection, json_t *secret,
+                          struct model_object *object)
+{
+    struct model_object completed;
+    struct model_issues issues;
+    const bool is_valid = model_load_json(secret, NULL, &completed, &issues) == 0;
+    if (is_valid) {
+        model_object_fini(object);
+        *object = completed;
+    } else {
+        respond_issues(connection, 422, "Invalid", &issues);
+    }
+    model_issues_fini(&issues);
+    return is_valid;
+}
+
+bool secret_grant(struct api_connection *connection, const struct resource_path *path,
+                  struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    char type[sizeof(TYPE)];
+    if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || strcmp(type, TYPE) != 0)
+        return true;
+    json_t *secret = model_body_parse(body);
+    json_t *before = path->name != NULL ? object_find(connection->api, path) : NULL;
+    const bool has_same_account = strcmp(field_text(before, "type"), TYPE) == 0 &&
+                                  strcmp(account_of(before), account_of(secret)) == 0;
+    const bool good = account_of(secret)[0] == '\0' ||
+                      (complete_secret(connection, has_same_account ? before : NULL, secret) &&
+                       reload_secret(connection, secret, object));
+    json_decref(before);
+    json_decref(secret);
     return good;
 }
 

@@ -127,11 +127,38 @@ static bool creates_no_pods(const struct model_kind_info *info, struct bytes bef
     bool none = model_workload_decode(after, &next, &ignored) == 0;
     if (none) {
         none = next.replicas <= old.replicas && next.first_ordinal == old.first_ordinal &&
-               next.run.parallelism <= old.run.parallelism;
+               next.run.parallelism <= old.run.parallelism &&
+               (next.run.suspended || !old.run.suspended);
         model_workload_fini(&next);
     }
     model_workload_fini(&old);
     return none;
+}
+
+/* Returns true if a change that `creates_no_pods` does not affect when or how often pods run
+ * either, other than by stopping them. Any field that is not listed here counts as doing so. */
+static bool only_stops_pods(struct bytes before, struct bytes after)
+{
+    static const char *const counts[] = {"replicas", "parallelism"};
+    static const char *const switches[] = {"suspend", "paused"};
+    if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
+        return true;
+    json_t *old = slice_parse(slice_member(before, "spec"));
+    json_t *next = slice_parse(slice_member(after, "spec"));
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+        (void)json_object_del(old, counts[i]);
+        (void)json_object_del(next, counts[i]);
+    }
+    for (size_t i = 0; i < sizeof(switches) / sizeof(switches[0]); i++)
+        if (json_is_true(json_object_get(next, switches[i])) ||
+            !json_is_true(json_object_get(old, switches[i]))) {
+            (void)json_object_del(old, switches[i]);
+            (void)json_object_del(next, switches[i]);
+        }
+    const bool is_same = json_equal(old, next);
+    json_decref(old);
+    json_decref(next);
+    return is_same;
 }
 
 /* ---- Changes to a namespace's Pod Security level */
@@ -266,9 +293,14 @@ static bool values_are_supported(struct api_connection *connection,
 }
 
 /* Admits each embedded Job as if the user had written it. Sends an error response and returns false
- * on denial. */
-static bool jobs_are_allowed(struct api_connection *connection, const struct model_object *object)
+ * on denial. A stored Job of the same name is no exemption for a new spec, which runs it again. */
+static bool jobs_are_allowed(struct api_connection *connection, const char *owner_key,
+                             const struct model_object *object)
 {
+    const struct bytes before = object_body(connection->api, owner_key);
+    const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
+    const bool is_same = before.size_bytes > 0 &&
+                         slice_equal(slice_member(before, "spec"), slice_member(after, "spec"));
     json_t *json = model_stored_parse(object->canonical, object->size_bytes);
     json_t *jobs = model_kind_info(object->key.kind)->jobs(json);
     bool allowed = true;
@@ -277,7 +309,9 @@ static bool jobs_are_allowed(struct api_connection *connection, const struct mod
         struct model_object job;
         struct model_issues issues;
         if (model_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
-            allowed = admission_allows(connection, model_key_format(&job.key, key), &job);
+            (void)model_key_format(&job.key, key);
+            allowed = is_same ? admission_allows(connection, key, &job)
+                              : admission_allows_usage(connection, key, &job);
             model_object_fini(&job);
         } else { /* Reject a Job that cannot be checked. */
             respond_issues(connection, 422, "Invalid", &issues);
@@ -329,7 +363,7 @@ bool admission_allows_usage(struct api_connection *connection, const char *key,
     if (!values_are_supported(connection, object) || !exposure_allows(connection, key, object))
         return false;
     if (info->jobs != NULL)
-        return jobs_are_allowed(connection, object);
+        return jobs_are_allowed(connection, key, object);
     if (info->pod_keys == NULL)
         return true;
     if (!admission_allows_privileges(connection, object) ||
@@ -362,6 +396,9 @@ bool admission_allows(struct api_connection *connection, const char *key,
     bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after);
     if (!changes_pods && info->standalone)
         return escalation_allows_metadata(connection, &object->key, before, after);
+    if (!changes_pods && !only_stops_pods(before, after) &&
+        !escalation_allows_pods(connection, &object->key, after))
+        return false;
     return (!changes_pods || admission_allows_usage(connection, key, object)) &&
            later_pods_allow(connection, key, object, changes_pods);
 }

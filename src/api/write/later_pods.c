@@ -147,6 +147,24 @@ static bool custom_target_is_allowed(struct api_connection *connection, const ch
     return allowed;
 }
 
+/* Rejects a tenant's autoscaler that an administrator creates again, as a restore does, for a
+ * target that the tenant may not scale. */
+static bool author_may_scale(struct api_connection *connection,
+                             const struct model_object *autoscaler,
+                             const struct model_object *target)
+{
+    if (!access_is_owner(&connection->user) ||
+        !is_annotated(body_of(autoscaler), ESCALATION_BY_TENANT, "true") ||
+        !escalation_excludes_tenants(connection->api, &target->key, body_of(target)))
+        return true;
+    respond_failure(
+        connection, 403, "Forbidden", NULL,
+        "horizontalpodautoscalers \"%s\" is forbidden: a user who may not scale %s has "
+        "written it; review it, and create it without the annotation " ESCALATION_BY_TENANT,
+        autoscaler->key.name, target->key.name);
+    return false;
+}
+
 /* Admits an autoscaler as if the user had scaled its target up. */
 static bool target_is_allowed(struct api_connection *connection, const char *key,
                               const struct model_object *autoscaler)
@@ -172,7 +190,8 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
             continue;
         target.canonical = mem_strndup((const char *)body.data, body.size_bytes);
         target.size_bytes = body.size_bytes;
-        allowed = admission_allows_usage(connection, text, &target) &&
+        allowed = (before != NULL || author_may_scale(connection, autoscaler, &target)) &&
+                  admission_allows_usage(connection, text, &target) &&
                   rollbacks_are_allowed(connection, text, &target, true);
         mem_free(target.canonical);
     }
@@ -181,9 +200,7 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
     return allowed;
 }
 
-/* Its writer cannot remove this annotation, because every write sets it again. */
-#define ANNOTATION_BY_TENANT "shoal.dev/written-by-tenant"
-
+/* A tenant cannot remove the annotation, because each of its writes sets it again. */
 bool autoscaler_choose(struct api_connection *connection, const struct resource_path *path,
                        json_t *json)
 {
@@ -194,7 +211,7 @@ bool autoscaler_choose(struct api_connection *connection, const struct resource_
         return true;
     if (annotations == NULL || json_is_null(annotations))
         (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(metadata, "annotations"), ANNOTATION_BY_TENANT,
+    (void)json_object_set_new(json_object_get(metadata, "annotations"), ESCALATION_BY_TENANT,
                               json_string("true"));
     return true;
 }
@@ -202,7 +219,7 @@ bool autoscaler_choose(struct api_connection *connection, const struct resource_
 static bool find_marked(void *context, const struct core_object *autoscaler)
 {
     bool *found = context;
-    *found = is_annotated(autoscaler->body, ANNOTATION_BY_TENANT, "true");
+    *found = is_annotated(autoscaler->body, ESCALATION_BY_TENANT, "true");
     return !*found;
 }
 

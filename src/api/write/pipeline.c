@@ -95,6 +95,13 @@ static enum stage_result default_and_validate(struct write *write)
 
 /* ---- Stages that change the validated object */
 
+static enum stage_result grant_credentials(struct write *write)
+{
+    const struct api_kind *kind = api_kind(write->path->kind);
+    return done_if(kind->grant == NULL ||
+                   kind->grant(write->connection, write->path, &write->object));
+}
+
 static enum stage_result record_update_managers(struct write *write)
 {
     return done_if(write->mutated != NULL ||
@@ -255,6 +262,7 @@ static const struct {
     {complete_deletion, WRITE_UPDATE},
     {keep_request, WRITE_UPDATE | WRITE_BINDING},
     {default_and_validate, ANY_SOURCE},
+    {grant_credentials, WHOLE_OBJECT},
     {record_update_managers, WRITE_UPDATE | WRITE_BINDING},
     {record_apply_managers, WRITE_APPLY},
     {keep_managers_from_before_mutation, WHOLE_OBJECT},

@@ -233,6 +233,8 @@ static const struct known table[] = {
     {PREFIX "slot", NUMBER},
     {PREFIX "idle-replicas", NUMBER},
     {PREFIX "adopted", FLAG},
+    {PREFIX "written-by-tenant", FLAG},
+    {.name = PREFIX "pending-owners"},
     {PREFIX "compose-bind", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
     /* `model_check_volume_policy` checks the values of these. */
