@@ -53,6 +53,14 @@ static bool count_object(void *context, const struct core_object *object)
     return ++remaining->total_count < COUNTED_MAX;
 }
 
+static bool count_pod(void *context, const struct wire_assignment *assignment)
+{
+    size_t *count = context;
+    *count += assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+              assignment->state != WIRE_ASSIGNMENT_STATE_FAILED;
+    return *count < COUNTED_MAX;
+}
+
 static void describe_remaining(struct api *api, const char *name, struct buf *objects,
                                struct buf *finalizers)
 {
@@ -61,12 +69,16 @@ static void describe_remaining(struct api *api, const char *name, struct buf *ob
     const char *finalizer = NULL;
     json_t *count = NULL;
     const struct model_kind_info *kind = NULL;
+    size_t pods_count = 0; /* Most pods have no stored object, and none keeps it while it stops. */
+    core_each_assignment_by_name(api->host.core, name, NULL, count_pod, &pods_count);
     for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
         remaining.count = 0;
         if (kind->namespaced && kind->writable &&
             (kind->custom == NULL || kind->custom == kind->custom->definition->storage))
             core_each_object(api->host.core, model_key_prefix(kind, name, prefix), count_object,
                              &remaining);
+        if (kind->standalone && remaining.count < pods_count)
+            remaining.count = pods_count;
         if (remaining.count > 0)
             buf_printf(objects, "%s%zu %s",
                        objects->size_bytes > 0 ? ", " : "objects remain: ", remaining.count,

@@ -245,6 +245,36 @@ START_TEST(a_namespace_waits_for_the_finalizers_of_its_objects)
 }
 END_TEST
 
+/* In turn, each peer runs the pod and then dies. It may be the coordinator of any object. */
+START_TEST(a_namespace_waits_for_a_stopping_pod_until_its_node_dies)
+{
+    const size_t host = (size_t)_i, other = (host + 1) % 3;
+    c.pods_run = c.pods_linger = true;
+    fill(0);
+    put(0, "daemonsets.apps/lab/d",
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"DaemonSet\",\"metadata\":{\"name\":\"d\","
+        "\"namespace\":\"lab\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+        "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\"}]}}}}");
+    cluster_run(&c, 5000);
+    ck_assert_uint_eq(c.peers[host].pods_count, 1);
+    delete (other, NAMESPACE);
+    cluster_run(&c, 5000);
+    for (size_t i = 0; i < 3; i++) {
+        struct event event = {.kind = EVENT_POD_STATUS,
+                              .pod.state = WIRE_ASSIGNMENT_STATE_RELEASED};
+        memcpy(event.pod.pod_uid, c.peers[i].pods[0].uid, sizeof(event.pod.pod_uid));
+        if (i != host)
+            cluster_step(&c, i, &event);
+    }
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(contents(other), MANY);
+    cluster_kill(&c, host);
+    cluster_run(&c, 40000);
+    ck_assert(contents(other) == 0 && !cluster_has(&c, other, NAMESPACE));
+}
+END_TEST
+
 START_TEST(a_node_that_finishes_a_deletion_late_spares_the_recreated_namespace)
 {
     static const char kept[] = "configmaps/lab/kept", pvc[] = "persistentvolumeclaims/lab/new";
@@ -1144,6 +1174,7 @@ int main(void)
     tcase_add_test(tcase, later_status_writes_do_not_undo_an_edit_and_leave_no_history);
     tcase_add_test(tcase, a_status_written_during_the_deletion_of_its_object_is_deleted);
     tcase_add_test(tcase, a_status_whose_object_has_not_arrived_is_kept);
+    tcase_add_loop_test(tcase, a_namespace_waits_for_a_stopping_pod_until_its_node_dies, 0, 3);
     tcase_add_test(tcase, a_namespace_waits_for_the_finalizers_of_its_objects);
     tcase_add_test(tcase, a_node_that_finishes_a_deletion_late_spares_the_recreated_namespace);
     tcase_add_loop_test(tcase, a_client_that_finalizes_late_spares_the_recreated_namespace, 0, 4);

@@ -318,6 +318,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (is_deleting_in_foreground(view->object))
         return end_dependents(view, writer);
     if (owners_of(view) == OWNERS_DELETED || namespaces_has_lost(view) || has_lost_mark(view)) {
+        boot_ms_t retry_boot_ms = BOOT_MS_NEVER;
+        if (!has_lost_mark(view) && namespaces_defer_deletion(view, &retry_boot_ms))
+            return retry_boot_ms;
         object_delete(writer, view->object->key);
         return BOOT_MS_NEVER;
     }

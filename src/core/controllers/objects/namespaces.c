@@ -1,5 +1,6 @@
 #include "namespaces.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "custom_objects.h"
@@ -77,48 +78,131 @@ bool namespaces_has_lost(const struct object_view *view)
            (is_older || !hlc_is_future(deleted_wall_ms, view->now.wall_ms));
 }
 
-struct search {
-    const struct store *store;
-    const struct store_object *namespace;
-    bool found;
+/* ---- Pods go first (docs/adr/0143) */
+
+static bool runs_pods(const struct model_kind_info *kind)
+{
+    return kind->pod_keys != NULL || kind->jobs != NULL;
+}
+
+static bool isolates_pods(const struct model_kind_info *kind)
+{
+    static const bool kinds[MODEL_KINDS_COUNT] = {[MODEL_KIND_NETWORKPOLICY] = true};
+    return kinds[kind->kind];
+}
+
+static bool waits_for(const struct model_kind_info *kind, enum namespace_pods pods)
+{
+    return pods == NAMESPACE_PODS_STOPPING ? !runs_pods(kind)
+                                           : pods == NAMESPACE_PODS_KEPT && isolates_pods(kind);
+}
+
+struct pod_search {
+    const struct object_view *view;
+    enum namespace_pods pods;
 };
 
-static bool find_object(void *context, const struct store_object *object)
+/* Finds a workload that has yet to be deleted, or a Pod that its finalizers keep. */
+static bool find_pod_source(void *context, const struct store_object *object)
 {
-    struct search *search = context;
-    search->found = search->found || deletes(search->store, search->namespace, object) ||
-                    model_deletion_of(object->body).marked;
-    return !search->found;
+    struct pod_search *search = context;
+    const struct object_view view = {
+        .object = object, .store = search->view->store, .now = search->view->now};
+    if (model_deletion_of(object->body).marked ? model_key_kind(object->key)->standalone
+                                               : namespaces_has_lost(&view))
+        search->pods = NAMESPACE_PODS_STOPPING;
+    return search->pods != NAMESPACE_PODS_STOPPING;
 }
 
 /* Finds a pod of a deleted workload that has not stopped. A pod on an unreachable node does not
  * count, because that node may never return. */
 static bool find_pod(void *context, const struct wire_assignment *assignment)
 {
-    struct search *search = context;
-    search->found =
-        assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
-        assignment->state != WIRE_ASSIGNMENT_STATE_FAILED &&
-        store_object_by_uid(search->store, assignment->slot.workload_uid) == NULL &&
-        !store_assignment_is_awaited(search->store, assignment->node, assignment->pod_uid);
-    return !search->found;
+    struct pod_search *search = context;
+    const struct store *store = search->view->store;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+        store_assignment_is_awaited(store, assignment->node, assignment->pod_uid))
+        return true;
+    const struct store_object *workload = store_object_by_uid(store, assignment->slot.workload_uid);
+    if (workload == NULL)
+        search->pods = NAMESPACE_PODS_STOPPING;
+    else if (model_deletion_of(workload->body).marked)
+        search->pods = model_deletion_of(workload->body).foreground ? NAMESPACE_PODS_STOPPING
+                                                                    : NAMESPACE_PODS_KEPT;
+    return search->pods != NAMESPACE_PODS_STOPPING;
 }
 
-static bool has_contents(const struct object_view *view, const char *name)
+static enum namespace_pods find_pods(const struct object_view *view, const char *name)
 {
-    struct search search = {.store = view->store, .namespace = view->object};
+    struct pod_search search = {.view = view, .pods = NAMESPACE_PODS_NONE};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    for (int kind = 0; kind < MODEL_KINDS_COUNT && !search.found; kind++) {
+    for (int kind = 0; kind < MODEL_KINDS_COUNT && search.pods == NAMESPACE_PODS_NONE; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (info->namespaced && info->writable)
-            store_each_object(view->store, model_key_prefix(info, name, prefix), find_object,
+        if (runs_pods(info))
+            store_each_object(view->store, model_key_prefix(info, name, prefix), find_pod_source,
                               &search);
     }
-    if (!search.found)
-        custom_objects_each_in(view->store, name, find_object, &search);
-    if (!search.found)
+    if (search.pods == NAMESPACE_PODS_NONE)
         store_each_assignment_by_name(view->store, name, NULL, find_pod, &search);
-    return search.found;
+    return search.pods;
+}
+
+bool namespaces_defer_deletion(const struct object_view *view, boot_ms_t *ret_retry_boot_ms)
+{
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    struct namespace_survey *survey = view->survey;
+    struct model_key key, namespace;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (kind == NULL || !kind->writable || runs_pods(kind) ||
+        !model_key_parse(view->object->key, &key) ||
+        !model_key_set(&namespace, MODEL_KIND_NAMESPACE, "", key.namespace_name))
+        return false;
+    const struct store_object *current =
+        store_object(view->store, model_key_format(&namespace, text));
+    if (current != NULL ? !model_deletion_of(current->body).marked
+                        : !isolates_pods(kind) || store_last_deletion(view->store, text) == 0)
+        return false;
+    if (strcmp(survey->name, key.namespace_name) != 0) {
+        (void)snprintf(survey->name, sizeof(survey->name), "%s", key.namespace_name);
+        survey->pods = find_pods(view, key.namespace_name);
+    }
+    *ret_retry_boot_ms = current != NULL ? BOOT_MS_NEVER : view->now.boot_ms + RECHECK_MS_MAX;
+    return waits_for(kind, survey->pods);
+}
+
+/* ---- The controller */
+
+struct search {
+    const struct store *store;
+    const struct store_object *namespace;
+    enum namespace_pods pods;
+    bool found;
+    bool can_delete; /* One of the objects has no reason to stay. */
+};
+
+static bool find_object(void *context, const struct store_object *object)
+{
+    struct search *search = context;
+    const bool is_marked = model_deletion_of(object->body).marked;
+    if (!is_marked && !deletes(search->store, search->namespace, object))
+        return true;
+    search->found = true;
+    search->can_delete |= !is_marked && !waits_for(model_key_kind(object->key), search->pods);
+    return !search->can_delete;
+}
+
+static void find_contents(struct search *search, const char *name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->can_delete; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->namespaced && info->writable)
+            store_each_object(search->store, model_key_prefix(info, name, prefix), find_object,
+                              search);
+    }
+    if (!search->can_delete)
+        custom_objects_each_in(search->store, name, find_object, search);
 }
 
 static boot_ms_t recheck_delay_ms(const struct object_view *view)
@@ -142,17 +226,21 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct buf body = BUF_INIT;
-    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
-    if (!model_key_parse(view->object->key, &key) ||
-        !model_namespace_release(view->object->body, &body))
+    if (!model_key_parse(view->object->key, &key))
         return BOOT_MS_NEVER;
-    if (has_contents(view, key.name))
-        next_boot_ms = view->now.boot_ms + recheck_delay_ms(view);
-    else
+    struct search search = {
+        .store = view->store, .namespace = view->object, .pods = find_pods(view, key.name)};
+    if (search.pods != NAMESPACE_PODS_STOPPING)
+        find_contents(&search, key.name);
+    if (search.can_delete)
+        object_queue_contents(writer);
+    if (search.found || search.pods != NAMESPACE_PODS_NONE)
+        return view->now.boot_ms + recheck_delay_ms(view);
+    if (model_namespace_release(view->object->body, &body))
         object_submit(writer, &(struct control_write){.key = model_key_format(&key, text),
                                                       .body = {body.data, body.size_bytes}});
     buf_fini(&body);
-    return next_boot_ms;
+    return BOOT_MS_NEVER;
 }
 
 const struct object_controller object_controller_namespaces = {.concerns = concerns,

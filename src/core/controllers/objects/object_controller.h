@@ -17,6 +17,7 @@
 
 /* `struct object_view` is the object being reconciled. It is valid until the first write. */
 struct autoscalers;
+struct namespace_survey;
 struct object_view {
     const struct store_object *object; /* The current version. */
     const struct store *store;
@@ -28,6 +29,7 @@ struct object_view {
     struct autoscalers *autoscalers; /* This node's autoscaler data (autoscaling/usage_cache.h). */
     /* The workload's assignments; NULL for per-node workloads and other objects. */
     const struct workload_view *workload;
+    struct namespace_survey *survey; /* See namespaces.h; NULL whenever `control` is. */
 };
 
 /* The handle through which a controller writes. Owned by the work queue. */
@@ -55,6 +57,8 @@ void object_track(const struct object_writer *writer);
 /* Submits a write unchanged. The controller runs again if the write fails. */
 void object_submit(const struct object_writer *writer, const struct control_write *write);
 void object_delete(const struct object_writer *writer, const char *key);
+/* Queues the objects in the Namespace being reconciled, without waiting for their coordinators. */
+void object_queue_contents(const struct object_writer *writer);
 /* Deletes the object being reconciled, because its time to live is over. */
 void object_expire(const struct object_writer *writer);
 /* Writes a new version of an existing object, whoever created it. Takes ownership of `document`,

@@ -553,6 +553,14 @@ void object_delete(const struct object_writer *writer, const char *key)
     object_submit(writer, &(struct control_write){.key = key});
 }
 
+void object_queue_contents(const struct object_writer *writer)
+{
+    const struct reconcile_context *ctx = writer->ctx;
+    struct marking marking = {
+        .control = ctx->control, .store = ctx->view->store, .now = ctx->view->now, .here = true};
+    mark_contents(&marking, writer->key.name);
+}
+
 void object_expire(const struct object_writer *writer)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -701,7 +709,8 @@ static void release_spec(const struct reconcile_context *ctx, const uint8_t uid[
         workload_release_spec(ctx->control, workload);
 }
 
-static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key)
+static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
+                           struct namespace_survey *survey)
 {
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
@@ -716,7 +725,8 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key)
                                    .cluster = ctx->view,
                                    .now = ctx->view->now,
                                    .lacks_majority = ctx->view->lacks_majority,
-                                   .autoscalers = &ctx->control->autoscalers};
+                                   .autoscalers = &ctx->control->autoscalers,
+                                   .survey = survey};
         if (view.object == NULL || !model_key_parse(key, &writer.key))
             return BOOT_MS_NEVER;
         bool runs_to_completion = model_deletion_of(view.object->body).marked;
@@ -750,6 +760,7 @@ void tasks_run(const struct reconcile_context *ctx)
 {
     struct object_tasks *tasks = &ctx->control->tasks;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    struct namespace_survey survey = {.name = ""};
     for (int i = 0; i < OBJECTS_PER_RUN && ctx->control->run_bytes <= RUN_BYTES_MAX &&
                     tasks_deadline(tasks) <= now_boot_ms;
          i++) {
@@ -768,8 +779,8 @@ void tasks_run(const struct reconcile_context *ctx)
             (void)snprintf(key, sizeof(key), "%s", task->key);
             task_free(tasks, task); /* The controller's writes may queue the object again. */
             store_enter(ctx->view->store, key);
-            boot_ms_t next_boot_ms =
-                model_status_is_key(key) ? status_collector_run(ctx, key) : reconcile(ctx, key);
+            boot_ms_t next_boot_ms = model_status_is_key(key) ? status_collector_run(ctx, key)
+                                                              : reconcile(ctx, key, &survey);
             store_leave(ctx->view->store);
             if (next_boot_ms != BOOT_MS_NEVER)
                 task_due(tasks, key, next_boot_ms, false);
