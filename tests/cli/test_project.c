@@ -84,6 +84,32 @@ START_TEST(down_keeps_volumes_and_owned_objects)
 }
 END_TEST
 
+START_TEST(a_repeated_down_keeps_policies_while_pods_terminate)
+{
+#define TERMINATING(project)                                                                       \
+    "{\"items\":[{" METADATA "\"p\",\"deletionTimestamp\":\"T\",\"labels\":{"                      \
+    "\"shoal.dev/compose-project\":\"" project "\"}}}]}"
+    static const struct fake_exchange script[] = {
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"net\"}}]}"},
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.request = "GET " CORE "pods", .status = 200, .body = TERMINATING("shop")},
+        {.request = "GET " CORE "pods", .status = 200, .body = TERMINATING("blog")},
+        {.request = "DELETE /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/net",
+         .status = 200},
+    };
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file());
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(down_deletes_only_the_volumes_in_the_file)
 {
     static const struct fake_exchange script[] = {
@@ -146,6 +172,7 @@ int main(void)
     tcase_add_test(tests, up_refuses_to_switch_the_storage_of_a_service);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
+    tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);
     tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);
     tcase_add_test(tests, down_keeps_a_volume_that_a_workload_without_pods_needs);
     tcase_add_test(tests, up_refuses_a_volume_that_is_being_deleted);

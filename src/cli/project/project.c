@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "model/units/timestamp.h"
@@ -139,13 +140,23 @@ static int delete_object(const struct project *project, const json_t *object, st
     return result;
 }
 
-static const json_t *find_pod_of(const json_t *pods, const json_t *workloads)
+/* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project
+ * whose node responds. */
+static const json_t *find_pod_of(const struct project *project, const json_t *pods,
+                                 const json_t *workloads)
 {
-    for (size_t i = 0; i < json_array_size(pods); i++)
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        const json_t *label =
+            json_object_get(field_at(pod, "metadata.labels"), COMPOSE_LABEL_PROJECT);
+        if (workloads == NULL && field_at(pod, "metadata.deletionTimestamp") != NULL &&
+            strcmp(field_text(pod, "status.reason"), "NodeLost") != 0 &&
+            strcmp(json_text(label), project->compose->label) == 0)
+            return pod;
         for (size_t k = 0; k < json_array_size(workloads); k++)
-            if (model_pod_belongs_to(json_array_get(pods, i),
-                                     field_text(json_array_get(workloads, k), "metadata.uid")))
-                return json_array_get(pods, i);
+            if (model_pod_belongs_to(pod, field_text(json_array_get(workloads, k), "metadata.uid")))
+                return pod;
+    }
     return NULL;
 }
 
@@ -156,7 +167,7 @@ static int await_pods(const struct project *project, const json_t *workloads, st
     for (bool is_left = true; is_left && result == 0;) {
         json_t *pods = NULL;
         result = project_list_pods(project, &pods, error);
-        const json_t *pod = find_pod_of(pods, workloads);
+        const json_t *pod = find_pod_of(project, pods, workloads);
         is_left = pod != NULL;
         if (is_left && client_now_ms(project->client) >= until_ms) {
             result = error_set(error, ERROR_TIMEOUT, "pod %s is still terminating after %s",
@@ -174,13 +185,18 @@ static int await_pods(const struct project *project, const json_t *workloads, st
 int project_delete(const struct project *project, const json_t *objects,
                    bool (*is_chosen)(const struct model_kind_info *kind), struct error *error)
 {
+    static const bool isolates_pods[MODEL_KINDS_COUNT] = {[MODEL_KIND_NETWORKPOLICY] = true};
     json_t *workloads = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(objects) && result == 0; i++) {
         json_t *object = json_array_get(objects, i);
         if (!is_chosen(project_kind(object)))
             continue;
-        result = delete_object(project, object, error);
+        /* An interrupted run may have deleted the workloads, whose pods are still terminating. */
+        if (isolates_pods[project_kind(object)->kind] && !project->is_dry_run)
+            result = await_pods(project, NULL, error);
+        if (result == 0)
+            result = delete_object(project, object, error);
         if (model_kind_is_workload(project_kind(object)) && !project->is_dry_run)
             (void)json_array_append(workloads, object);
     }
