@@ -15,7 +15,7 @@
     "{\"id\":\"0123456789\",\"cluster\":\"c1\",\"run\":5000,\"time\":\"T1\"}\n"                    \
     "{\"key\":\"jobs.batch/default/migrate\",\"object\":{\"metadata\":{}}}\n"                      \
     "{\"key\":\"persistentvolumeclaims/default/data-db-0\",\"volume\":{\"node\":\"old\","          \
-    "\"subject\":\"0a\",\"retain\":false},\"object\":{\"metadata\":{\"ownerReferences\":[{}]},"    \
+    "\"subject\":\"0a\",\"retain\":false},\"object\":{\"metadata\":{},"                            \
     "\"spec\":{}}}\n"                                                                              \
     "{\"key\":\"statefulsets.apps/default/db\",\"object\":{\"metadata\":{},\"spec\":{"             \
     "\"replicas\":1,\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"data\"}}]}}}\n" DONE
@@ -278,6 +278,144 @@ START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
 }
 END_TEST
 
+/* ---- What an operator has generated */
+
+/* clang-format off */
+#define DATABASES "/apis/db.example/v1/namespaces/a/databases"
+#define SECRETS "/api/v1/namespaces/a/secrets"
+#define OF_DATABASE \
+    "\"ownerReferences\":[{\"apiVersion\":\"db.example/v1\",\"kind\":\"Database\"," \
+    "\"name\":\"db\",\"uid\":\"old\",\"controller\":true}]"
+#define DATABASE(name, created, metadata) \
+    LINE("custom:Database.db.example/a/" name, \
+         "\"created\":" #created ",\"object\":{\"apiVersion\":\"db.example/v1\"," \
+         "\"kind\":\"Database\",\"metadata\":{" metadata "\"namespace\":\"a\"}," \
+         "\"shoal\":{\"definition\":\"databases.db.example\"}}")
+#define OPERATED(lines) OK(OPERATION "objects", "{\"id\":\"01\"}\n" DATABASE("db", 1, "") lines DONE)
+#define PASSWORD LINE("secrets/a/password", "\"created\":2,\"object\":{\"metadata\":{" OF_DATABASE "}}")
+#define DATA \
+    LINE("persistentvolumeclaims/a/data", \
+         "\"volume\":{\"subject\":\"0a\"},\"object\":{\"metadata\":{" OF_DATABASE "}}")
+#define PENDING \
+    "\"annotations\":{\"shoal.dev/pending-owners\":\"[{\\\"apiVersion\\\":\\\"db.example/v1\\\"," \
+    "\\\"controller\\\":true,\\\"kind\\\":\\\"Database\\\",\\\"name\\\":\\\"db\\\"," \
+    "\\\"uid\\\":\\\"old\\\"}]\"}"
+#define WAITS(path) OK("GET " path, "{\"metadata\":{\"resourceVersion\":\"7\"," PENDING "}}")
+#define DISCOVERY \
+    OK("GET /apis", "{\"groups\":[{\"name\":\"db.example\"," \
+                    "\"versions\":[{\"groupVersion\":\"db.example/v1\"}]}]}"), \
+    OK("GET /apis/db.example/v1", "{\"resources\":[{\"name\":\"databases\"," \
+                                  "\"kind\":\"Database\",\"namespaced\":true,\"verbs\":[\"list\"]}]}")
+#define DEFINITION OK("GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/databases.db.example", "{}")
+#define CREATES_CUSTOM(name) \
+    MISSING("GET " DATABASES "/" name), OK("POST " DATABASES "?fieldManager=shoal&fieldValidation=Warn", "{}")
+#define FINDS_OWNER OK("GET " DATABASES "/db", "{\"metadata\":{\"uid\":\"new\"}}")
+#define SENDS(line, text, code) {.request = (line), .contains = (text), .status = (code), .body = "{}"}
+#define LINKS(path, code) \
+    WAITS(path), FINDS_OWNER, \
+    SENDS("PATCH " path "?fieldManager=shoal", \
+          "\"uid\":\"new\"}],\"annotations\":{\"shoal.dev/pending-owners\":null}", code)
+
+static const struct fake_exchange first_run[] = {
+    OPERATED(PASSWORD), OK("GET /version", "{}"),
+    MISSING("GET " SECRETS "/password"), DISCOVERY, MISSING("GET " DATABASES "/db"),
+    SENDS("POST " SECRETS CREATE, "\"ownerReferences\":[]," PENDING, 201),
+    DEFINITION, CREATES_CUSTOM("db"), LINKS(SECRETS "/password", 409), LINKS(SECRETS "/password", 200),
+}, after_an_interruption[] = {
+    OPERATED(DATA PASSWORD),
+    OK("GET " PVCS("a") "/data", "{\"metadata\":{" PENDING "},\"status\":{\"phase\":\"Bound\"}}"),
+    OK("GET /version", "{}"), WAITS(SECRETS "/password"), DISCOVERY, MISSING("GET " DATABASES "/db"),
+    SENDS("PUT " SECRETS "/password" CREATE "&dryRun=All", PENDING, 200),
+    DEFINITION, CREATES_CUSTOM("db"), LINKS(PVCS("a") "/data", 200), LINKS(SECRETS "/password", 200),
+}, adopted_meanwhile[] = {
+    OPERATED(PASSWORD), OK("GET /version", "{}"),
+    MISSING("GET " SECRETS "/password"), DISCOVERY, MISSING("GET " DATABASES "/db"),
+    OK("POST " SECRETS CREATE, "{}"), DEFINITION, CREATES_CUSTOM("db"),
+    OK("GET " SECRETS "/password", "{\"metadata\":{\"ownerReferences\":[{\"uid\":\"new\"}]," PENDING "}}"),
+    FINDS_OWNER,
+    SENDS("PATCH " SECRETS "/password?fieldManager=shoal", "\"ownerReferences\":[{\"uid\":\"new\"}]", 200),
+}, owned_custom_object[] = {
+    OPERATED(DATABASE("replica", 2, OF_DATABASE ",")), OK("GET /version", "{}"), DEFINITION,
+    MISSING("GET " DATABASES "/replica"), DISCOVERY, MISSING("GET " DATABASES "/db"),
+    OK("POST " DATABASES "?fieldManager=shoal&fieldValidation=Warn", "{}"),
+    CREATES_CUSTOM("db"), LINKS(DATABASES "/replica", 200),
+}, pvc_of_a_set[] = {
+    OK(OPERATION "objects", "{\"id\":\"01\"}\n" LINE("persistentvolumeclaims/a/data",
+       "\"volume\":{\"subject\":\"0a\"},\"object\":{\"metadata\":{\"ownerReferences\":[{"
+       "\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"name\":\"db\"}]}}")
+       LINE("statefulsets.apps/a/db", "\"object\":{}") DONE),
+    FINDS_DATA("a"), OK("GET /version", "{}"), MISSING("GET " PVCS("a") "/data"),
+    MISSING("GET /apis/apps/v1/namespaces/a/statefulsets/db"),
+    SENDS("POST " PVCS("a") CREATE "&dryRun=All", "shoal.dev/pending-owners", 201),
+    WOULD_CREATE("/apis/apps/v1/namespaces/a/statefulsets", "db"),
+}, copy_of_a_pvc[] = {
+    OPERATED(DATA), MISSING("GET " PVCS("a") "/copy"),
+    OK(OPERATION "list", "{\"id\":\"aa\",\"selected\":true}\n" DONE), OK("GET /version", "{}"),
+    WOULD_CREATE(PVCS("a"), "copy"),
+}, failed_secret[] = {
+    OPERATED(PASSWORD), OK("GET /version", "{}"), REJECTED("GET " SECRETS "/password"),
+}, terminating_owner[] = {
+    OPERATED(PASSWORD), OK("GET /version", "{}"), MISSING("GET " SECRETS "/password"), DISCOVERY,
+    OK("GET " DATABASES "/db", "{\"metadata\":{\"uid\":\"new\",\"deletionTimestamp\":\"T\"}}"),
+    SENDS("POST " SECRETS CREATE "&dryRun=All", "\"ownerReferences\":[]," PENDING, 201),
+};
+/* clang-format on */
+
+#define RESTORE_A(script) FAKE_RUN(script, "restore", "--backup", "latest", "-n", "a")
+
+START_TEST(generated_objects_precede_their_owner_and_get_it_back)
+{
+    struct fake_run run = _i == 0   ? RESTORE_A(first_run)
+                          : _i == 1 ? RESTORE_A(after_an_interruption)
+                          : _i == 2 ? RESTORE_A(adopted_meanwhile)
+                                    : RESTORE_A(owned_custom_object);
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_pvc_keeps_its_owners_unless_it_is_a_copy)
+{
+    struct fake_run run = _i == 0 ? RESTORE_ALL(pvc_of_a_set)
+                                  : FAKE_RUN(copy_of_a_pvc, "restore", "--backup", "latest",
+                                             "pvc/data", "-n", "a", "--as", "copy", "--dry-run");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_custom_object_is_not_restored_without_its_secret)
+{
+    struct fake_run run = RESTORE_A(failed_secret);
+    ck_assert_int_eq(run.code, 1);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_owner_that_is_being_deleted_gets_no_dependents)
+{
+    struct fake_run run = FAKE_RUN(terminating_owner, "restore", "--backup", "latest", "secrets",
+                                   "-n", "a", "--dry-run");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_certificate_request_is_not_made_in_the_name_of_the_restoring_user)
+{
+    static const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("certificatesigningrequests.certificates.k8s.io//r",
+                                    "\"object\":{}") DONE),
+        OK("GET /version", "{}"),
+        MISSING("GET /apis/certificates.k8s.io/v1/certificatesigningrequests/r"),
+    };
+    struct fake_run run = RESTORE_ALL(script);
+    EXPECT_HAS(run.out, "it would name you as its requester");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_truncated_response_restores_nothing)
 {
     static const struct fake_exchange script[] = {
@@ -320,6 +458,11 @@ int main(void)
     tcase_add_loop_test(tcase, a_failure_stops_only_its_namespace, 0, 3);
     tcase_add_test(tcase, a_failure_outside_namespaces_stops_all_workloads);
     tcase_add_test(tcase, a_copy_is_restored_from_its_own_backup_with_its_replicas);
+    tcase_add_loop_test(tcase, generated_objects_precede_their_owner_and_get_it_back, 0, 4);
+    tcase_add_loop_test(tcase, a_pvc_keeps_its_owners_unless_it_is_a_copy, 0, 2);
+    tcase_add_test(tcase, a_custom_object_is_not_restored_without_its_secret);
+    tcase_add_test(tcase, an_owner_that_is_being_deleted_gets_no_dependents);
+    tcase_add_test(tcase, a_certificate_request_is_not_made_in_the_name_of_the_restoring_user);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);
     tcase_add_test(tcase, a_run_waits_only_for_nodes_that_are_up);
     suite_add_tcase(suite, tcase);

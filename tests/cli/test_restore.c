@@ -8,6 +8,9 @@
 #define OWNED                                                                                      \
     "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\","     \
     "\"name\":\"web\",\"uid\":\"old\"}]}}"
+#define AWAITS_WEB                                                                                 \
+    "{\"metadata\":{\"annotations\":{\"shoal.dev/pending-owners\":\"[{\\\"apiVersion\\\":"         \
+    "\\\"apps/v1\\\",\\\"kind\\\":\\\"Deployment\\\",\\\"name\\\":\\\"web\\\"}]\"}}}"
 #define GEARS_DEFINITION                                                                           \
     "{\"metadata\":{},\"spec\":{\"group\":\"example.com\",\"scope\":\"Namespaced\",\"names\":{"    \
     "\"kind\":\"Gear\",\"plural\":\"gears\",\"shortNames\":[\"gr\"]},\"versions\":[{\"name\":"     \
@@ -102,19 +105,27 @@ START_TEST(restore_skips_objects_that_would_rerun_or_be_empty)
         {.request = "POST /api/v1/namespaces?fieldManager=shoal&fieldValidation=Strict",
          .status = 201,
          .body = "{}"},
+        {.request = "GET " NAMESPACE "/configmaps/owned", .status = 404, .body = "{}"},
+        {.request = "GET " DEPLOYMENT "/web", .status = 404, .body = "{}"},
+        {.request = "POST " NAMESPACE "/configmaps?fieldManager=shoal&fieldValidation=Strict",
+         .contains = "\"ownerReferences\":[],\"annotations\":{\"shoal.dev/pending-owners\":",
+         .status = 201,
+         .body = "{}"},
         {.request = "GET " NAMESPACE "/persistentvolumeclaims/data", .status = 404, .body = "{}"},
+        {.request = "GET " NAMESPACE "/configmaps/owned", .status = 200, .body = AWAITS_WEB},
+        {.request = "GET " DEPLOYMENT "/web", .status = 404, .body = "{}"},
         {.request = "GET " DEPLOYMENT "/web", .status = 404, .body = "{}"},
         {.request = "POST " DEPLOYMENT "?fieldManager=shoal&fieldValidation=Strict",
          .status = 201,
          .body = "{}"},
         {.request = "GET /apis/batch/v1/namespaces/shop/jobs/migrate", .status = 404, .body = "{}"},
-        {.request = "GET " NAMESPACE "/configmaps/owned", .status = 404, .body = "{}"},
+        {.request = "GET " NAMESPACE "/configmaps/owned", .status = 200, .body = AWAITS_WEB},
         {.request = "GET " DEPLOYMENT "/web",
          .status = 200,
          .body = "{\"metadata\":{\"uid\":\"new\"}}"},
-        {.request = "POST " NAMESPACE "/configmaps?fieldManager=shoal&fieldValidation=Strict",
+        {.request = "PATCH " NAMESPACE "/configmaps/owned?fieldManager=shoal",
          .contains = "\"uid\":\"new\"",
-         .status = 201,
+         .status = 200,
          .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "shop");
@@ -204,6 +215,12 @@ START_TEST(objects_are_restored_after_their_definitions_changed)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " SERVICES "/owned", .status = 404, .body = "{}"},
+        {.request = "GET /apis", .status = 200, .body = "{}"},
+        {.request = "POST " SERVICES "?fieldManager=shoal&fieldValidation=Strict",
+         .contains = "\"ownerReferences\":[]",
+         .status = 201,
+         .body = "{}"},
         {.request =
              "GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com",
          .status = 200,
@@ -215,12 +232,7 @@ START_TEST(objects_are_restored_after_their_definitions_changed)
          .contains = "\"example.com/v1\"",
          .status = 201,
          .body = "{}"},
-        {.request = "GET " SERVICES "/owned", .status = 404, .body = "{}"},
-        {.request = "GET /apis", .status = 200, .body = "{}"},
-        {.request = "POST " SERVICES "?fieldManager=shoal&fieldValidation=Strict",
-         .contains = "\"ownerReferences\":[]",
-         .status = 201,
-         .body = "{}"},
+        {.request = "GET " SERVICES "/owned", .status = 200, .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "lab");
     ck_assert_int_eq(run.code, 0);

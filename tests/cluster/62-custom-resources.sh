@@ -49,6 +49,12 @@ YAML
 }
 
 _labeled_widget() { echo "{apiVersion: example.com/v1, kind: Widget, metadata: {name: $1, labels: {set: a}}}"; }
+_secret_of_widget() {
+    echo "{apiVersion: v1, kind: Secret, stringData: {a: b}, metadata: {name: of-widget,
+        ownerReferences: [{apiVersion: example.com/v1, kind: Widget, name: first, uid: '$1', controller: true}]}}"
+}
+_widget_uid() { k m1 get widget first -o 'jsonpath={.metadata.uid}'; }
+_lacks_secret_of_widget() { [[ $(machine_exec "$1" shoal get secret of-widget 2>&1) == *"not found"* ]]; }
 _has_no_definitions() { [[ -z $(machine_exec "$1" shoal get crd -o name 2>/dev/null) ]]; }
 _shows_widget() { [[ $(machine_exec "$1" shoal get wd --no-headers 2>&1) =~ ^first\ +$2$ ]]; }
 
@@ -73,17 +79,24 @@ case_custom_resources_work_in_the_cli_and_in_backups() {
     # The stored object and its status now violate the schema.
     _widgets | sed '1,5d; s/{type: integer/&, maximum: 2/' | machine_exec m1 shoal apply -f -
     _widget_webhook | machine_exec m1 shoal apply -f -
+    _secret_of_widget "$(_widget_uid)" | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal backup "$backup"
     machine_exec m1 shoal delete validatingwebhookconfiguration widgets
     machine_exec m3 shoal delete crd widgets.example.com
     expect_soon 20 "the definition is gone" _has_no_definitions m1
-    expect_match "restore" "widgets.example.com/first in default restored.*/widgets restored" \
-        "$(machine_exec m1 shoal restore "$backup" -A widgets,validatingwebhookconfigurations)"
+    expect_soon 20 "its Secret is gone" _lacks_secret_of_widget m1
+    # This leaves what an interrupted restore leaves: the Secret waits for its owner.
+    machine_exec m1 shoal restore "$backup" secret/of-widget
+    expect_match "restore" "of-widget in default unchanged.*widget.example.com/first in default restored.*/widgets restored" \
+        "$(machine_exec m1 shoal restore "$backup" -A secrets,widgets,validatingwebhookconfigurations)"
     expect_soon 10 "it is restored" _shows_widget m3 3
+    expect_match "the owner" "^$(_widget_uid)$" "$(k m1 get secret of-widget -o 'jsonpath={.metadata.ownerReferences[*].uid}')"
+    expect_match "restore again" "unchanged" "$(machine_exec m1 shoal restore "$backup" secret/of-widget)"
     expect_match "its status" "^7$" "$(k m1 get widget first -o 'jsonpath={.status.size}')"
     machine_exec m1 shoal delete validatingwebhookconfiguration widgets
     _widgets | machine_exec m3 shoal delete -f -
     expect_soon 20 "the definition is gone again" _has_no_definitions m1
+    expect_soon 20 "its Secret is gone again" _lacks_secret_of_widget m1
     rm -- "$backup"
     then_clean
 }

@@ -18,6 +18,7 @@ struct backup_object {
     bool is_generated; /* Created by a controller. */
     bool is_named;     /* Named on the command line. */
     bool is_implied; /* A Namespace or definition included only because selected objects need it. */
+    bool awaits_owners; /* The object in the cluster has pending owners (restore_owners.h). */
 
     /* For a PVC in an off-site backup. */
     const json_t *volume; /* Its volume (agent/backup/export.h). */

@@ -2,81 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/integer.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "client/resource.h"
-#include "model/admission/request.h"
-#include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
-#include "restore_write.h"
-
-/* Order in which objects are restored. A failure stops its namespace at the end of its stage, so
- * that no pod starts without its Secret or NetworkPolicy. */
-enum stage {
-    STAGE_NAMESPACES,
-    STAGE_SETTINGS,
-    STAGE_WORKLOADS,
-    STAGE_DEPENDENTS,
-    STAGE_ADMISSION, /* Webhooks and policies, which must not block or change the other objects. */
-    STAGES_COUNT
-};
-
-static enum stage stage_of(const struct backup_object *object)
-{
-    const struct model_kind_info *kind = model_kind_info(object->key.kind);
-    if (kind->defines_namespace)
-        return STAGE_NAMESPACES;
-    if (strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0)
-        return STAGE_ADMISSION;
-    if (kind->defines_resource) /* Even one that has an owner must precede its objects. */
-        return STAGE_SETTINGS;
-    /* A token is issued for a ServiceAccount that exists. */
-    if (field_at(object->json, "metadata.ownerReferences") != NULL ||
-        strcmp(field_text(object->json, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0)
-        return STAGE_DEPENDENTS;
-    return kind->pod_keys != NULL || kind->jobs != NULL ? STAGE_WORKLOADS : STAGE_SETTINGS;
-}
-
-/* Without its TLS Secret, an Ingress would order a new certificate. */
-static bool uses_secrets(const json_t *ingress)
-{
-    (void)ingress;
-    return true;
-}
-
-/* Such a Service could be given the floating address that another one is about to ask for. */
-static bool lacks_address(const json_t *service)
-{
-    return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0 &&
-           model_service_floating_annotation(service)[0] == '\0';
-}
-
-static bool (*const goes_last[MODEL_KINDS_COUNT])(const json_t *object) = {
-    [MODEL_KIND_INGRESS] = uses_secrets,
-    [MODEL_KIND_SERVICE] = lacks_address,
-};
-
-static uint64_t rank_of(const struct backup_object *object)
-{
-    enum model_kind kind = object->key.kind;
-    if (goes_last[kind] != NULL && goes_last[kind](object->json))
-        return MODEL_APPLY_PRIORITY_MAX + 1;
-    return MODEL_APPLY_PRIORITY_MAX - (uint64_t)model_kind_info(kind)->apply_priority;
-}
-
-/* The order within a stage. Older objects go first, because age decides who gets a host, a route or
- * a port. */
-static int compare_objects(const void *left, const void *right)
-{
-    const struct backup_object *a = *(const struct backup_object *const *)left;
-    const struct backup_object *b = *(const struct backup_object *const *)right;
-    int order = compare_u64(rank_of(a), rank_of(b));
-    if (order == 0)
-        order = compare_u64(a->created_wall_ms, b->created_wall_ms);
-    return order != 0 ? order : (a > b) - (a < b);
-}
+#include "restore_order.h"
+#include "restore_owners.h"
 
 static bool claim_exists(const struct restore *restore, const char *namespace_name,
                          const char *name)
@@ -144,10 +76,11 @@ static const struct data_rule {
          .reports_generated = true},
 };
 
-static enum stage failed_stage(const struct backup_objects *objects, const char *namespace_name)
+static enum restore_stage failed_stage(const struct backup_objects *objects,
+                                       const char *namespace_name)
 {
     const json_t *stage = json_object_get(objects->failures, namespace_name);
-    return stage != NULL ? (enum stage)json_integer_value(stage) : STAGES_COUNT;
+    return stage != NULL ? (enum restore_stage)json_integer_value(stage) : STAGES_COUNT;
 }
 
 /* Returns true if the restore has failed before the pods of one of the object's webhooks. */
@@ -162,6 +95,11 @@ static bool lacks_webhook_pods(const struct restore *restore, const struct backu
     }
     return false;
 }
+
+/* The cluster records who creates such an object, and others act on that user's authority. */
+static const bool records_writer[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = true,
+};
 
 /* Returns why the object is not restored, or NULL if it is. */
 static const char *why_skip(const struct restore *restore, const struct backup_object *object)
@@ -181,6 +119,8 @@ static const char *why_skip(const struct restore *restore, const struct backup_o
     if (kind->runs_to_completion ||
         (kind->standalone && strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
         return "it would run again; name it to restore it";
+    if (records_writer[kind->kind])
+        return "it would name you as its requester; name it to restore it";
     if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
         return "it was being deleted; name it to restore it";
     return NULL;
@@ -201,7 +141,7 @@ static void print(const struct restore *restore, const struct backup_object *obj
 
 /* ---- One object */
 
-static int create(const struct restore *restore, const struct backup_object *object, json_t *json,
+static int create(const struct restore *restore, struct backup_object *object, json_t *json,
                   struct error *error)
 {
     bool changed = false;
@@ -214,13 +154,14 @@ static int create(const struct restore *restore, const struct backup_object *obj
     if (restore_write(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
         return -1;
+    object->awaits_owners = restore_owners_are_pending(json);
     if (restore_write_status(restore, object, error) < 0)
         return -1;
     print(restore, object, "restored", NULL);
     return 0;
 }
 
-static int replace(const struct restore *restore, const struct backup_object *object, json_t *json,
+static int replace(const struct restore *restore, struct backup_object *object, json_t *json,
                    const json_t *current, struct error *error)
 {
     bool changed = true;
@@ -229,6 +170,10 @@ static int replace(const struct restore *restore, const struct backup_object *ob
         strcmp(field_text(current, "status.phase"), "Terminating") == 0)
         return error_set(error, ERROR_CONFLICT,
                          "the object is being deleted; try again when it is gone");
+    /* An earlier run may have stopped before the owners existed. */
+    if (!restore->overwrite && restore_owners_are_pending(current))
+        restore_owners_copy(json, current);
+    object->awaits_owners = restore_owners_are_pending(restore->overwrite ? json : current);
     if (object->is_implied)
         return 0;
     if (restore_write(restore, object, json, current, dry_run, &changed, error) < 0 &&
@@ -277,7 +222,7 @@ static bool would_restore_definition(const struct restore *restore, const json_t
     return false;
 }
 
-static int restore_one(const struct restore *restore, const struct backup_object *object,
+static int restore_one(const struct restore *restore, struct backup_object *object,
                        struct error *error)
 {
     const struct model_key *key = &object->key;
@@ -311,14 +256,14 @@ static int restore_one(const struct restore *restore, const struct backup_object
 /* ---- Failures */
 
 static void stop_after(const struct backup_objects *objects, const char *namespace_name,
-                       enum stage stage)
+                       enum restore_stage stage)
 {
     if (stage < failed_stage(objects, namespace_name))
         (void)json_object_set_new(objects->failures, namespace_name, json_integer(stage));
 }
 
 static bool is_stopped_before(const struct backup_objects *objects, const char *namespace_name,
-                              enum stage stage)
+                              enum restore_stage stage)
 {
     return failed_stage(objects, "") < stage || failed_stage(objects, namespace_name) < stage;
 }
@@ -362,54 +307,80 @@ static bool is_left_to_controller(const struct backup_object *object)
            !data_rules[object->key.kind].reports_generated;
 }
 
+static const char *scope_of(const struct backup_object *object)
+{
+    return model_kind_info(object->key.kind)->defines_namespace ? object->key.name
+                                                                : object->key.namespace_name;
+}
+
+/* Reports the error, and stops the object's namespace after `stage`. */
+static void fail_object(const struct restore *restore, const struct backup_object *object,
+                        enum restore_stage stage, struct error *error)
+{
+    (void)error_prefix(error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
+                       object->key.namespace_name, object->key.namespace_name[0] != '\0' ? "/" : "",
+                       object->key.name);
+    (void)cli_fail(restore->cli, error);
+    stop_after(restore->objects, scope_of(object), stage);
+}
+
 /* Returns false if an object failed. */
-static bool restore_stage(const struct restore *restore, const struct backup_object *const *sorted,
-                          enum stage stage)
+static bool restore_stage(const struct restore *restore, struct backup_object *const *sorted,
+                          enum restore_stage stage)
 {
     bool succeeded = true;
     for (size_t i = 0; i < restore->objects->count; i++) {
-        const struct backup_object *object = sorted[i];
-        const char *scope = model_kind_info(object->key.kind)->defines_namespace
-                                ? object->key.name
-                                : object->key.namespace_name;
+        struct backup_object *object = sorted[i];
         struct error error = ERROR_INIT;
-        if (stage_of(object) != stage || object->is_handled || is_left_to_controller(object) ||
-            is_stopped_before(restore->objects, scope,
+        if (restore_stage_of(object) != stage || object->is_handled ||
+            is_left_to_controller(object) ||
+            is_stopped_before(restore->objects, scope_of(object),
                               stage < STAGE_DEPENDENTS ? stage : STAGE_DEPENDENTS) ||
             restore_one(restore, object, &error) == 0)
             continue;
-        (void)error_prefix(&error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
-                           object->key.namespace_name,
-                           object->key.namespace_name[0] != '\0' ? "/" : "", object->key.name);
-        (void)cli_fail(restore->cli, &error);
         /* A custom object may need a webhook that one of the workloads serves. */
-        stop_after(restore->objects, scope,
-                   model_kind_info(object->key.kind)->is_custom ? STAGE_DEPENDENTS : stage);
+        fail_object(restore, object, stage == STAGE_CUSTOM ? STAGE_DEPENDENTS : stage, &error);
         succeeded = false;
     }
     return succeeded;
 }
 
+/* Puts back the references to the owners that exist by now. Only the last attempt reports failures,
+ * because an object may need a webhook that one of the workloads serves. */
+static void link_owners(const struct restore *restore)
+{
+    for (size_t i = 0; i < restore->objects->count && !restore->dry_run; i++) {
+        struct backup_object *object = &restore->objects->items[i];
+        struct error error = ERROR_INIT;
+        if (object->awaits_owners && restore_owners_link(restore, object, &error) < 0 &&
+            !restore->is_early)
+            fail_object(restore, object, STAGE_DEPENDENTS, &error);
+    }
+}
+
 /* Restores the stages from `first` through `last`. Returns false if an object failed. */
 static bool restore_stages(struct cli *cli, const struct cli_arguments *arguments,
                            struct client *client, const struct backup_objects *objects,
-                           enum stage first, enum stage last)
+                           enum restore_stage first, enum restore_stage last)
 {
-    const struct restore restore = {.cli = cli,
-                                    .client = client,
-                                    .arguments = arguments,
-                                    .objects = objects,
-                                    .versions = json_object(),
-                                    .overwrite = cli_flag(arguments, "overwrite", false),
-                                    .dry_run = cli_flag(arguments, "dry-run", false)};
-    const struct backup_object **sorted =
-        MEM_NEW_ARRAY(const struct backup_object *, objects->count);
+    struct restore restore = {.cli = cli,
+                              .client = client,
+                              .arguments = arguments,
+                              .objects = objects,
+                              .versions = json_object(),
+                              .overwrite = cli_flag(arguments, "overwrite", false),
+                              .dry_run = cli_flag(arguments, "dry-run", false)};
+    struct backup_object **sorted = MEM_NEW_ARRAY(struct backup_object *, objects->count);
     bool succeeded = true;
     for (size_t i = 0; i < objects->count; i++)
         sorted[i] = &objects->items[i];
-    qsort(sorted, objects->count, sizeof(*sorted), compare_objects);
-    for (enum stage stage = first; stage <= last; stage++)
+    qsort(sorted, objects->count, sizeof(*sorted), restore_compare_objects);
+    for (enum restore_stage stage = first; stage <= last; stage++) {
+        restore.is_early = stage < STAGE_WORKLOADS;
         succeeded = restore_stage(&restore, sorted, stage) && succeeded;
+        if (stage == STAGE_CUSTOM || stage == STAGE_DEPENDENTS)
+            link_owners(&restore);
+    }
     mem_free(sorted);
     json_decref(restore.versions);
     return succeeded;

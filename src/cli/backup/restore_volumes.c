@@ -11,6 +11,7 @@
 #include "model/object/volume.h"
 #include "offsite.h"
 #include "output/output.h"
+#include "restore_owners.h"
 
 #define ADOPTING_PATCH(value)                                                                      \
     "{\"metadata\":{\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING "\":" value "}}}"
@@ -70,8 +71,7 @@ static int find_snapshot(const struct volume_restore *restore, struct backup_obj
     return 0;
 }
 
-/* Makes the PVC wait for its data. Without owners, it is restored before its StatefulSet, which
- * would otherwise create an empty one. */
+/* Makes the PVC wait for its data. */
 static void make_adopting(json_t *pvc)
 {
     static const char *const sources[] = {"dataSource", "dataSourceRef", "selector", "volumeName"};
@@ -79,7 +79,6 @@ static void make_adopting(json_t *pvc)
     json_t *patch = json_loads(ADOPTING_PATCH("\"true\""), 0, NULL);
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         (void)json_object_del(json_object_get(pvc, "spec"), sources[i]);
-    (void)json_object_del(metadata, "ownerReferences");
     (void)json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_RESTORE);
     (void)json_object_update_recursive(pvc, patch);
     json_decref(patch);
@@ -155,6 +154,8 @@ static int plan_claim(struct volume_restore *restore, struct backup_object *pvc,
         (!model_key_set(&pvc->key, original.kind, original.namespace_name, name) ||
          json_object_set_new(field_at(pvc->json, "metadata"), "name", json_string(name)) < 0))
         return error_set(error, ERROR_INVALID, "--as must be the name of a PVC");
+    if (name != NULL) /* An operator would take the copy for one of its volumes. */
+        restore_owners_remove(pvc->json);
     pvc->has_data = true;
     bool needs_no_data =
         pvc->volume == NULL || field_true(pvc->volume, "remote") ||
@@ -166,6 +167,7 @@ static int plan_claim(struct volume_restore *restore, struct backup_object *pvc,
         error->code != ERROR_NOT_FOUND)
         return -1;
     *error = ERROR_INIT;
+    pvc->awaits_owners = restore_owners_are_pending(current);
     int result = plan_data(restore, pvc, model_key_format(&original, source), current, error);
     json_decref(current);
     return result;

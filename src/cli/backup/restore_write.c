@@ -8,6 +8,7 @@
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
+#include "restore_owners.h"
 
 /* ---- The object to write */
 
@@ -49,58 +50,6 @@ bool restore_use_served_version(const struct restore *restore, json_t *object)
     return !json_is_null(served);
 }
 
-/* Sets `*ret_kind` to NULL if the cluster has no such kind. The definitions in the backup have been
- * restored by now. */
-static int find_owner_kind(const struct restore *restore, const json_t *reference,
-                           const struct model_kind_info **ret_kind, struct error *error)
-{
-    const char *api_version = field_text(reference, "apiVersion"),
-               *kind = field_text(reference, "kind");
-    *ret_kind = model_kind_find_api(api_version, kind);
-    if (*ret_kind != NULL)
-        return 0;
-    int result = catalog_load(restore->cli, restore->arguments, error);
-    /* The version in the reference may have been removed. */
-    json_t *typed = json_sprintf("%s.%.*s", kind, (int)strcspn(api_version, "/"), api_version);
-    *ret_kind = catalog_find(restore->cli, json_text(typed));
-    json_decref(typed);
-    return result;
-}
-
-/* The garbage collector recognizes such an owner even after its definition was deleted. */
-static bool is_custom_reference(const json_t *reference)
-{
-    struct model_key key;
-    return model_key_of_custom(&key, field_text(reference, "apiVersion"),
-                               field_text(reference, "kind"), "", field_text(reference, "name"));
-}
-
-/* Points each owner reference at the current owner of that name, or removes it. A restored owner
- * has a new UID, and a stale reference would get the object garbage collected. */
-static int rebind_owners(const struct restore *restore, const char *namespace_name,
-                         json_t *metadata, struct error *error)
-{
-    json_t *owners = json_object_get(metadata, "ownerReferences");
-    for (size_t i = json_array_size(owners); i-- > 0;) {
-        json_t *reference = json_array_get(owners, i), *owner = NULL;
-        struct error failure = ERROR_INIT;
-        const struct model_kind_info *kind = NULL;
-        if (find_owner_kind(restore, reference, &kind, error) < 0)
-            return -1;
-        if (kind == NULL && !is_custom_reference(reference))
-            continue;
-        if (kind != NULL && resource_get(restore->client, kind, namespace_name,
-                                         field_text(reference, "name"), &owner, &failure) == 0)
-            (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
-        else if (kind == NULL || failure.code == ERROR_NOT_FOUND)
-            (void)json_array_remove(owners, i);
-        else
-            return error_set(error, failure.code, "%s", failure.message);
-        json_decref(owner);
-    }
-    return 0;
-}
-
 int restore_prepare(const struct restore *restore, const struct backup_object *object,
                     json_t **ret_json, struct error *error)
 {
@@ -108,13 +57,13 @@ int restore_prepare(const struct restore *restore, const struct backup_object *o
     json_t *metadata = json_object_get(*ret_json, "metadata");
     (void)json_object_del(metadata, "deletionTimestamp");
     (void)json_object_del(metadata, "deletionGracePeriodSeconds");
-    return rebind_owners(restore, object->key.namespace_name, metadata, error);
+    return restore_owners_resolve(restore, object->key.namespace_name, *ret_json, error);
 }
 
 /* ---- Writing */
 
 static int send_once(const struct restore *restore, const struct client_request *request,
-                     bool is_custom, unsigned *ret_status, bool *ret_changed, struct error *error)
+                     bool warns, unsigned *ret_status, bool *ret_changed, struct error *error)
 {
     struct client_response response;
     if (client_request(restore->client, request, &response, error) < 0)
@@ -122,7 +71,7 @@ static int send_once(const struct restore *restore, const struct client_request 
     int result = client_response_check(&response, error);
     *ret_status = (unsigned)response.status;
     *ret_changed = strcmp(response.result, "unchanged") != 0;
-    for (size_t i = 0; i < response.warnings_count && is_custom; i++)
+    for (size_t i = 0; i < response.warnings_count && warns; i++)
         output_warning(restore->cli, response.warnings[i]);
     client_response_fini(&response);
     return result;
@@ -139,11 +88,14 @@ static int send_document(const struct restore *restore, struct client_request re
     char *text = json_dumps(document, JSON_COMPACT);
     request.path = buf_text(path);
     request.body = (struct bytes){(const uint8_t *)text, text != NULL ? strlen(text) : 0};
-    int result = send_once(restore, &request, is_custom, &status, ret_changed, error);
+    /* The cluster warns about dropped fields, and about a token that it has withheld. */
+    const bool warns =
+        is_custom || strcmp(field_text(document, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0;
+    int result = send_once(restore, &request, warns, &status, ret_changed, error);
     if (is_custom && status == 422) {
         buf_append_text(path, "&schemaValidation=Ignore");
         request.path = buf_text(path);
-        result = send_once(restore, &request, is_custom, &status, ret_changed, &ignored);
+        result = send_once(restore, &request, warns, &status, ret_changed, &ignored);
         if (result == 0) {
             (void)error_prefix(error, "ignoring a violation of the current schema");
             output_warning(restore->cli, error->message);

@@ -11,6 +11,7 @@ struct restore {
     const struct backup_objects *objects;
     json_t *versions; /* Caches the served versions by the name of the definition. */
     bool overwrite, dry_run;
+    bool is_early; /* The workloads have not been restored yet. */
 };
 
 /* A custom object stays stored in the version of its last write, which may have been removed. Gives
