@@ -73,6 +73,18 @@ START_TEST(a_pod_must_agree_with_its_class)
 }
 END_TEST
 
+START_TEST(the_nvidia_class_needs_no_object)
+{
+    again("POST", PODS, POD("'runtimeClassName':'nvidia',"), 201);
+    ck_assert_ptr_null(strstr(response.head, "the pods will not start"));
+    again("POST", CLASSES, "{'metadata':{'name':'nvidia'},'handler':'nvidia'" OVERHEAD("1") "}",
+          201);
+    again("POST", DEPLOYMENTS, SET("'runtimeClassName':'nvidia',"), 201);
+    ck_assert_ptr_null(strstr(response.head, "the pods will not start"));
+    ck_assert_str_eq(at(&response, "spec.template.spec.overhead.cpu"), "1");
+}
+END_TEST
+
 START_TEST(overhead_is_reserved_and_counted)
 {
     again("POST", CLASSES, CLASS("runc", OVERHEAD("5")), 201);
@@ -264,6 +276,7 @@ int main(void)
     TCase *tcase = tcase_create("kinds");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_pod_must_agree_with_its_class);
+    tcase_add_test(tcase, the_nvidia_class_needs_no_object);
     tcase_add_test(tcase, overhead_is_reserved_and_counted);
     tcase_add_test(tcase, a_template_follows_its_class);
     tcase_add_test(tcase, a_replica_can_be_labeled_after_its_class_is_deleted);

@@ -68,3 +68,69 @@ case_each_pod_has_devices_of_its_own() {
     machine_exec m1 shoal delete deployment train
     then_clean
 }
+
+# gpu_job NAME COMPLETIONS EXIT_STATUS: the pods' sidecars hold a lock on the node, and outlive the main container.
+gpu_job() {
+    cat <<YAML
+apiVersion: batch/v1
+kind: Job
+metadata: {name: $1}
+spec:
+  completions: $2
+  parallelism: $2
+  backoffLimit: 0
+  template:
+    spec:
+      restartPolicy: Never
+      runtimeClassName: nvidia
+      volumes: [{name: gpu, hostPath: {path: /run/gpu-test}}]
+      initContainers:
+      - name: lock
+        image: shoal.example/busybox:1
+        restartPolicy: Always
+        volumeMounts: [{name: gpu, mountPath: /gpu}]
+        command: [sh, -c]
+        args:
+        - |
+          trap 'sleep 0.5; rmdir /gpu/lock; exit' TERM
+          mkdir /gpu/lock || echo shared >>/gpu/uses
+          touch /dev/shm/locked
+          sleep 3600 & wait
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        volumeMounts: [{name: gpu, mountPath: /gpu}]
+        resources: {limits: {nvidia.com/gpu: 1}}
+        command: [sh, -c]
+        args:
+        - |
+          until [ -e /dev/shm/locked ]; do sleep 0.05; done
+          echo $1 /dev/nvidia[0-9] \$NVIDIA_VISIBLE_DEVICES >>/gpu/uses
+          exit $3
+YAML
+}
+
+case_finished_pods_release_their_gpu() {
+    given_cluster
+    # The driver's files under /proc are all that discovery needs.
+    machine_exec m2 sh -ec 'mount -t tmpfs driver /proc/driver
+        mkdir -p /run/gpu-test /proc/driver/nvidia/gpus/0000:3b:00.0
+        printf "GPU UUID: GPU-a\nDevice Minor: 0\n" >/proc/driver/nvidia/gpus/0000:3b:00.0/information'
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+    gpu_job fails 1 1 | machine_exec m2 shoal apply -f -
+    machine_exec m2 shoal wait job/fails --for=condition=Failed --timeout=60s
+    gpu_job twice 2 0 | machine_exec m2 shoal apply -f -
+    machine_exec m2 shoal wait job/twice --for=condition=Complete --timeout=60s
+    # The next agent adopts the finished pods, which must not hold the GPU again.
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+    gpu_job later 1 0 | machine_exec m2 shoal apply -f -
+    machine_exec m2 shoal wait job/later --for=condition=Complete --timeout=60s
+    expect_equal "the uses of the GPU" "$(printf '%s /dev/nvidia0 GPU-a\n' fails twice twice later)" "$(machine_exec m2 cat /run/gpu-test/uses)"
+    machine_exec m2 shoal delete job fails twice later
+    then_clean
+    machine_exec m2 sh -ec 'umount /proc/driver; rm -r /run/gpu-test'
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+}

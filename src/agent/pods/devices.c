@@ -7,9 +7,10 @@
 #include "base/memory.h"
 #include "cluster/labels.h"
 #include "device/shares.h"
+#include "images/pulls.h"
+#include "pod_status.h"
 #include "pods_internal.h"
-
-#define HELD_MAX 4096
+#include "runtime/active_pods.h"
 
 _Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
@@ -23,7 +24,8 @@ static bool same_devices(const struct device_table *a, const struct device_table
         const struct device_kind *left = &a->kinds[i], *right = &b->kinds[i];
         same = strcmp(left->name, right->name) == 0 && left->count == right->count;
         for (size_t j = 0; j < left->count && same; j++)
-            same = strcmp(left->items[j].name, right->items[j].name) == 0;
+            same = strcmp(left->items[j].name, right->items[j].name) == 0 &&
+                   strcmp(left->items[j].listed_name, right->items[j].listed_name) == 0;
     }
     return same;
 }
@@ -104,18 +106,37 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
 
 /* ---- Allocation */
 
+/* The runtime's limits on pods, containers and devices bound the size. */
 struct held {
-    const char *names[HELD_MAX]; /* Owned by the runtime. */
-    size_t count;
+    const struct agent *agent;
+    const char **names; /* The strings are owned by the runtime. */
+    size_t count, capacity;
+    bool has_terminating; /* One of the holders is about to release its devices. */
 };
 
-static void add_held(void *user, const struct runtime_status *status)
+/* Returns true if the pod is stopping, or has finished apart from its sidecars and its cleanup. */
+static bool is_about_to_release(const struct agent *agent, const struct runtime_pod *pod)
+{
+    uint8_t uid[16];
+    pod_id_parse(pod->id, uid);
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
+    return assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+}
+
+static bool add_held(void *user, const struct runtime_pod *pod)
 {
     struct held *held = user;
-    for (size_t i = 0; i < status->containers_count; i++)
-        for (size_t j = 0;
-             j < status->containers[i].allocated_devices_count && held->count < HELD_MAX; j++)
-            held->names[held->count++] = status->containers[i].allocated_devices[j];
+    const size_t count_before = held->count;
+    for (size_t i = 0; i < pod->containers_count; i++)
+        for (size_t j = 0; j < pod->containers[i].allocated_devices_count; j++) {
+            MEM_GROW(held->names, held->count, held->capacity);
+            held->names[held->count++] = pod->containers[i].allocated_devices[j];
+        }
+    if (held->count > count_before && is_about_to_release(held->agent, pod))
+        held->has_terminating = true;
+    return true;
 }
 
 /* Returns the number of devices of this kind that the container requests. */
@@ -194,7 +215,7 @@ static void grant_devices(struct podspec *podspec, size_t index, const struct de
         if (first < i)
             continue; /* Another share of a device that the container already has. */
         add_edits(podspec, grant, &shares[i].device->edits, library_dir);
-        buf_printf(&list, "%s%s", i > 0 ? "," : "", shares[i].device->name);
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", shares[i].device->listed_name);
     }
     add_edits(podspec, grant, &kind->common, library_dir);
     if (kind->list_variable != NULL && grant->env_count < PODSPEC_GRANT_ENV_MAX)
@@ -227,16 +248,19 @@ static int grant_kind(const struct device_kind *kind, uint32_t shares, const str
     return 0;
 }
 
-int devices_grant(const struct devices *devices, struct runtime *runtime, struct podspec *podspec,
+int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
                   struct error *error)
 {
+    const struct devices *devices = agent->pods->devices;
     if (devices->table.kinds_count == 0)
         return 0;
-    struct held *held = MEM_NEW(struct held);
+    struct held held = {.agent = agent};
     int result = 0;
-    runtime_each_pod(runtime, add_held, held);
+    runtime_each_active_pod(agent->runtime, add_held, &held);
     for (size_t i = 0; i < devices->table.kinds_count && result == 0; i++)
-        result = grant_kind(&devices->table.kinds[i], devices->shares[i], held, podspec, error);
-    mem_free(held);
+        result = grant_kind(&devices->table.kinds[i], devices->shares[i], &held, podspec, error);
+    mem_free(held.names);
+    if (result < 0 && held.has_terminating)
+        (void)snprintf(wait->reason, sizeof(wait->reason), DEVICES_WAIT_REASON);
     return result;
 }

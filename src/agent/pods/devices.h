@@ -9,7 +9,10 @@
 #include "runtime/runtime.h"
 #include "wire/wire.h"
 
+#define DEVICES_WAIT_REASON "DevicesInUse"
+
 struct agent;
+struct pulls_wait;
 
 struct devices {
     struct device_table table;
@@ -25,9 +28,11 @@ void devices_rescan(struct agent *agent);
 /* Adds the devices to the node's capacity. The result is valid until the next scan. */
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity);
 
-/* Allocates devices that no other pod of `runtime` holds to the pod's containers, and fills in
- * `podspec->grants`. Fails with ERROR_UNAVAILABLE if too few are free. */
-int devices_grant(const struct devices *devices, struct runtime *runtime, struct podspec *podspec,
+/* Allocates free devices to the pod's containers, and fills in `podspec->grants`. A pod holds its
+ * devices while it is active (runtime/active_pods.h). If too few are free, fails with
+ * ERROR_UNAVAILABLE. If a holder is terminating, also sets the reason in `wait` to
+ * DEVICES_WAIT_REASON, which does not move the pod to another node. */
+int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
                   struct error *error);
 
 #endif

@@ -249,7 +249,12 @@ static int check_runtime_class(struct agent *agent, const char *name, struct err
         return 0;
     if (!model_key_set(&key, MODEL_KIND_RUNTIMECLASS, "", name))
         return error_set(error, ERROR_INVALID, "invalid runtimeClassName");
-    json_t *class = configs_object(agent, model_key_format(&key, text), error);
+    struct error missing = ERROR_INIT;
+    json_t *class = configs_object(agent, model_key_format(&key, text), &missing);
+    if (missing.code == ERROR_NOT_FOUND)
+        class = model_runtime_class_builtin(name);
+    if (class == NULL)
+        *error = missing;
     int result = class != NULL ? model_runtime_class_check_handler(class, error) : -1;
     json_decref(class);
     return result;
@@ -284,7 +289,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     }
     if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
         step_files_add(agent, pod, podspec, error) == 0 &&
-        devices_grant(agent->pods->devices, agent->runtime, podspec, error) == 0 &&
+        devices_grant(agent, podspec, wait, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
         compose_settings_apply(podspec);

@@ -279,12 +279,13 @@ static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *ev
         pods_drop(agent, pod);
 }
 
-/* Retries pods that wait for a volume, which a terminated pod may have released. */
-static void retry_writers(struct agent *agent)
+/* Retries pods that wait for a volume or a device, which a terminated pod may have released. */
+static void retry_blocked_pods(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     while ((pod = pods_next(agent, pod)) != NULL)
-        if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
+        if (!pod->in_runtime && (strcmp(pod->reason, WRITERS_REASON) == 0 ||
+                                 strcmp(pod->reason, DEVICES_WAIT_REASON) == 0))
             pods_enqueue(agent, pod);
     /* Start the pods later, because the runtime keeps a removed pod's ID reserved until this
      * callback returns. */
@@ -304,7 +305,7 @@ static void on_status(void *user, const struct runtime_status *status)
     if (pod != NULL && pod->is_leftover) {
         if (status->gone) {
             on_leftover_gone(agent, pod);
-            retry_writers(agent);
+            retry_blocked_pods(agent);
         }
         return;
     }
@@ -321,7 +322,7 @@ static void on_status(void *user, const struct runtime_status *status)
     if (!pod_status_can_skip(status, pod, policies_are_active(agent)))
         agent_step(agent, &event);
     if (ended)
-        retry_writers(agent);
+        retry_blocked_pods(agent);
 }
 
 void pods_report_again(struct agent *agent, const uint8_t uid[static 16])

@@ -24,7 +24,7 @@ static json_t *find_class(struct api *api, const char *name)
     return model_key_set(&key, MODEL_KIND_RUNTIMECLASS, "", name) &&
                    core_object(api->host.core, model_key_format(&key, text), &object)
                ? model_stored_parse(object.body.data, object.body.size_bytes)
-               : NULL;
+               : model_runtime_class_builtin(name);
 }
 
 /* Describes the values that a class once gave to `pod_spec`, as a new RuntimeClass. */

@@ -56,15 +56,24 @@ const char *model_runtime_class_conflict(const json_t *class, const json_t *pod_
     return NULL;
 }
 
+json_t *model_runtime_class_builtin(const char *name)
+{
+    return strcmp(name, "nvidia") == 0
+               ? json_pack("{s:{s:s}, s:s}", "metadata", "name", name, "handler", name)
+               : NULL;
+}
+
 int model_runtime_class_check_handler(const json_t *class, struct error *error)
 {
-    static const char *const handlers[] = {"shoal", "runc", "crun"};
+    /* NVIDIA's handlers are runc with GPUs, which Shoal provides under every handler. */
+    static const char *const handlers[] = {"shoal",  "runc",       "crun",
+                                           "nvidia", "nvidia-cdi", "nvidia-legacy"};
     const char *handler = field_text(class, "handler");
     for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++)
         if (strcmp(handler, handlers[i]) == 0)
             return 0;
     return error_set(error, ERROR_UNSUPPORTED,
                      "RuntimeClass %s: no runtime for \"%s\" is configured; the supported handlers "
-                     "are shoal, runc and crun",
+                     "are shoal, runc, crun, nvidia, nvidia-cdi and nvidia-legacy",
                      field_text(class, "metadata.name"), handler);
 }

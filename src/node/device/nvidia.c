@@ -23,6 +23,7 @@
 #define DEVICE_PERMISSIONS 0666
 
 struct gpu {
+    char bus[64]; /* The PCI address. */
     char uuid[64];
     uint32_t minor;
 };
@@ -45,6 +46,7 @@ static bool read_gpu(const char *root, const char *bus, struct gpu *ret_gpu)
     if (file == NULL)
         return false;
     *ret_gpu = (struct gpu){.minor = 0};
+    (void)snprintf(ret_gpu->bus, sizeof(ret_gpu->bus), "%.63s", bus);
     while (fgets(line, sizeof(line), file) != NULL) {
         (void)sscanf(line, "GPU UUID: %63s", ret_gpu->uuid);
         has_minor = sscanf(line, "Device Minor: %" SCNu32, &ret_gpu->minor) == 1 || has_minor;
@@ -53,7 +55,7 @@ static bool read_gpu(const char *root, const char *bus, struct gpu *ret_gpu)
     /* Until a GPU is first used, the driver shows its UUID as question marks. Use the bus ID
      * instead. */
     if (strncmp(ret_gpu->uuid, "GPU-", 4) != 0 || strchr(ret_gpu->uuid, '?') != NULL)
-        (void)snprintf(ret_gpu->uuid, sizeof(ret_gpu->uuid), "%s", bus);
+        memcpy(ret_gpu->uuid, ret_gpu->bus, sizeof(ret_gpu->uuid));
     return has_minor;
 }
 
@@ -237,8 +239,9 @@ void device_find_nvidia(struct device_table *table, const char *root)
         for (size_t i = 0; i < count; i++) {
             char path[32];
             (void)snprintf(path, sizeof(path), "/dev/nvidia%" PRIu32, gpus[i].minor);
-            add_node(table, &device_add(table, kind, gpus[i].uuid)->edits, path, major,
-                     gpus[i].minor);
+            struct device *device = device_add(table, kind, gpus[i].bus);
+            device->listed_name = device_copy_string(table, gpus[i].uuid);
+            add_node(table, &device->edits, path, major, gpus[i].minor);
         }
         add_shared_nodes(table, kind, root, major);
         add_libraries(table, kind, root);

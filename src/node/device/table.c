@@ -34,6 +34,7 @@ struct device *device_add(struct device_table *table, struct device_kind *kind, 
     MEM_GROW(kind->items, kind->count, kind->capacity);
     struct device *device = &kind->items[kind->count++];
     *device = (struct device){.name = device_copy_string(table, name)};
+    device->listed_name = device->name;
     return device;
 }
 

@@ -115,8 +115,8 @@ START_TEST(nvidia_gpus_are_found)
     ck_assert_ptr_nonnull(gpus);
     ck_assert_str_eq(buf_text(&table.problems), "");
     ck_assert_uint_eq(gpus->count, 2);
-    ck_assert_str_eq(gpus->items[0].name, "0000:3b:00.0"); /* Its UUID is not known yet. */
-    ck_assert_str_eq(gpus->items[1].name, "GPU-bbbb");
+    ck_assert_str_eq(gpus->items[0].listed_name, "0000:3b:00.0"); /* Its UUID is not known yet. */
+    ck_assert_str_eq(gpus->items[1].listed_name, "GPU-bbbb");
     ck_assert_str_eq(gpus->list_variable, "NVIDIA_VISIBLE_DEVICES");
     /* Each GPU includes only its own device file. */
     ck_assert_uint_eq(gpus->items[1].edits.nodes_count, 1);
@@ -136,6 +136,25 @@ START_TEST(nvidia_gpus_are_found)
     ck_assert_ptr_null(file_at(&gpus->common, "libc.so.6"));
     ck_assert_ptr_nonnull(file_at(&gpus->common, "/usr/bin/nvidia-smi"));
     device_table_fini(&table);
+}
+END_TEST
+
+START_TEST(a_gpu_stays_held_when_its_uuid_appears)
+{
+    struct device_table before, after;
+    struct device_share *first = NULL, *second = NULL;
+    put_gpus();
+    device_table_find(root, &before);
+    ck_assert_uint_eq(device_choose(&before.kinds[0], 1, NULL, 0, 1, &before.arena, &first), 1);
+    put("/proc/driver/nvidia/gpus/0000:3b:00.0/information",
+        "GPU UUID: \t GPU-aaaa\nDevice Minor: \t 0\n");
+    device_table_find(root, &after);
+    ck_assert_uint_eq(device_choose(&after.kinds[0], 1, &first->name, 1, 2, &after.arena, &second),
+                      1);
+    ck_assert_str_eq(first->device->edits.nodes[0].path, "/dev/nvidia0");
+    ck_assert_str_eq(second->device->edits.nodes[0].path, "/dev/nvidia1");
+    device_table_fini(&before);
+    device_table_fini(&after);
 }
 END_TEST
 
@@ -303,6 +322,7 @@ int main(void)
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, no_devices);
     tcase_add_test(cases, nvidia_gpus_are_found);
+    tcase_add_test(cases, a_gpu_stays_held_when_its_uuid_appears);
     tcase_add_test(cases, missing_components_are_reported);
     tcase_add_test(cases, cdi_devices_are_found);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,

@@ -83,18 +83,6 @@ int runtime_pod_status(const struct runtime *runtime, const char *id,
     return 0;
 }
 
-void runtime_each_pod(const struct runtime *runtime,
-                      void (*each)(void *user, const struct runtime_status *status), void *user)
-{
-    struct pod_tree tree = runtime->pods;
-    struct managed_pod *pod;
-    RB_FOREACH (pod, pod_tree, &tree) {
-        struct runtime_status status;
-        status_fill(pod, &status);
-        each(user, &status);
-    }
-}
-
 int choose_container(const struct managed_pod *pod, const char *name, size_t *ret_index,
                      struct error *error)
 {

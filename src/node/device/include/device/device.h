@@ -52,7 +52,9 @@ struct device_edits {
 };
 
 struct device {
-    const char *name; /* Unique within its kind and stable across restarts. */
+    /* Unique within its kind. Allocations refer to it, so it must not change until a reboot. */
+    const char *name;
+    const char *listed_name; /* The device's entry in `list_variable`, which may change. */
     struct device_edits edits;
 };
 

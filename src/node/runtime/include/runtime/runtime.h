@@ -187,9 +187,6 @@ void runtime_shorten_deadline(struct runtime *runtime, const char *id, uint64_t 
 /* Returns a snapshot that is valid until the next runtime call or event loop iteration. */
 int runtime_pod_status(const struct runtime *runtime, const char *id,
                        struct runtime_status *ret_status, struct error *error);
-/* Visits all pods in ID order. `each` must not modify the runtime. */
-void runtime_each_pod(const struct runtime *runtime,
-                      void (*each)(void *user, const struct runtime_status *status), void *user);
 
 /* Visits each pod's resource usage, sampled within the last 15 s (newer containers are sampled
  * now). `usage` is valid only during the call. `traffic` adds network counters, at about 50 us per
