@@ -1,5 +1,6 @@
 # Distributed training with four pods. `shoal.dev/gang` starts all of them or none. Each gets RANK, WORLD_SIZE,
-# MASTER_ADDR and MASTER_PORT, which torchrun expects. A failed pod restarts with the same rank.
+# MASTER_ADDR and MASTER_PORT for torch.distributed, and the PET_* variables from which torchrun reads its options.
+# A failed pod restarts with the same rank.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -17,8 +18,9 @@ spec:
       containers:
       - name: worker
         image: shoal.example/busybox:1
-        # Replace this with `python train.py`. Rank 0 waits for a message from every other rank. It acknowledges each one,
-        # because it accepts one connection at a time and the other ranks must retry.
+        # With a PyTorch image, replace this with `torchrun --nproc-per-node=N train.py` or `python train.py`.
+        # Rank 0 waits for a message from every other rank. It acknowledges each one, because it accepts one connection at
+        # a time and the other ranks must retry.
         command: [sh, -c]
         args:
         - |

@@ -251,8 +251,9 @@ static bool is_indexed(const json_t *job)
     return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
 }
 
-/* Sets the environment variables that torchrun, MPI and similar tools expect, assuming one process
- * per pod. */
+/* Sets the variables that torch.distributed reads, assuming one process per pod. torchrun ignores
+ * them and sets them anew for its processes. It reads the default of each option from PET_OPTION.
+ */
 static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
 {
     const char *name = field_text(object, "metadata.name");
@@ -261,8 +262,16 @@ static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
                    (long long)field_number(object, "spec.completions", 1));
     (void)snprintf(master, sizeof(master), "%s-0.%s", name, field_text(pod_spec, "subdomain"));
     const char *const variables[][2] = {
-        {"MASTER_PORT", MASTER_PORT}, {"MASTER_ADDR", master}, {"LOCAL_WORLD_SIZE", "1"},
-        {"LOCAL_RANK", "0"},          {"WORLD_SIZE", size},    {"RANK", index},
+        {"PET_MASTER_PORT", MASTER_PORT},
+        {"PET_MASTER_ADDR", master},
+        {"PET_NNODES", size},
+        {"PET_NODE_RANK", index},
+        {"MASTER_PORT", MASTER_PORT},
+        {"MASTER_ADDR", master},
+        {"LOCAL_WORLD_SIZE", "1"},
+        {"LOCAL_RANK", "0"},
+        {"WORLD_SIZE", size},
+        {"RANK", index},
     };
     for (size_t i = 0; i < MODEL_COUNT(variables); i++)
         add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
