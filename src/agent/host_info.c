@@ -19,6 +19,7 @@
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
 #include "network/floating_addresses.h"
+#include "os/sockaddr.h"
 #include "pods/devices.h"
 #include "transport/net.h"
 
@@ -163,32 +164,31 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
 /* Replaces a floating address with the host's own. The kernel chooses one as the source to reach
  * that same address, which may be a seed, and on an interface that has lost its own address.
  * Returns false if there is no replacement. */
-static bool avoid_floating(struct in6_addr *ip)
+static bool avoid_floating(struct address *address)
 {
-    if (!IN6_IS_ADDR_V4MAPPED(ip))
+    if (!address_is_ipv4(address))
         return true;
-    const uint32_t own = htonl(podnet_own_address(load_be32(ip->s6_addr + 12)));
-    memcpy(ip->s6_addr + 12, &own, sizeof(own));
+    const uint32_t own = htonl(podnet_own_address(load_be32(address->ip + 12)));
+    memcpy(address->ip + 12, &own, sizeof(own));
     return own != 0;
 }
 
 /* Gets the source address that the kernel would use to reach `peer`. Sends nothing. */
 static bool address_towards(const struct address *peer, struct address *ret_address)
 {
-    struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_port = htons(peer->port)};
-    struct sockaddr_in6 from;
-    socklen_t from_bytes = sizeof(from);
-    memcpy(&to.sin6_addr, peer->ip, sizeof(peer->ip));
-    int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    union sockaddr_any sockaddr;
+    socklen_t size_bytes = sizeof(sockaddr);
+    int fd = sockaddr_socket(peer, SOCK_DGRAM, &sockaddr);
     if (fd < 0)
         return false;
-    bool found = connect(fd, (const struct sockaddr *)&to, sizeof(to)) == 0 &&
-                 getsockname(fd, (struct sockaddr *)&from, &from_bytes) == 0 &&
-                 avoid_floating(&from.sin6_addr);
+    bool has_route = connect(fd, &sockaddr.sa, size_bytes) == 0 &&
+                     getsockname(fd, &sockaddr.sa, &size_bytes) == 0;
     (void)close(fd);
-    if (found)
-        memcpy(ret_address->ip, &from.sin6_addr, sizeof(ret_address->ip));
-    return found;
+    struct address from = sockaddr_to_address(&sockaddr.sa);
+    if (!has_route || !avoid_floating(&from))
+        return false;
+    memcpy(ret_address->ip, from.ip, sizeof(ret_address->ip));
+    return true;
 }
 
 /* Used to look up the default route. The address is reserved for documentation (RFC 5737). */
@@ -232,10 +232,11 @@ static bool is_loopback(const struct address *address)
 /* Tests whether the host has the address by binding to it. */
 static bool is_local(const struct address *address)
 {
-    struct sockaddr_in6 at = {.sin6_family = AF_INET6};
-    memcpy(&at.sin6_addr, address->ip, sizeof(address->ip));
-    int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool here = fd >= 0 && bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0;
+    union sockaddr_any at;
+    struct address any_port = *address;
+    any_port.port = 0;
+    int fd = sockaddr_socket(&any_port, SOCK_DGRAM, &at);
+    bool here = fd >= 0 && bind(fd, &at.sa, sizeof(at)) == 0;
     if (fd >= 0)
         (void)close(fd);
     return here;

@@ -20,6 +20,7 @@
 #include "base/buf.h"
 #include "cmd_internal.h"
 #include "network/podnet.h"
+#include "os/sockaddr.h"
 
 #define FREE_BYTES_MIN   ((uint64_t)2 << 30)
 #define KERNEL_MAJOR_MIN 5
@@ -176,11 +177,10 @@ static enum finding check_network(struct report *report)
 
 static bool is_port_in_use(int type, uint16_t port)
 {
-    struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-    int fd = socket(AF_INET6, type | SOCK_CLOEXEC, 0), on = 1;
+    union sockaddr_any at;
+    int fd = sockaddr_socket(&(struct address){.port = port}, type, &at), on = 1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    bool taken =
-        bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 && errno == EADDRINUSE;
+    bool taken = bind(fd, &at.sa, sizeof(at)) < 0 && errno == EADDRINUSE;
     if (!taken && type == SOCK_STREAM)
         taken = listen(fd, 1) < 0 && errno == EADDRINUSE;
     (void)close(fd);

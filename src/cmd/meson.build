@@ -1,6 +1,6 @@
 # The shoal executable. Everything except main() is in a library, so that tests/cmd can link it.
 cmd_inc = include_directories('.')
-cmd_deps = [base_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
+cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])

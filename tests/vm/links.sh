@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs in the virtual machine, whose kernel has WireGuard. Five agents, each in a network namespace, are on two links
 # that a router connects: a, b and c on one, and d and e on the other. /opt/ip is from iproute2.
+# The kernel is booted with ipv6.disable=1.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
@@ -52,6 +53,7 @@ members_are() { [ "$(shoal get nodes --no-headers | grep -c ' Ready ')" = "$1" ]
 pods_are_ready() { [ "$(shoal get pods --no-headers | grep -c ' 1/1 ')" = "$1" ]; }
 field() { shoal get "$1" -o "jsonpath=$2"; }
 
+[ ! -e /proc/sys/net/ipv6 ] || fail "the kernel has IPv6"
 number=0
 for link in 1 2; do
     /opt/ip link add "link$link" type bridge
@@ -90,6 +92,11 @@ apiVersion: v1
 kind: Service
 metadata: {name: all}
 spec: {type: NodePort, selector: {app: all}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: all}
+spec: {defaultBackend: {service: {name: all, port: {number: 80}}}}
 YAML
 shoal apply -f /run/pods.yaml || fail "apply"
 soon 180 "a pod on each machine" pods_are_ready 5
@@ -107,6 +114,10 @@ for pod in $(field pods '{.items[*].metadata.name}'); do
     [ -z "$lost" ] || fail "$pod does not reach $lost"
     say "ok: $pod reaches all pods, machines, the Service, its name and the outside"
 done
+
+soon 60 "the Ingress serves" wget -qO /dev/null "http://$(cat /run/d.address)/big"
+soon 20 "the API port is open" nc -w 5 "$(cat /run/d.address)" 6443 -e true
+inside a shoal doctor | grep -q "UDP 7600 is in use" || fail "doctor does not see the agent's port"
 
 # Pod traffic is encrypted between the links, and routed directly within a link.
 tunnels=$(inside a /opt/ip -d link show type wireguard)

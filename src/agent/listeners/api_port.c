@@ -16,6 +16,7 @@
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
 #include "network/floating_addresses.h"
+#include "os/sockaddr.h"
 #include "problems.h"
 #include "tls/authority.h"
 
@@ -203,18 +204,12 @@ bool api_port_authority(void *context, struct buf *text)
 static int listen_at(const struct address *address)
 {
     static const int on = 1;
-    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(address->port)};
-    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(address->port)};
-    bool is_v4 = address_is_ipv4(address);
-    memcpy(&v4.sin_addr, address->ip + 12, 4);
-    memcpy(&v6.sin6_addr, address->ip, 16);
-    int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    union sockaddr_any at;
+    int fd = sockaddr_socket(address, SOCK_STREAM | SOCK_NONBLOCK, &at);
     if (fd < 0)
         return -errno;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    int bound = is_v4 ? bind(fd, (const struct sockaddr *)&v4, sizeof(v4))
-                      : bind(fd, (const struct sockaddr *)&v6, sizeof(v6));
-    if (bound == 0 && listen(fd, BACKLOG) == 0)
+    if (bind(fd, &at.sa, sizeof(at)) == 0 && listen(fd, BACKLOG) == 0)
         return fd;
     int errnum = errno;
     close(fd);

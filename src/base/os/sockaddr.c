@@ -1,5 +1,6 @@
 #include "os/sockaddr.h"
 
+#include <errno.h>
 #include <string.h>
 
 static const uint8_t ipv4_prefix[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
@@ -41,4 +42,20 @@ struct address sockaddr_to_address(const struct sockaddr *sockaddr)
         address.port = ntohs(any.in6.sin6_port);
     }
     return address;
+}
+
+int sockaddr_socket(const struct address *address, int type, union sockaddr_any *ret_sockaddr)
+{
+    static const int off = 0;
+    (void)sockaddr_from(address, sockaddr_family(address), ret_sockaddr);
+    int fd = socket(ret_sockaddr->sa.sa_family, type | SOCK_CLOEXEC, 0);
+    if (address_is_set(address))
+        return fd;
+    if (fd >= 0) /* Override net.ipv6.bindv6only. */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+    if (fd >= 0 || errno != EAFNOSUPPORT)
+        return fd;
+    ret_sockaddr->in =
+        (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(address->port)};
+    return socket(AF_INET, type | SOCK_CLOEXEC, 0);
 }

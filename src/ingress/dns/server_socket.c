@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "os/file.h"
+#include "os/sockaddr.h"
 
 /* Over TCP, each message is prefixed with its size (RFC 1035 4.2.2). */
 #define PREFIX_BYTES 2
@@ -109,18 +110,15 @@ static uint32_t interface_index(int fd, const struct dns_server_address *server)
 /* Returns a socket that is connected or connecting, or -1. */
 static int connect_to(const struct dns_server_address *server, int type)
 {
-    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(DNS_PORT)};
-    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(DNS_PORT)};
-    memcpy(&v4.sin_addr, server->ip + 12, sizeof(v4.sin_addr));
-    memcpy(&v6.sin6_addr, server->ip, sizeof(v6.sin6_addr));
-    bool is_v4 = IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr);
-    int fd = socket(is_v4 ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct address address = {.port = DNS_PORT};
+    union sockaddr_any to;
+    memcpy(address.ip, server->ip, sizeof(address.ip));
+    int fd = sockaddr_socket(&address, type | SOCK_NONBLOCK, &to);
     if (fd < 0)
         return -1;
-    v6.sin6_scope_id = interface_index(fd, server);
-    int result = is_v4 ? connect(fd, (const struct sockaddr *)&v4, sizeof(v4))
-                       : connect(fd, (const struct sockaddr *)&v6, sizeof(v6));
-    if (result == 0 || errno == EINPROGRESS)
+    if (to.sa.sa_family == AF_INET6)
+        to.in6.sin6_scope_id = interface_index(fd, server);
+    if (connect(fd, &to.sa, sizeof(to)) == 0 || errno == EINPROGRESS)
         return fd;
     fd_close(fd);
     return -1;

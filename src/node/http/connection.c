@@ -68,16 +68,15 @@ static int dial(struct conn *conn, const struct address *address, uint16_t port,
     struct address target = *address;
     target.port = port;
     struct wait_limits wait_limits = conn->wait_limits;
-    socklen_t size_bytes = sockaddr_from(&target, sockaddr_family(&target), &to);
     int errnum = 0;
     socklen_t errnum_bytes = sizeof(errnum);
     if (wait_limits.idle_timeout_ms > CONNECT_MS_MAX)
         wait_limits.idle_timeout_ms = CONNECT_MS_MAX;
-    conn->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    conn->fd = sockaddr_socket(&target, SOCK_STREAM | SOCK_NONBLOCK, &to);
     if (conn->fd < 0)
         return error_set_errno(error, errno, "cannot create a socket");
     int result = 0;
-    if (connect(conn->fd, &to.sa, size_bytes) < 0) {
+    if (connect(conn->fd, &to.sa, sizeof(to)) < 0) {
         errnum = errno;
         if (errnum == EINPROGRESS) {
             result = wait_for_fd(&wait_limits, conn->fd, POLLOUT, error);

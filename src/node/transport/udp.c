@@ -205,7 +205,6 @@ int net_send_datagram(struct net *net, uint64_t to_id, const struct address *add
 static void set_options(int fd, int family)
 {
     int on = 1;
-    int off = 0;
     int buffer_bytes = SOCKET_BUFFER_BYTES;
     /* Without CAP_NET_ADMIN, fall back to SO_RCVBUF, which net.core.rmem_max limits. */
     if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof(buffer_bytes)) != 0)
@@ -216,24 +215,22 @@ static void set_options(int fd, int family)
     int discover = IP_PMTUDISC_DONT;
     (void)setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));
     (void)setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &discover, sizeof(discover));
-    if (family == AF_INET6) {
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+    if (family == AF_INET6)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof(on));
-    }
 }
 
-/* Binds the socket, and stores the chosen port in `listen`. */
+/* Binds the socket, and stores its address in `listen`: the chosen port, and 0.0.0.0 for "::" if
+ * the kernel lacks IPv6. */
 static int open_socket(struct address *listen, int *ret_fd, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     union sockaddr_any sockaddr;
-    int family = sockaddr_family(listen);
-    socklen_t size_bytes = sockaddr_from(listen, family, &sockaddr);
-    int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    socklen_t size_bytes = sizeof(sockaddr);
+    int fd = sockaddr_socket(listen, SOCK_DGRAM | SOCK_NONBLOCK, &sockaddr);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open a UDP socket for %s",
                                address_format(listen, text));
-    set_options(fd, family);
+    set_options(fd, sockaddr.sa.sa_family);
     if (bind(fd, &sockaddr.sa, size_bytes) != 0 ||
         getsockname(fd, &sockaddr.sa, &size_bytes) != 0) {
         int errnum = errno;
@@ -244,7 +241,7 @@ static int open_socket(struct address *listen, int *ret_fd, struct error *error)
             error->code = ERROR_EXISTS;
         return -1;
     }
-    listen->port = sockaddr_to_address(&sockaddr.sa).port;
+    *listen = sockaddr_to_address(&sockaddr.sa);
     *ret_fd = fd;
     return 0;
 }

@@ -1,2 +1,4 @@
 test('base/os/file', executable('test_os_file', 'test_file.c', dependencies: [os_dep, check_dep], c_args: gnu_source),
   suite: 'unit')
+test('base/os/sockaddr', executable('test_os_sockaddr', 'test_sockaddr.c', dependencies: [os_dep, check_dep], c_args: gnu_source,
+  link_args: ['-Wl,--wrap=socket']), suite: 'unit')

@@ -1,10 +1,8 @@
 /* Mounts NFS volumes in the pod's mount namespace, so that they disappear with its last process.
  * The mounts use the host network, because servers authorize the host's address. mount(2) can block
  * forever, so it runs in a separate process that is killed on timeout. */
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -19,6 +17,7 @@
 
 #include "base/buf.h"
 #include "os/file.h"
+#include "os/sockaddr.h"
 #include "setup.h"
 
 #define NFS_PORT 2049
@@ -70,25 +69,6 @@ static void read_options(const char *text, struct options *options)
 
 /* ---- Server reachability */
 
-union endpoint {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-};
-
-static bool parse_endpoint(const char *address, uint16_t port, union endpoint *ret_endpoint)
-{
-    memset(ret_endpoint, 0, sizeof(*ret_endpoint));
-    if (inet_pton(AF_INET, address, &ret_endpoint->v4.sin_addr) == 1) {
-        ret_endpoint->any.sa_family = AF_INET;
-        ret_endpoint->v4.sin_port = htons(port);
-        return true;
-    }
-    ret_endpoint->any.sa_family = AF_INET6;
-    ret_endpoint->v6.sin6_port = htons(port);
-    return inet_pton(AF_INET6, address, &ret_endpoint->v6.sin6_addr) == 1;
-}
-
 static int finish_connect(int fd)
 {
     struct pollfd polled = {.fd = fd, .events = POLLOUT};
@@ -105,26 +85,28 @@ static int finish_connect(int fd)
 
 /* Checks that the server accepts connections, since the kernel would retry for minutes. `ret_own`
  * receives the local address, for the clientaddr option. */
-static int probe_server(const char *address, uint16_t port, char ret_own[static INET6_ADDRSTRLEN])
+static int probe_server(const char *ip, uint16_t port, char ret_own[static ADDRESS_TEXT_BYTES_MAX])
 {
-    union endpoint endpoint, own;
-    socklen_t own_bytes = sizeof(own);
-    errno = EDESTADDRREQ;
-    if (!parse_endpoint(address, port, &endpoint))
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    union sockaddr_any sockaddr;
+    socklen_t size_bytes = sizeof(sockaddr);
+    if (address_parse(ip, port, &address, &ignored) < 0) {
+        errno = EDESTADDRREQ;
         return -1;
-    int fd = socket(endpoint.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    }
+    int fd = sockaddr_socket(&address, SOCK_STREAM | SOCK_NONBLOCK, &sockaddr);
     if (fd < 0)
         return -1;
-    int result = connect(fd, &endpoint.any, sizeof(endpoint));
+    int result = connect(fd, &sockaddr.sa, size_bytes);
     if (result < 0 && errno == EINPROGRESS)
         result = finish_connect(fd);
     if (result == 0)
-        result = getsockname(fd, &own.any, &own_bytes);
-    if (result == 0)
-        (void)inet_ntop(own.any.sa_family,
-                        own.any.sa_family == AF_INET ? (const void *)&own.v4.sin_addr
-                                                     : (const void *)&own.v6.sin6_addr,
-                        ret_own, INET6_ADDRSTRLEN);
+        result = getsockname(fd, &sockaddr.sa, &size_bytes);
+    if (result == 0) {
+        address = sockaddr_to_address(&sockaddr.sa);
+        (void)address_format_ip(address.ip, ret_own);
+    }
     fd_close(fd);
     return result;
 }
@@ -168,7 +150,7 @@ static int mount_newest(const struct launch_nfs *nfs, const char *source, const 
 static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
 {
     struct options options = {.port = NFS_PORT};
-    char own[INET6_ADDRSTRLEN] = "";
+    char own[ADDRESS_TEXT_BYTES_MAX] = "";
     struct buf source = BUF_INIT;
     bool is_ipv6 = strchr(nfs->nfs.server, ':') != NULL;
     buf_printf(&source, is_ipv6 ? "[%s]:%s" : "%s:%s", nfs->nfs.server, nfs->nfs.path);

@@ -18,6 +18,7 @@
 #include "codecs.h"
 #include "common/unix_socket.h"
 #include "os/file.h"
+#include "os/sockaddr.h"
 #include "protocol.h"
 #include "shim_internal.h"
 
@@ -48,26 +49,23 @@ bool ingress_proxy_is_needed(const struct ingress_proxy *ingress_proxy)
 /* Binds to `ip`, or to all addresses if it is 0 (dual-stack if the kernel supports IPv6). */
 static int bind_socket(int type, uint32_t ip, uint16_t port)
 {
-    static const int one = 1, zero = 0;
-    struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(ip)};
-    int fd = ip == 0 ? socket(AF_INET6, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
-    bool both = fd >= 0;
-    if (!both)
-        fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    static const int one = 1;
+    struct address address = {.port = port};
+    union sockaddr_any at;
+    if (ip != 0) {
+        address.ip[10] = address.ip[11] = 0xff;
+        const uint32_t big_endian = htonl(ip);
+        memcpy(address.ip + 12, &big_endian, sizeof(big_endian));
+    }
+    int fd = sockaddr_socket(&address, type | SOCK_NONBLOCK, &at);
     if (fd < 0)
         return -1;
-    if (both)
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero));
-    else /* IP_FREEBIND allows binding while the gateway interface is being recreated. */
+    if (ip != 0) /* IP_FREEBIND allows binding while the gateway interface is being recreated. */
         (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
     /* For UDP, SO_REUSEADDR allows binding one address while another DNS server listens on all
      * addresses. */
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-    int bound = both ? bind(fd, (struct sockaddr *)&any, sizeof(any))
-                     : bind(fd, (struct sockaddr *)&address, sizeof(address));
-    if (bound == 0 && (type != SOCK_STREAM || listen(fd, BACKLOG) == 0))
+    if (bind(fd, &at.sa, sizeof(at)) == 0 && (type != SOCK_STREAM || listen(fd, BACKLOG) == 0))
         return fd;
     fd_close(fd);
     return -1;

@@ -1,4 +1,4 @@
-/* Converts between `struct address` and socket addresses. */
+/* Converts between `struct address` and socket addresses, and creates sockets for them. */
 #ifndef SHOAL_OS_SOCKADDR_H
 #define SHOAL_OS_SOCKADDR_H
 
@@ -22,5 +22,11 @@ socklen_t sockaddr_from(const struct address *address, int family,
 int sockaddr_family(const struct address *address);
 /* Returns all zeros if the family is neither IPv4 nor IPv6. */
 struct address sockaddr_to_address(const struct sockaddr *sockaddr);
+
+/* Creates a close-on-exec socket of `type`, and stores the address in the form that binds or
+ * connects it. Pass sizeof(*ret_sockaddr) as its size. "::" means all addresses: the socket is
+ * dual-stack, or IPv4 if the kernel lacks IPv6 (ipv6.disable=1). Returns -1 and sets errno on
+ * failure. */
+int sockaddr_socket(const struct address *address, int type, union sockaddr_any *ret_sockaddr);
 
 #endif
