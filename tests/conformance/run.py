@@ -72,9 +72,9 @@ class Report:
             print(result.name, result.outcome, round(result.seconds), log, result.cause(), sep='\t', file=file)
 
     def add(self, result):
-        reason = self.expected.get(result.name)
-        objection = expectations.objection(result.outcome, reason is not None)
-        title = f'conformance: {result.name}' + (f' (expected to fail: {reason})' if reason else '')
+        expected = self.expected.get(result.name)
+        objection = expectations.objection(result, expected)
+        title = f'conformance: {result.name}' + (f' (expected to fail: {expected.reason})' if expected else '')
         with self.lock:
             self.passed += result.outcome == 'pass'
             self.objections += objection is not None

@@ -28,13 +28,16 @@ class Result:
     log: str
 
     def cause(self):
-        """Returns the failure message in one line."""
+        """Returns the failure message in one line. Many messages are generic, so the preceding line of output follows."""
         if self.outcome == 'pass':
             return ''
         found = re.search(r'FAIL: (.*?)\n\s*Full Stack Trace', self.log, re.S) or \
             re.search(r'(?:Failure|Panic) .*?\n(.*)', self.log, re.S)
-        text = re.sub(r'<\*.*?\n    }\n', '', found[1], flags=re.S) if found else self.log.strip().rpartition('\n')[2]
-        return normalize(text)[:600]
+        if not found:
+            return normalize(self.log.strip().rpartition('\n')[2])[:600]
+        message = normalize(re.sub(r'<\*.*?\n    }\n', '', found[1], flags=re.S))
+        before = self.log[:found.start()].rpartition('\n')[0].strip().rpartition('\n')[2]
+        return f'{message[:600]} (after: {normalize(before)[:300]})'
 
 
 def normalize(text):

@@ -1,10 +1,15 @@
 """Tests the conformance harness with a script in place of the suite."""
+import contextlib
+import io
+import os
+import re
 import tempfile
 import unittest
 from pathlib import Path
 from unittest import mock
 
 import expectations
+import run
 import suite
 
 # Runs the selected cases in a fixed order. The name of a case says what it does.
@@ -37,21 +42,38 @@ class Harness(unittest.TestCase):
         self.assertEqual([(result.name, result.outcome) for result in results],
                          [('passes', 'pass'), ('fails', 'fail'), ('crashes', 'fail'), ('hangs', 'timeout'),
                           ('follows', 'pass'), ('unknown', 'error')])
-        self.assertEqual(results[1].cause(), 'wrong answer')
+        self.assertEqual(results[1].cause(), 'wrong answer (after: fails)')
 
     def test_a_suite_that_does_not_start_is_no_expected_failure(self):
         self.assertEqual([result.outcome for result in self.run_fake('broken', 'passes')], ['error', 'error'])
 
     def test_verdicts(self):
-        accepted = {(outcome, is_listed) for outcome in ('pass', 'fail', 'timeout', 'error') for is_listed in (False, True)
-                    if expectations.objection(outcome, is_listed) is None}
-        self.assertEqual(accepted, {('pass', False), ('fail', True), ('timeout', True)})
+        def accepted(pattern):
+            expected = pattern and expectations.Expected('listed', re.compile(pattern))
+            return {outcome for outcome in ('pass', 'fail', 'timeout', 'error')
+                    if expectations.objection(suite.Result('a case', outcome, 1, 'a step\nno token'), expected) is None}
+
+        self.assertEqual(accepted(None), {'pass'})
+        self.assertEqual(accepted('no tok.n'), {'fail', 'timeout'})
+        self.assertEqual(accepted('no quota'), set())
+        self.assertEqual(accepted('a step'), set())  # The rest of the log does not count.
+
+    def test_a_listed_case_that_fails_for_another_reason_is_reported(self):
+        failed, = self.run_fake('fails')
+        for pattern, objections in ('wrong answer', 0), ('no token', 1):
+            report = run.Report({'fails': expectations.Expected('listed', re.compile(pattern))}, None)
+            with mock.patch.dict(os.environ, SHOAL_RESULTS=os.devnull), contextlib.redirect_stdout(io.StringIO()):
+                report.add(failed)
+            self.assertEqual(report.objections, objections)
 
     def test_the_list_is_valid(self):
         expectations.load()
         document = '\n| `listed` | text |'
-        self.assertEqual(expectations.parse('# comment\nlisted\ta case\n', document), {'a case': 'listed'})
-        for text in 'unknown\ta case', 'listed a case', 'listed\ta case\nlisted\ta case':
+        self.assertEqual(expectations.parse('# comment\nlisted\ta case\tcause\n', document),
+                         {'a case': ('listed', re.compile('cause'))})
+        for text in ('unknown\ta case\tcause', 'listed a case cause', 'listed\ta case\tcause\nlisted\ta case\tcause',
+                     'listed\ta case', 'listed\ta case\t', 'listed\ta case\t(', 'listed\ta case\t.*',
+                     'listed\ta case\ttimed out'):
             self.assertRaises(ValueError, expectations.parse, text, document)
 
 
