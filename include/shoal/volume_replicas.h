@@ -13,6 +13,10 @@ void core_volume_policy(const struct core *core, const struct core_object *claim
  * replicated. */
 bool core_volume_replication(const struct core *core, const struct core_object *claim,
                              struct model_replication *ret_replication);
+/* Returns true if a node that is up has an orphaned volume with later data than the binding of the
+ * PVC `claim`. Then appends a sentence with the command that adopts the newest one. */
+bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
+                                  struct buf *advice);
 
 /* ---- This node's replicas. Call these between steps; `core_deadline` may then be due. */
 
@@ -22,6 +26,11 @@ void core_replica_report(struct core *core, const struct replica_report *report)
 void core_replicas_loaded(struct core *core);
 /* Takes the next task, or returns false. Call it after each step. O(1) if there is none. */
 bool core_replica_task_take(struct core *core, struct replica_task *ret_task);
+/* Like `core_replica_task_take`, for Events. Only the latest one of each PVC is kept. */
+bool core_replica_event_take(struct core *core, struct replica_event *ret_event);
+/* Replaces the list of this node's orphaned volumes that are newer than their bindings. */
+void core_replica_orphans_set(struct core *core, const struct replica_orphan *orphans,
+                              size_t count);
 
 /* ---- Manual failover. The caller owns the results, which are NULL after an error. */
 

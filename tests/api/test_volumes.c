@@ -285,15 +285,56 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
     replied = error != NULL ? error->code : ERROR_NONE;
 }
 
+static void recover(uint64_t from, uint32_t revision, uint32_t epoch)
+{
+    struct api_volume_recovery recovery = {.from = from, .revision = revision, .epoch = epoch};
+    memcpy(recovery.pvc, known.pvc, sizeof(recovery.pvc));
+    api_recover_volume(rig.api, &recovery, on_recovered, NULL);
+}
+
+START_TEST(a_restored_binding_catches_up_with_its_volume)
+{
+    bind_claim();
+    recover(RIG_NODE, 7, 6);
+    await_change();
+    ck_assert_uint_eq(look()->revision, 8);
+    ck_assert_uint_eq(look()->epoch, 6);
+    recover(RIG_NODE, 7, 6);
+    pass(1);
+    ck_assert_uint_eq(look()->revision, 8);
+}
+END_TEST
+
+START_TEST(a_newer_orphan_is_advised_instead_of_a_replica)
+{
+    const char *advice = "data -n default --node n1 --replace";
+    bind_claim();
+    rebind(OTHER_NODE, 0);
+    struct replica_report report = {
+        .claim_key = known.pvc, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
+    struct replica_orphan orphan = {.claim_key = known.pvc, .revision = look()->revision + 1};
+    memcpy(report.claim_uid, known.binding.claim_uid, sizeof(report.claim_uid));
+    memcpy(orphan.claim_uid, known.binding.claim_uid, sizeof(orphan.claim_uid));
+    core_replica_report(rig.core, &report);
+    core_replicas_loaded(rig.core);
+    for (size_t count = 1; count <= 1; count--) {
+        core_replica_orphans_set(rig.core, &orphan, count);
+        pass(2);
+        again("GET", "/shoal/v1/volumes/failover?claim=data", NULL, count == 1 ? 409 : 200);
+        ck_assert(count == 0 || strstr(at(&response, "message"), advice) != NULL);
+    }
+}
+END_TEST
+
 START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
 {
     bind_claim();
     rebind(OTHER_NODE, 0);
-    api_recover_volume(rig.api, known.pvc, OTHER_NODE + 1, on_recovered, NULL);
+    recover(OTHER_NODE + 1, 0, 0);
     pass(1);
     ck_assert_int_eq(replied, ERROR_CONFLICT);
     ck_assert_uint_eq(look()->node, OTHER_NODE);
-    api_recover_volume(rig.api, known.pvc, OTHER_NODE, on_recovered, NULL);
+    recover(OTHER_NODE, 0, 0);
     await_change();
     ck_assert_uint_eq(look()->node, RIG_NODE);
 }
@@ -347,6 +388,8 @@ int main(void)
     tcase_add_test(tcase, the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down);
     tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
     tcase_add_test(tcase, data_is_replaced_only_on_request_and_atomically);
+    tcase_add_test(tcase, a_restored_binding_catches_up_with_its_volume);
+    tcase_add_test(tcase, a_newer_orphan_is_advised_instead_of_a_replica);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
     tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);

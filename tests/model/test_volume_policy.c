@@ -37,16 +37,21 @@ START_TEST(a_valid_annotation_overrides_the_class)
     model_volume_policy_decode(claim, bytes_of_string(class), &policy);
     ck_assert_uint_eq(policy.replicas, 1);
     ck_assert_uint_eq(policy.replication_interval_ms, 30000);
+    ck_assert_uint_eq(policy.failover_age_ms_max, 90000);
     ck_assert(policy.sets_snapshot_keep && policy.snapshot_keep == 3);
     ck_assert(policy.fails_over && !policy.has_snapshot_schedule);
     ck_assert(model_claim_class_key(claim, key));
     ck_assert_str_eq(key, "storageclasses.storage.k8s.io//safe");
+    model_volume_policy_decode(bytes_of_string(CLAIM("\"shoal.dev/failover-max-age\":\"1h\"")),
+                               bytes_of_string(class), &policy);
+    ck_assert_uint_eq(policy.failover_age_ms_max, 3600000);
 }
 END_TEST
 
 static const char *const invalid[][2] = {
     {CLAIM("\"shoal.dev/replicas\":\"5\""), "from 0 to 4"},
     {CLAIM("\"shoal.dev/replication-interval\":\"1s\""), "from 5s to 7d"},
+    {CLAIM("\"shoal.dev/failover-max-age\":\"0s\""), "from 5s to 365d"},
     {CLAIM("\"shoal.dev/failover\":\"true\""), "\"automatic\" or \"manual\""},
     {CLAIM("\"shoal.dev/snapshot-schedule\":\"often\""), "snapshot-schedule"},
     {CLAIM("\"shoal.dev/snapshot-keep\":\"1001\""), "from 0 to 1000"},

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "cluster/key_ring_file.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "offline_backup.h"
 #include "seal/identity.h"
@@ -199,21 +200,27 @@ static uint64_t read_node_id(const char *file)
 
 struct owner_search {
     uint64_t node;
-    bool found;
+    bool found, has_outdated_volume;
 };
 
 static bool note_owner(void *context, const char *name, struct bytes about)
 {
     struct owner_search *search = context;
     struct volume_manifest manifest;
-    (void)name;
+    uint8_t uid[16];
     volume_manifest_decode(about, &manifest);
-    search->found = volume_manifest_has_node(&manifest, search->node);
-    return !search->found;
+    if (!volume_manifest_has_node(&manifest, search->node))
+        return true;
+    search->found = true;
+    /* A copy that was renamed cannot be mistaken for a PVC's volume. */
+    search->has_outdated_volume =
+        manifest.stale && strncmp(name, "pvc-", 4) == 0 && model_uid_parse(name + 4, uid);
+    return !search->has_outdated_volume;
 }
 
 /* Returns true if the state file or a volume shows that this disk belongs to `node`. On any other
- * disk, the node would take whatever it finds at the paths of its volumes for their data. */
+ * disk, the node would take whatever it finds at the paths of its volumes for their data. So it
+ * would on its own disk, if a volume has failed over since the backup. */
 static bool is_disk_of(const char *data_dir, uint64_t node)
 {
     char path[4096];
@@ -221,7 +228,7 @@ static bool is_disk_of(const char *data_dir, uint64_t node)
     struct owner_search search = {.node = node};
     (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
     (void)volume_each(data_dir, note_owner, &search, &ignored);
-    return search.found || read_node_id(path) == node;
+    return !search.has_outdated_volume && (search.found || read_node_id(path) == node);
 }
 
 int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,

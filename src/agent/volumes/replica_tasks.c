@@ -200,6 +200,11 @@ static void cancel_refreshes(struct agent *agent, const struct replica_task *tas
 void replica_tasks_take(struct agent *agent)
 {
     struct replica_task task;
+    struct replica_event event;
+    while (core_replica_event_take(agent->core, &event)) {
+        agent_log("%s: %s", event.claim_key, event.message);
+        pvc_warn(agent, event.claim_key, event.reason, event.message);
+    }
     while (!agent->closing && core_replica_task_take(agent->core, &task)) {
         struct replica_job *job = MEM_NEW(struct replica_job);
         *job = (struct replica_job){.agent = agent, .task = task, .error = ERROR_INIT};

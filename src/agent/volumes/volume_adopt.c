@@ -67,7 +67,8 @@ static void run(void *context)
     if (check(adoption, &inquiry) == 0) {
         /* Retain by default: the volume may be orphaned because this node missed a change of the
          * reclaim policy to Retain. */
-        struct volume_manifest manifest = {.retain = !wanted->discard, .stale = true};
+        struct volume_manifest manifest = {
+            .retain = !wanted->discard, .history = inquiry.manifest.history, .stale = true};
         (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
         (void)model_uid_format(wanted->pvc_uid, manifest.uid);
         memcpy(manifest.size, inquiry.manifest.size, sizeof(manifest.size));

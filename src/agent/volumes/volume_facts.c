@@ -128,6 +128,10 @@ static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry
     facts->binding.names_host = pvc_binding_names_this_node(agent, &bound.binding);
     facts->binding.presence = volume_facts_presence(agent, bound.binding.node);
     facts->binding.promoting = bound.binding.promoting;
+    facts->binding.history =
+        (struct volume_history){.created_wall_ms = bound.binding.claim_created_wall_ms,
+                                .revision = bound.binding.revision,
+                                .epoch = bound.binding.epoch};
     facts->binding.moving_to = bound.binding.moving_to;
     facts->binding.confirms_receipt = volume_send_has_moved(agent, inquiry->name);
     facts->binding.moved_digest = bound.binding.moved_digest;

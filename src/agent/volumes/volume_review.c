@@ -10,8 +10,10 @@
 #include "base/memory.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
+#include "model/object/owner.h"
 #include "problems.h"
 #include "pvc.h"
+#include "shoal/volume_replicas.h"
 #include "volume/trash.h"
 #include "volume_facts.h"
 #include "volumes_internal.h"
@@ -25,6 +27,9 @@
 #define TRASH_MS 300000
 /* Maximum number of bindings restored concurrently. */
 #define RECOVERIES_MAX 16
+/* Maximum number of orphaned volumes that are reported as newer than their bindings. Further ones
+ * follow once these are adopted or deleted. */
+#define NEWER_ORPHANS_MAX 64
 
 struct volume_review {
     uv_mutex_t lock;
@@ -46,11 +51,10 @@ struct review {
     bool undecided;
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
-    struct {
-        char claim[MODEL_KEY_TEXT_BYTES_MAX];
-        uint64_t from;
-    } recoveries[RECOVERIES_MAX];
-    size_t recoveries_count, orphans_count, missing_count;
+    struct api_volume_recovery recoveries[RECOVERIES_MAX];
+    struct replica_orphan newer[NEWER_ORPHANS_MAX];
+    char newer_keys[NEWER_ORPHANS_MAX][VOLUME_PVC_BYTES_MAX];
+    size_t recoveries_count, newer_count, orphans_count, missing_count;
     char missing[MODEL_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
     struct error error;
 };
@@ -80,14 +84,28 @@ static const char *short_name(const char *claim_key)
 
 /* ---- Existing volumes, in the job */
 
-static void plan_recovery(struct review *review, const char *claim, uint64_t from)
+static void plan_recovery(struct review *review, const char *claim, uint64_t from,
+                          struct volume_history history)
 {
     review->undecided = true;
     if (review->recoveries_count == RECOVERIES_MAX)
         return;
-    (void)snprintf(review->recoveries[review->recoveries_count].claim, MODEL_KEY_TEXT_BYTES_MAX,
-                   "%s", claim);
-    review->recoveries[review->recoveries_count++].from = from;
+    struct api_volume_recovery *recovery = &review->recoveries[review->recoveries_count++];
+    *recovery = (struct api_volume_recovery){
+        .from = from, .revision = history.revision, .epoch = history.epoch};
+    (void)snprintf(recovery->pvc, sizeof(recovery->pvc), "%.*s", (int)sizeof(recovery->pvc) - 1,
+                   claim);
+}
+
+static void note_newer_orphan(struct review *review, const struct volume_manifest *manifest)
+{
+    if (review->newer_count == NEWER_ORPHANS_MAX)
+        return;
+    struct replica_orphan *orphan = &review->newer[review->newer_count];
+    orphan->claim_key =
+        memcpy(review->newer_keys[review->newer_count], manifest->pvc, sizeof(manifest->pvc));
+    orphan->revision = manifest->history.revision;
+    review->newer_count += model_uid_parse(manifest->uid, orphan->claim_uid);
 }
 
 static int act(struct review *review, struct volume_inquiry *inquiry)
@@ -102,6 +120,8 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
                                  ? volume_proof_of_move(name, manifest, facts)
                                  : volume_proof_of_tombstone(name, manifest, facts),
                              agent_now().wall_ms / 1000, &review->error);
+    if (state == VOLUME_ORPHANED && inquiry->verdict.is_ahead)
+        note_newer_orphan(review, manifest);
     /* Before rebinding, record the old and new node IDs in the manifest, in case the node loses its
      * state again. */
     if (state == VOLUME_RECOVERED) {
@@ -115,8 +135,8 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
         !volume_was_created(data_dir, name) &&
         volume_note_created(data_dir, name, &review->error) < 0)
         return -1;
-    if (state == VOLUME_RECOVERED)
-        plan_recovery(review, manifest->pvc, facts->binding.node);
+    if (state == VOLUME_RECOVERED || (state == VOLUME_BOUND && inquiry->verdict.is_ahead))
+        plan_recovery(review, manifest->pvc, facts->binding.node, manifest->history);
     return 0;
 }
 
@@ -210,7 +230,7 @@ static void check_expected(struct review *review, const json_t *item)
         (void)volume_note_created(data_dir, name, &review->error);
     /* A local PersistentVolume has its data at `path`. */
     if (from != 0 && has_files(field_text(item, "path")))
-        plan_recovery(review, claim, from);
+        plan_recovery(review, claim, from, (struct volume_history){.revision = 0});
     else if ((from != 0 || volume_was_created(data_dir, name)) && review->missing_count++ == 0)
         (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
 }
@@ -283,14 +303,14 @@ static void conclude(struct agent *agent, const struct review *review)
         agent_log("%s", review->error.message);
     json_decref(state->results);
     state->results = json_incref(review->results);
+    core_replica_orphans_set(agent->core, review->newer, review->newer_count);
     report(agent, review);
     schedule(agent, state->again ? SOON_MS : review->undecided ? RETRY_MS : REVIEW_MS);
     if (state->recoveries_count > 0)
         return;
     state->recoveries_count = review->recoveries_count;
     for (size_t i = 0; i < review->recoveries_count; i++)
-        api_recover_volume(agent->api, review->recoveries[i].claim, review->recoveries[i].from,
-                           on_recovered, agent);
+        api_recover_volume(agent->api, &review->recoveries[i], on_recovered, agent);
 }
 
 static void on_reviewed(void *context)

@@ -8,6 +8,7 @@
 #include "model/object/volume_policy.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
+#include "shoal/volume_replicas.h"
 
 /* Allows for the time that an update takes to spread, and for small differences between clocks. */
 #define SLACK_MS 2000
@@ -17,6 +18,10 @@ static const struct problem_type replication_failing = {
 static const struct problem_type not_replicated = {
     "NotReplicated", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
     "Set the annotation " MODEL_VOLUME_REPLICAS " of the PVC."};
+static const struct problem_type failover_withheld = {"FailoverWithheld", PROBLEM_SEVERITY_ERROR,
+                                                      HOLD_NODE_S, "See `shoal volume list`."};
+static const struct problem_type newer_volume = {"NewerVolume", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                                 "See `shoal volume list -A`."};
 /* Nothing can be done about a missing copy in a cluster of one node. */
 static const struct problem_type single_node = {"NotReplicated", PROBLEM_SEVERITY_NOTE, 0,
                                                 "Add a node, or configure off-site backups."};
@@ -74,6 +79,24 @@ static bool diagnose_replicas(struct problem_scan *scan, const json_t *status,
     return is_settled;
 }
 
+/* Reports a PVC that needs an administrator to decide which copy it should use. */
+static void diagnose_choice_of_copy(struct problem_scan *scan, const struct core_object *object,
+                                    const json_t *replicas, struct finding finding)
+{
+    struct buf message = BUF_INIT;
+    bool has_orphan = core_volume_has_newer_orphan(scan->api->host.core, object, &message);
+    for (size_t i = 0; i < json_array_size(replicas) && message.size_bytes == 0; i++) {
+        const json_t *replica = json_array_get(replicas, i);
+        if (field_true(replica, "nodeIsUp") && field_at(replica, "withheld") != NULL)
+            model_replica_explain_withheld(object->key, field_text(replica, "withheld"), &message);
+    }
+    finding.type = has_orphan ? &newer_volume : &failover_withheld;
+    finding.message = buf_text(&message);
+    if (message.size_bytes > 0)
+        scan_add(scan, &finding);
+    buf_fini(&message);
+}
+
 /* Returns true for a volume that Shoal could replicate, and that is not itself a snapshot. */
 static bool needs_copy(const json_t *pvc)
 {
@@ -91,6 +114,7 @@ void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, s
     char label[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
     base.label = label;
+    diagnose_choice_of_copy(scan, object, json_object_get(replication, "replicas"), base);
     base.type = &replication_failing;
     bool is_settled = diagnose_replicas(scan, field_at(pvc, "status.shoal"), base);
     if (field_at(replication, "problem") != NULL) {

@@ -19,7 +19,7 @@ struct adoption {
     struct api_volume_assignment assignment;
     bool is_bound; /* The PVC was bound before the adoption. */
     /* Arguments of `api_recover_volume`. */
-    uint64_t from;
+    struct api_volume_recovery recovery;
     void (*done)(void *user, const char *pvc_key, const struct error *error);
     void *user;
 };
@@ -65,24 +65,34 @@ static void on_outdated(struct binding_change *change, enum error_code code, con
 static void on_recovery_read(struct binding_change *change, enum error_code code,
                              const char *message)
 {
+    const struct api_volume_recovery *recovery = &((struct adoption *)change)->recovery;
+    struct model_binding *binding = &change->binding;
+    bool is_behind = binding->revision < recovery->revision || binding->epoch < recovery->epoch;
     if (code != ERROR_NONE) {
         finish(change, code, message);
-    } else if (change->binding.node != ((struct adoption *)change)->from) {
+    } else if (binding->node != recovery->from ||
+               (binding->node == relay_self(change->api) && !is_behind)) {
         binding_publish(change, on_outdated);
     } else {
+        /* Replicas reject data from an earlier epoch than the one that they have seen. */
+        if (binding->revision < recovery->revision)
+            binding->revision = recovery->revision;
+        if (binding->epoch < recovery->epoch)
+            binding->epoch = recovery->epoch;
         set_local_node(change);
         binding_write(change, finish);
     }
 }
 
-void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
+void api_recover_volume(struct api *api, const struct api_volume_recovery *recovery,
                         void (*done)(void *user, const char *pvc_key, const struct error *error),
                         void *user)
 {
     struct core_object pvc;
     struct adoption *adoption = MEM_NEW(struct adoption);
-    *adoption = (struct adoption){.from = from, .done = done, .user = user};
-    if (core_object(api->host.core, pvc_key, &pvc) && binding_find(api, &pvc, &adoption->change))
+    *adoption = (struct adoption){.recovery = *recovery, .done = done, .user = user};
+    if (core_object(api->host.core, recovery->pvc, &pvc) &&
+        binding_find(api, &pvc, &adoption->change))
         binding_read(&adoption->change, on_recovery_read);
     else
         finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");

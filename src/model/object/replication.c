@@ -65,6 +65,12 @@ static void put_message(json_t *json, const char *key, const char *message)
                                   json_stringn((const char *)text.data, text.size_bytes));
 }
 
+static void put_nonzero(json_t *json, const char *key, uint32_t number)
+{
+    if (number != 0)
+        (void)json_object_set_new(json, key, json_integer(number));
+}
+
 json_t *model_replication_encode(const struct model_replication *replication)
 {
     char node[ID_TEXT_BYTES], group[ID_TEXT_BYTES];
@@ -78,6 +84,7 @@ json_t *model_replication_encode(const struct model_replication *replication)
         replication->fails_over ? "automatic" : "manual", "group",
         format_id(replication->group, group), "nodes", nodes));
     put_message(json, "problem", replication->problem);
+    put_nonzero(json, "idle", replication->idle_id);
     return json;
 }
 
@@ -89,6 +96,9 @@ json_t *model_replica_encode(const struct model_replica *replica)
                   (json_int_t)replica->instant_wall_ms, "epoch", (json_int_t)replica->epoch));
     put_message(json, "nodeName", replica->node_name);
     put_message(json, "error", replica->error);
+    put_message(json, "withheld", replica->withheld);
+    put_nonzero(json, "idle", replica->idle_id);
+    put_nonzero(json, "orphanRevision", replica->orphan_revision);
     if (replica->is_full)
         (void)json_object_set_new(json, "full", json_true());
     return json;
@@ -105,6 +115,7 @@ bool model_replication_read(struct bytes canonical, struct model_replication *re
         .interval_ms = (uint32_t)field_number(spec, "intervalMs", 0),
         .fails_over = strcmp(field_text(spec, "failover"), "automatic") == 0,
         .group = parse_id(json_object_get(spec, "group")),
+        .idle_id = (uint32_t)field_number(spec, "idle", 0),
     };
     for (size_t i = 0; i < json_array_size(nodes) && i < MODEL_REPLICA_NODES_MAX; i++)
         ret_replication->nodes[ret_replication->nodes_count++] = parse_id(json_array_get(nodes, i));
@@ -123,7 +134,11 @@ bool model_replica_read(struct bytes canonical, struct model_replica *ret_replic
         .instant_wall_ms = (wall_ms_t)field_number(spec, "instantMs", 0),
         .epoch = (uint32_t)field_number(spec, "epoch", 0),
         .is_full = field_true(spec, "full"),
+        .idle_id = (uint32_t)field_number(spec, "idle", 0),
+        .orphan_revision = (uint32_t)field_number(spec, "orphanRevision", 0),
     };
+    (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s",
+                   field_text(spec, "withheld"));
     (void)snprintf(ret_replica->node_name, sizeof(ret_replica->node_name), "%s",
                    field_text(spec, "nodeName"));
     (void)snprintf(ret_replica->error, sizeof(ret_replica->error), "%s", field_text(spec, "error"));
@@ -142,4 +157,14 @@ bool model_replication_lists(const struct model_replication *replication, uint64
 bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b)
 {
     return a->epoch != b->epoch ? a->epoch > b->epoch : a->instant_wall_ms > b->instant_wall_ms;
+}
+
+void model_replica_explain_withheld(const char *claim_key, const char *reason, struct buf *text)
+{
+    struct model_key key;
+    if (model_key_parse(claim_key, &key))
+        buf_printf(text,
+                   "automatic failover is withheld, because %s. Bring the volume's node back, or "
+                   "accept the loss with `shoal volume failover %s -n %s`",
+                   reason, key.name, key.namespace_name);
 }

@@ -13,6 +13,9 @@
 #define INTERVAL_MS_MAX     (UINT64_C(7) * 24 * 3600 * 1000)
 #define INTERVAL_MS_DEFAULT 60000
 #define KEEP_DEFAULT        7
+/* By default, a failover accepts a replica that has missed one or two refreshes. */
+#define FAILOVER_AGE_INTERVALS 3
+#define FAILOVER_AGE_MS_MAX    (UINT64_C(365) * 24 * 3600 * 1000)
 
 static int parse_count(const char *text, uint32_t min, uint32_t max, uint32_t *ret_count,
                        struct error *error)
@@ -56,6 +59,18 @@ static int parse_failover(const char *text, struct model_volume_policy *policy, 
     return parse_choice(text, "automatic", "manual", &policy->fails_over, error);
 }
 
+static int parse_failover_age(const char *text, struct model_volume_policy *policy,
+                              struct error *error)
+{
+    uint64_t ms = 0;
+    struct error ignored = ERROR_INIT;
+    if (duration_parse(text, &ms, &ignored) < 0 || ms < INTERVAL_MS_MIN || ms > FAILOVER_AGE_MS_MAX)
+        return error_set(error, ERROR_INVALID,
+                         "must be a duration from 5s to 365d, such as \"5m\"");
+    policy->failover_age_ms_max = ms;
+    return 0;
+}
+
 /* An empty annotation turns off the schedule of the StorageClass. */
 static int parse_schedule(const char *text, struct model_volume_policy *policy, struct error *error)
 {
@@ -85,9 +100,13 @@ static const struct setting {
     /* Leaves `policy` unchanged if it fails. */
     int (*parse)(const char *text, struct model_volume_policy *policy, struct error *error);
 } settings[] = {
-    {MODEL_VOLUME_REPLICAS, parse_replicas},  {MODEL_VOLUME_REPLICATION_INTERVAL, parse_interval},
-    {MODEL_VOLUME_FAILOVER, parse_failover},  {MODEL_VOLUME_SNAPSHOT_SCHEDULE, parse_schedule},
-    {MODEL_VOLUME_SNAPSHOT_KEEP, parse_keep}, {MODEL_VOLUME_BACKUP, parse_backup},
+    {MODEL_VOLUME_REPLICAS, parse_replicas},
+    {MODEL_VOLUME_REPLICATION_INTERVAL, parse_interval},
+    {MODEL_VOLUME_FAILOVER, parse_failover},
+    {MODEL_VOLUME_SNAPSHOT_SCHEDULE, parse_schedule},
+    {MODEL_VOLUME_SNAPSHOT_KEEP, parse_keep},
+    {MODEL_VOLUME_BACKUP, parse_backup},
+    {MODEL_VOLUME_FAILOVER_MAX_AGE, parse_failover_age},
 };
 
 /* ---- Validation */
@@ -143,4 +162,7 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
                                                .backs_up = true};
     apply(class, "parameters", ret_policy);
     apply(claim, "metadata.annotations", ret_policy);
+    if (ret_policy->failover_age_ms_max == 0)
+        ret_policy->failover_age_ms_max =
+            FAILOVER_AGE_INTERVALS * ret_policy->replication_interval_ms;
 }

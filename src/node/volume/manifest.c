@@ -36,6 +36,9 @@ void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manif
         .policy_version = volume_decode_id(json_object_get(json, "policyVersion")),
         .inode = volume_decode_id(json_object_get(json, "inode")),
         .moved_digest = volume_decode_id(json_object_get(json, "movedDigest")),
+        .history = {.created_wall_ms = volume_decode_id(json_object_get(json, "created")),
+                    .revision = (uint32_t)volume_decode_id(json_object_get(json, "revision")),
+                    .epoch = (uint32_t)volume_decode_id(json_object_get(json, "epoch"))},
         .stale = json_is_true(json_object_get(json, "stale"))};
     volume_decode_text(json_object_get(json, "claim"), manifest.pvc, sizeof(manifest.pvc));
     volume_decode_text(json_object_get(json, "uid"), manifest.uid, sizeof(manifest.uid));
@@ -51,11 +54,14 @@ static json_t *encode(const struct volume_manifest *manifest)
     json_t *nodes = json_array();
     for (size_t i = 0; i < VOLUME_NODES_MAX && manifest->nodes[i] != 0; i++)
         (void)json_array_append_new(nodes, volume_encode_id(manifest->nodes[i]));
-    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:b}", "claim", manifest->pvc, "uid",
-                     manifest->uid, "size", manifest->size, "retain", (int)manifest->retain,
-                     "policyVersion", volume_encode_id(manifest->policy_version), "nodes", nodes,
-                     "inode", volume_encode_id(manifest->inode), "movedDigest",
-                     volume_encode_id(manifest->moved_digest), "stale", (int)manifest->stale);
+    return json_pack(
+        "{s:s, s:s, s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}", "claim", manifest->pvc,
+        "uid", manifest->uid, "size", manifest->size, "retain", (int)manifest->retain,
+        "policyVersion", volume_encode_id(manifest->policy_version), "nodes", nodes, "inode",
+        volume_encode_id(manifest->inode), "movedDigest", volume_encode_id(manifest->moved_digest),
+        "created", volume_encode_id(manifest->history.created_wall_ms), "revision",
+        volume_encode_id(manifest->history.revision), "epoch",
+        volume_encode_id(manifest->history.epoch), "stale", (int)manifest->stale);
 }
 
 void volume_manifest_read(const char *data_dir, const char *name,

@@ -46,6 +46,14 @@ static struct volume_verdict orphaned(const char *reason)
     return (struct volume_verdict){.state = VOLUME_ORPHANED, .reason = reason};
 }
 
+static bool is_ahead_of_binding(const struct volume_manifest *manifest,
+                                const struct volume_facts *facts)
+{
+    const struct volume_history *own = &manifest->history, *bound = &facts->binding.history;
+    return facts->binding.names_volume && own->created_wall_ms == bound->created_wall_ms &&
+           own->revision > bound->revision;
+}
+
 /* Returns the reason why this node must not take over the volume from its bound node. Returns NULL
  * if it may, because that node is a former ID of this one. */
 static const char *find_obstacle(const struct volume_manifest *manifest,
@@ -82,6 +90,9 @@ static struct volume_verdict assess_elsewhere(struct volume_manifest *manifest,
     if (facts->binding.names_volume && facts->binding.moving_to == facts->self)
         return in_state(VOLUME_INCOMING);
     manifest->stale = true;
+    if (is_ahead_of_binding(manifest, facts))
+        return orphaned("it is newer than the data that its PVC is bound to");
+    manifest->history = (struct volume_history){.revision = 0};
     return orphaned(obstacle);
 }
 
@@ -113,6 +124,7 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     if (facts->binding.node != facts->self || !facts->binding.names_volume) {
         struct volume_verdict verdict = assess_elsewhere(manifest, facts);
         verdict.is_displaced = true;
+        verdict.is_ahead = is_ahead_of_binding(manifest, facts);
         return verdict;
     }
     if (facts->binding.promoting && manifest->stale)
@@ -121,7 +133,15 @@ struct volume_verdict volume_assess(struct volume_manifest *manifest,
     manifest->inode = facts->inode;
     manifest->moved_digest = facts->binding.moved_digest;
     manifest->stale = false;
-    return in_state(VOLUME_BOUND);
+    struct volume_verdict verdict = in_state(VOLUME_BOUND);
+    /* After an adoption, the binding can have caught up in revisions but not in epochs. */
+    verdict.is_ahead =
+        is_ahead_of_binding(manifest, facts) ||
+        (manifest->history.created_wall_ms == facts->binding.history.created_wall_ms &&
+         manifest->history.epoch > facts->binding.history.epoch);
+    if (!verdict.is_ahead)
+        manifest->history = facts->binding.history;
+    return verdict;
 }
 
 const char *volume_state_name(enum volume_state state)

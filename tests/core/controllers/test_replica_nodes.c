@@ -14,6 +14,7 @@ static struct control_view view;
 static struct reconcile_context ctx;
 static struct model_replication published;
 static uint32_t requests_count;
+static char written[512]; /* The value of the last request to a register. */
 
 static bool write_object(void *context, const struct control_write *write)
 {
@@ -26,7 +27,8 @@ static bool write_object(void *context, const struct control_write *write)
 static void write_register(void *context, uint64_t number, const char *name, struct bytes value,
                            uint64_t sequence)
 {
-    (void)context, (void)number, (void)name, (void)value, (void)sequence;
+    (void)context, (void)number, (void)name, (void)sequence;
+    (void)snprintf(written, sizeof(written), "%.*s", (int)value.size_bytes, value.data);
     requests_count++;
 }
 
@@ -157,6 +159,81 @@ START_TEST(a_node_yields_the_rest_of_a_group_that_is_failing_over)
 }
 END_TEST
 
+/* Responds to the outstanding write, and reconciles the volume. */
+static void respond(struct tracked_volume *volume, enum control_register_result result)
+{
+    ck_assert_uint_ne(volume->request.number, 0);
+    replication_on_response(ctx.control,
+                            &(struct control_register_response){.number = volume->request.number,
+                                                                .kind = result,
+                                                                .value = bytes_of_string(written),
+                                                                .sequence = 2});
+    view.now.boot_ms += 300;
+    fencing_reconcile(&ctx, volume, binding_request_finish(&ctx, volume));
+}
+
+START_TEST(no_pod_starts_while_the_register_may_call_the_volume_idle)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    const struct store_object *pvc = store_object(view.store, volume->claim.key);
+    volume->tracked_boot_ms = view.now.boot_ms;
+    ck_assert(renews(volume));
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert_ptr_nonnull(strstr(written, "\"idle\""));
+    respond(volume, _i == 0 ? CONTROL_REGISTER_WRITTEN : CONTROL_REGISTER_UNDECIDED);
+    view.may_heal = false; /* Stands in for the waiting pod: no new idle period begins. */
+    ck_assert_ptr_nonnull(fencing_obstacle(&ctx, pvc));
+    fencing_reconcile(&ctx, volume, false);
+    if (_i == 1) { /* A read does not show that the undecided write will never happen. */
+        respond(volume, CONTROL_REGISTER_CONFLICT);
+        ck_assert_ptr_nonnull(fencing_obstacle(&ctx, pvc));
+    }
+    ck_assert_ptr_null(strstr(written, "\"idle\""));
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert_ptr_null(fencing_obstacle(&ctx, pvc));
+}
+END_TEST
+
+/* The lease was last renewed at 100 s, and the maximum age is 15 s. */
+static const struct loss_example {
+    int64_t captured_boot_ms; /* 0 if the age is unknown. */
+    uint32_t stored_idle_id, idle_id;
+    const char *reason; /* NULL if the replica is promoted. */
+} loss_examples[] = {
+    {85000, 0, 0, NULL},
+    {84999, 0, 0, "up to 16s old"},
+    {-5000, 0, 7, "up to 105s old"},
+    {0, 0, 0, "since its agent started"},
+    {1000, 7, 7, NULL},
+    {0, 7, 7, NULL},
+    {99000, 7, 0, "after its pod stopped"},
+    {99000, 7, 5, "after its pod stopped"},
+};
+
+START_TEST(a_failover_that_loses_too_much_is_withheld_with_one_event)
+{
+    const struct loss_example *example = &loss_examples[_i];
+    struct tracked_volume *volume = add_volume("data", 1);
+    struct replica_event event;
+    volume->claim.binding.node = 2;
+    volume->written_boot_ms = 100000;
+    volume->stored_idle_id = example->stored_idle_id;
+    volume->replica = (struct local_replica){.knows_age = example->captured_boot_ms != 0,
+                                             .captured_boot_ms = example->captured_boot_ms,
+                                             .idle_id = example->idle_id};
+    const struct volume_group group = {
+        .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
+    ck_assert(failover_withhold(&ctx, &group) == (example->reason != NULL));
+    ck_assert(control_replica_event_take(ctx.control, &event) == (example->reason != NULL));
+    if (example->reason != NULL) {
+        ck_assert_msg(strstr(event.message, example->reason) != NULL, "%s", event.message);
+        ck_assert_ptr_nonnull(strstr(event.message, "`shoal volume failover data -n default`"));
+    }
+    (void)failover_withhold(&ctx, &group);
+    ck_assert(!control_replica_event_take(ctx.control, &event));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_nodes");
@@ -166,6 +243,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_tainted_node_keeps_its_replica_but_gets_no_new_one, 0, 2);
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
+    tcase_add_loop_test(tcase, no_pod_starts_while_the_register_may_call_the_volume_idle, 0, 2);
+    tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
+                        sizeof(loss_examples) / sizeof(loss_examples[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -120,6 +120,35 @@ START_TEST(a_group_waits_for_a_volume_that_fails)
 }
 END_TEST
 
+START_TEST(a_replica_is_refreshed_as_soon_as_the_last_pod_has_stopped)
+{
+    struct copy *copy = add(1, 0);
+    const struct local_replica *replica = &copy->volume->replica;
+    copy->volume->plan.interval_ms = 100 * INTERVAL_MS;
+    copy->fails = _i == 1; /* The backoff grows beyond one call of `run`. */
+    run(4);
+    uint32_t refreshes_count = copy->refreshes_count;
+    copy->fails = false;
+    copy->volume->plan.idle_id = 7;
+    run(1);
+    ck_assert_uint_eq(copy->refreshes_count, refreshes_count + 1);
+    ck_assert_uint_eq(replica->task.age_ms_max, 0);
+    ck_assert_uint_eq(replica->idle_id, 7);
+}
+END_TEST
+
+START_TEST(a_refresh_from_before_the_stop_does_not_complete_a_replica)
+{
+    struct copy *copy = add(1, 3 * INTERVAL_MS / 2);
+    run(1);
+    copy->volume->plan.idle_id = 7;
+    run(1);
+    ck_assert(copy->refreshes_count == 1 && copy->volume->replica.idle_id == 0);
+    run(2);
+    ck_assert_uint_eq(copy->volume->replica.idle_id, 7);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_refresh");
@@ -129,6 +158,8 @@ int main(void)
     tcase_add_test(tcase, slow_volumes_do_not_starve_the_others);
     tcase_add_test(tcase, a_slow_clock_does_not_cause_continuous_refreshes);
     tcase_add_test(tcase, a_group_waits_for_a_volume_that_fails);
+    tcase_add_loop_test(tcase, a_replica_is_refreshed_as_soon_as_the_last_pod_has_stopped, 0, 2);
+    tcase_add_test(tcase, a_refresh_from_before_the_stop_does_not_complete_a_replica);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -102,6 +102,39 @@ START_TEST(an_earlier_edit_does_not_undo_retain)
 }
 END_TEST
 
+/* The volume failed over from FORMER to OTHER at revision 3, and then to this node. */
+START_TEST(only_the_last_copy_is_ahead_of_a_restored_binding)
+{
+    struct volume_manifest last = {.pvc = "c"}, earlier = {.pvc = "c", .history = {9, 3, 2}};
+    struct volume_facts current = BOUND(.node = SELF, .history = {9, 5, 4});
+    struct volume_facts restored = BOUND(.node = FORMER, .history = {9, 1, 0}, GONE);
+    current.self = restored.self = SELF;
+    ck_assert(!volume_assess(&last, &current).is_ahead);
+    current.self = OTHER;
+    ck_assert(!volume_assess(&earlier, &current).is_ahead);
+    for (int i = 0; i < 2; i++) {
+        struct volume_verdict verdict = volume_assess(&last, &restored);
+        ck_assert(verdict.is_ahead && verdict.state == VOLUME_ORPHANED);
+        ck_assert(!volume_assess(&earlier, &restored).is_ahead);
+    }
+    restored.binding.history.created_wall_ms++; /* Another PVC with the same UID. */
+    ck_assert(!volume_assess(&last, &restored).is_ahead);
+}
+END_TEST
+
+START_TEST(a_bound_copy_keeps_its_history_until_the_binding_has_caught_up)
+{
+    static const struct volume_history bindings[] = {{9, 2, 2}, {9, 6, 2}, {9, 7, 4}};
+    struct volume_manifest manifest = MINE(.history = {9, 5, 4});
+    for (size_t i = 0; i < 3; i++) {
+        struct volume_facts facts = BOUND(.node = SELF, .history = bindings[i]);
+        facts.self = SELF;
+        ck_assert(volume_assess(&manifest, &facts).is_ahead == (i < 2));
+        ck_assert_uint_eq(manifest.history.revision, i < 2 ? 5 : 7);
+    }
+}
+END_TEST
+
 /* Takes one digit of the given base from `*number`. */
 static unsigned pick(unsigned *number, unsigned base)
 {
@@ -175,6 +208,8 @@ int main(void)
     tcase_add_loop_test(tcase, examples_have_their_states, 0,
                         sizeof(examples) / sizeof(examples[0]));
     tcase_add_test(tcase, only_an_edit_undoes_retain);
+    tcase_add_test(tcase, only_the_last_copy_is_ahead_of_a_restored_binding);
+    tcase_add_test(tcase, a_bound_copy_keeps_its_history_until_the_binding_has_caught_up);
     tcase_add_loop_test(tcase, an_earlier_edit_does_not_undo_retain, 0, 2);
     tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
     suite_add_tcase(suite, tcase);

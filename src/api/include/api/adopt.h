@@ -23,11 +23,19 @@ struct api_volume_assignment {
     bool discard; /* Clears the volume's earlier Retain reclaim policy. */
 };
 
-/* Binds the PVC to this node if it is still bound to `from`, a former node ID of this disk. Calls
- * `done` exactly once, possibly before returning, with a NULL `error` on success. Fails with
- * ERROR_CONFLICT if the binding has changed, and with ERROR_UNAVAILABLE or ERROR_TIMEOUT if no
- * majority of the voters responded. */
-void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
+/* What this node's disk knows about a PVC's binding. */
+struct api_volume_recovery {
+    char pvc[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t from; /* The bound node: this one, or a former node ID of this disk. */
+    /* The binding has reached these. It is lower only if it was restored from an earlier state. */
+    uint32_t revision, epoch;
+};
+
+/* Binds the PVC to this node if it is still bound to `from`, and raises its revision and epoch to
+ * those of the disk. Calls `done` exactly once, possibly before returning, with a NULL `error` on
+ * success. Fails with ERROR_CONFLICT if the binding has changed, and with ERROR_UNAVAILABLE or
+ * ERROR_TIMEOUT if no majority of the voters responded. */
+void api_recover_volume(struct api *api, const struct api_volume_recovery *recovery,
                         void (*done)(void *user, const char *pvc_key, const struct error *error),
                         void *user);
 

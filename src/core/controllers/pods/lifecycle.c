@@ -357,6 +357,7 @@ static void pod_gone(const struct reconcile_context *ctx, struct control_pod *po
     struct control_workload *workload = pod->workload;
     release_resources(control, pod->uid);
     once_note_gone(pod);
+    fencing_note_stop(control, pod);
     if (now != NULL) {
         struct wire_assignment assignment = *now;
         history_persist(ctx, workload, now);
@@ -440,6 +441,7 @@ void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod)
     if (pod->finished)
         return;
     pod->finished = true;
+    fencing_note_stop(ctx->control, pod);
     pod->finished_boot_ms = ctx->view->now.boot_ms;
     release_resources(ctx->control, pod->uid);
     lease_detach(ctx->control, pod);

@@ -1,11 +1,21 @@
 /* Reads and rewrites the binding register of a tracked volume. */
 #include "base/memory.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "replication.h"
 
 /* No value has this sequence number, so a write that expects it only returns the current value. */
 #define SEQUENCE_READ UINT64_MAX
+
+/* Returns the idle period to store with `binding`, or 0. It is not part of the binding, so any
+ * other writer of the register removes it. A failover keeps it, in case yet another node takes
+ * over. */
+static uint32_t idle_id_to_store(const struct tracked_volume *volume,
+                                 const struct model_binding *binding)
+{
+    return binding->promoting ? volume->stored_idle_id : binding->leased ? volume->idle_id : 0;
+}
 
 static void send(const struct reconcile_context *ctx, struct tracked_volume *volume,
                  const struct model_binding *binding, uint64_t sequence)
@@ -15,6 +25,11 @@ static void send(const struct reconcile_context *ctx, struct tracked_volume *vol
     if (volume->request.number != 0)
         return;
     json_t *json = model_binding_encode(binding);
+    uint32_t idle_id = sequence != SEQUENCE_READ ? idle_id_to_store(volume, binding) : 0;
+    if (idle_id != 0) {
+        (void)json_object_set_new(json, "idle", json_integer(idle_id));
+        volume->may_store_idle = true;
+    }
     char *text = model_dump_generated(json, &size_bytes);
     volume->request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
                                                .is_write = sequence != SEQUENCE_READ,
@@ -55,6 +70,7 @@ void replication_on_response(struct control *control,
     request->has_value = json != NULL && model_binding_decode(json, &request->value);
     request->sequence = response->sequence;
     request->age_ms = response->age_ms;
+    request->idle_id = (uint32_t)field_number(json, "idle", 0);
     json_decref(json);
     tracked_schedule(control, volume, 0);
 }
@@ -87,6 +103,10 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
         volume->sequence = request.sequence;
         volume->age_ms = has_written ? 0 : request.age_ms;
         volume->read_boot_ms = request.sent_boot_ms;
+        volume->written_boot_ms = (int64_t)ctx->view->now.boot_ms - (int64_t)volume->age_ms;
+        volume->stored_idle_id = request.idle_id;
+        /* Only a write rules out that an earlier, undecided one still takes effect. */
+        volume->may_store_idle = request.idle_id != 0 || (volume->may_store_idle && !has_written);
         return has_written;
     }
     /* The register lost writes in a reset of the voters (proto/registers.md 4.6). Restore it, but

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "controllers/volume_replicas.h"
 #include "duplicates.h"
 #include "matching.h"
 #include "model/object/replication.h"
@@ -192,17 +193,55 @@ bool volumes_pin_pod(const struct control_view *view, const struct model_workloa
 
 struct replica_search {
     const struct control_view *view;
-    struct model_replica newest;
+    /* The newest replica, the one that is withheld, and the newest orphaned volume. */
+    struct model_replica newest, withheld, orphan;
 };
 
 static bool note_replica(void *context, const struct store_object *object)
 {
     struct replica_search *search = context;
     struct model_replica replica;
-    if (model_replica_read(object->body, &replica) && replica.instant_wall_ms != 0 &&
-        member_of(search->view, replica.node) != NULL &&
-        model_replica_is_newer(&replica, &search->newest))
+    if (!model_replica_read(object->body, &replica) ||
+        member_of(search->view, replica.node) == NULL)
+        return true;
+    if (replica.instant_wall_ms != 0 && model_replica_is_newer(&replica, &search->newest))
         search->newest = replica;
+    if (replica.withheld[0] != '\0')
+        search->withheld = replica;
+    if (replica.orphan_revision > search->orphan.orphan_revision)
+        search->orphan = replica;
+    return true;
+}
+
+/* Reads what the nodes that are up have published about the PVC. */
+static void search_replicas(const struct control_view *view, const struct store_object *pvc,
+                            struct replica_search *ret_search)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    *ret_search = (struct replica_search){.view = view};
+    if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
+        store_each_object(view->store, prefix, note_replica, ret_search);
+}
+
+bool control_volume_has_newer_orphan(const struct control_view *view, const char *claim_key,
+                                     struct buf *advice)
+{
+    const struct store_object *pvc = store_object(view->store, claim_key);
+    struct replica_search search;
+    struct model_binding binding;
+    struct model_key key;
+    if (pvc == NULL)
+        return false;
+    search_replicas(view, pvc, &search);
+    if (search.orphan.node == 0 || !volumes_binding(view, pvc, &binding) ||
+        search.orphan.orphan_revision <= binding.revision || !model_key_parse(claim_key, &key))
+        return false;
+    if (advice != NULL)
+        buf_printf(advice,
+                   "%s has newer data, which the restored cluster state does not know of. Use it "
+                   "with `shoal volume adopt %s %s -n %s --node %s --replace`",
+                   search.orphan.node_name, binding.volume, key.name, key.namespace_name,
+                   search.orphan.node_name);
     return true;
 }
 
@@ -210,17 +249,23 @@ static bool note_replica(void *context, const struct store_object *object)
 static void explain_absence(const struct control_view *view, const struct volume_constraints *place,
                             struct buf *why)
 {
-    struct replica_search search = {.view = view};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], time[TIMESTAMP_TEXT_BYTES_MAX];
-    if (model_replica_key(place->pvc->key, place->pvc->uid, 0, prefix))
-        store_each_object(view->store, prefix, note_replica, &search);
-    if (search.newest.node == 0)
-        buf_append_text(why, ", which is down; the pod starts there when the node returns");
+    struct replica_search search;
+    char time[TIMESTAMP_TEXT_BYTES_MAX];
+    buf_append_text(why, ", which is down; ");
+    if (control_volume_has_newer_orphan(view, place->pvc->key, why))
+        return;
+    search_replicas(view, place->pvc, &search);
+    if (search.withheld.node != 0)
+        model_replica_explain_withheld(place->pvc->key, search.withheld.withheld, why);
+    else if (search.newest.node == 0)
+        buf_append_text(why, "the pod starts there when the node returns");
     else
-        buf_printf(why, ", which is down; %s has a replica from %s, which %s",
-                   search.newest.node_name, timestamp_format(search.newest.instant_wall_ms, time),
-                   place->fails_over ? "is promoted automatically if the pod may run there"
-                                     : "`shoal volume failover` promotes");
+        buf_printf(
+            why, "%s has a replica from %s, which %s", search.newest.node_name,
+            timestamp_format(search.newest.instant_wall_ms, time),
+            place->fails_over
+                ? "is promoted automatically if it is recent enough and the pod may run there"
+                : "`shoal volume failover` promotes");
 }
 
 bool volumes_why(const struct control_view *view, const struct model_workload *spec,

@@ -94,6 +94,8 @@ static bool is_turn(const struct reconcile_context *ctx, const struct volume_gro
         const struct model_binding *binding = &group->volumes[i].binding;
         if (binding->node != self && (!binding->leased || !is_down(ctx->view, binding->node)))
             return false;
+        if (control_volume_has_newer_orphan(ctx->view, group->volumes[i].key, NULL))
+            return false;
     }
     if (!group->fails_over || !group->is_in_use || group->obstacle[0] != '\0')
         return false;
@@ -144,7 +146,8 @@ static void take(const struct reconcile_context *ctx, struct tracked_volume *vol
 }
 
 /* Takes the first volume that is not on this node yet, once all of them are ready. */
-static void take_group(const struct reconcile_context *ctx, const struct volume_group *group)
+static void take_group(const struct reconcile_context *ctx, const struct volume_group *group,
+                       bool is_automatic)
 {
     struct tracked_volume *first = NULL;
     bool is_ready = true;
@@ -161,7 +164,7 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
         is_ready = is_ready && volume->waits_for == NULL;
         first = first != NULL ? first : volume;
     }
-    if (is_ready && first != NULL)
+    if (is_ready && first != NULL && !(is_automatic && failover_withhold(ctx, group)))
         take(ctx, first);
 }
 
@@ -213,6 +216,7 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
         if (replica->task.verb != REPLICA_PROMOTE || replica->task.epoch != binding.epoch) {
             effects_trace(ctx->output->effects, "%s: failing over to this node, epoch %u",
                           volume->claim.key, binding.epoch);
+            failover_announce(ctx, volume);
             commit_group(ctx, volume);
         }
         replica_start_task(ctx, volume, REPLICA_PROMOTE);
@@ -227,7 +231,7 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
     }
 }
 
-bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static bool advance_failover(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_view *view = ctx->view;
     const struct model_binding *binding = &volume->claim.binding;
@@ -237,6 +241,8 @@ bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volu
         volume->node_is_off = false;
         volume->promised_wall_ms = 0;
     }
+    if (is_wanted || is_here)
+        volume->withheld[0] = '\0';
     if (volume->exists && is_here && binding->promoting) {
         promote(ctx, volume);
         return true;
@@ -251,9 +257,21 @@ bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volu
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     bool takes = group != NULL && (is_wanted || is_turn(ctx, group));
     if (takes) {
-        take_group(ctx, group);
+        take_group(ctx, group, !is_wanted);
         tracked_schedule(ctx->control, volume, view->now.boot_ms + POLL_MS);
     }
     group_free(group);
     return takes;
+}
+
+bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    bool was_taking = volume->is_taking;
+    volume->is_taking = advance_failover(ctx, volume);
+    if (was_taking && !volume->is_taking &&
+        volume->claim.binding.node != ctx->control->config.node) {
+        volume->withheld[0] = '\0';
+        volume->sequence = 0; /* The next attempt must not judge the replica by an old lease. */
+    }
+    return volume->is_taking;
 }

@@ -40,6 +40,19 @@ static int check_nodes(const struct control_view *view, const struct volume_grou
     return 0;
 }
 
+/* No replica is promoted while a node has later data that can be adopted. */
+static int check_orphans(const struct control_view *view, const struct volume_group *group,
+                         struct error *error)
+{
+    struct buf advice = BUF_INIT;
+    int result = 0;
+    for (size_t i = 0; i < group->count && result == 0; i++)
+        if (control_volume_has_newer_orphan(view, group->volumes[i].key, &advice))
+            result = error_set(error, ERROR_CONFLICT, "%s", buf_text(&advice));
+    buf_fini(&advice);
+    return result;
+}
+
 static json_t *describe(const struct control_view *view, const struct volume_group *group,
                         const struct failover_choice *choice)
 {
@@ -79,7 +92,8 @@ json_t *control_failover_plan(struct control *control, const struct control_view
     if (group == NULL)
         return NULL;
     failover_choose(control, view, group, node, &choice);
-    int result = check_nodes(view, group, choice.node, error);
+    int result =
+        check_orphans(view, group, error) < 0 ? -1 : check_nodes(view, group, choice.node, error);
     if (result == 0 && choice.node == 0)
         (void)error_set(error, ERROR_CONFLICT,
                         "%s a complete replica of %s; see `shoal volume list`",

@@ -7,7 +7,11 @@
  * after all.
  *
  * Only the volume's node changes `leased`. It sets the flag after its pods have deadlines, and
- * lifts the deadlines after it has cleared the flag. */
+ * lifts the deadlines after it has cleared the flag.
+ *
+ * While no pod uses the volume, the lease also names an idle period. A replica from that period is
+ * complete, because no pod starts before a write has removed the period from the register. */
+#include "base/hash.h"
 #include "replication.h"
 
 /* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). */
@@ -35,6 +39,16 @@ void fencing_note_claims(struct control_pod *pod, const struct model_workload *s
         (void)model_key_format(&key, text);
         buf_append(&pod->claim_keys, text, strlen(text) + 1);
     }
+}
+
+void fencing_note_stop(struct control *control, const struct control_pod *pod)
+{
+    const char *keys = (const char *)pod->claim_keys.data;
+    for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
+        for (struct tracked_volume *volume = tracked_from(control, keys + at);
+             volume != NULL && strcmp(volume->claim.key, keys + at) == 0;
+             volume = tracked_after(volume))
+            tracked_schedule(control, volume, 0);
 }
 
 /* A pod whose template is no longer known may mount any PVC of its namespace. */
@@ -90,9 +104,14 @@ boot_ms_t fencing_until(const struct control *control, const struct control_pod 
 
 const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc)
 {
-    const struct tracked_volume *volume = tracked_find(ctx->control, pvc->key, pvc->uid);
-    if (volume == NULL || (volume->is_confirmed &&
-                           ctx->view->now.boot_ms + LEASE_STOP_MS < until_of(ctx->control, volume)))
+    struct tracked_volume *volume = tracked_find(ctx->control, pvc->key, pvc->uid);
+    if (volume == NULL)
+        return NULL;
+    if (volume->idle_id != 0)
+        tracked_schedule(ctx->control, volume, 0);
+    volume->idle_id = 0;
+    if (volume->is_confirmed && !volume->may_store_idle &&
+        ctx->view->now.boot_ms + LEASE_STOP_MS < until_of(ctx->control, volume))
         return NULL;
     if (volume->claim.binding.promoting)
         return "the volume is failing over to this node";
@@ -142,6 +161,18 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
         tracked_schedule(control, volume, stop_boot_ms);
 }
 
+/* Begins an idle period once the last pod is gone. Pods are known only if `may_heal` is set. */
+static void update_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const struct control_config *config = &ctx->control->config;
+    if (fencing_has_pods(ctx->control, volume))
+        volume->idle_id = 0;
+    else if (volume->idle_id == 0 && volume->is_confirmed && ctx->view->may_heal)
+        volume->idle_id =
+            1 | (uint32_t)hash64_pair(hash64_pair(config->node, config->generation),
+                                      ++ctx->control->replication->idle_periods_count);
+}
+
 /* ---- The lease */
 
 bool fencing_has_expired(const struct tracked_volume *volume)
@@ -183,14 +214,16 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
     struct model_binding binding = volume->claim.binding;
     bool is_renewed = volume->is_confirmed && last->result == CONTROL_REGISTER_WRITTEN;
     bool is_fresh_read = !last->is_write && volume->sequence != 0;
-    boot_ms_t due_boot_ms = last->sent_boot_ms + (is_renewed      ? LEASE_RENEW_MS
+    bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0);
+    boot_ms_t due_boot_ms = last->sent_boot_ms + (is_renewed ? (is_outdated ? 0 : LEASE_RENEW_MS)
                                                   : is_fresh_read ? 0
                                                                   : RETRY_MS);
-    if (last->number != 0 || (volume->is_confirmed && !volume->is_fenced && !wants_lease(volume)))
+    if (last->number != 0 || (volume->is_confirmed && !volume->is_fenced && !wants_lease(volume) &&
+                              !volume->may_store_idle))
         return;
     if (binding.leased && ctx->view->now.boot_ms < volume->yields_until_boot_ms)
         return;
-    if (volume->is_confirmed && binding.leased && wants_lease(volume) &&
+    if (volume->is_confirmed && binding.leased && wants_lease(volume) && !is_outdated &&
         ctx->control->replication->requests_count >= BUSY_REQUESTS &&
         !fencing_has_pods(ctx->control, volume))
         return;
@@ -226,6 +259,7 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
         volume->is_fenced = volume->is_fenced || binding->leased;
         if (has_written)
             note_write(ctx, volume);
+        update_idle_period(ctx, volume);
         if (!volume->is_deleted)
             renew(ctx, volume);
     } else if (volume->was_here) {
@@ -234,6 +268,7 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
             yield_group(ctx, volume);
         volume->has_left = true;
         volume->is_confirmed = false;
+        volume->idle_id = 0;
         if (volume->until_boot_ms == 0 || volume->until_boot_ms > now_boot_ms)
             volume->until_boot_ms = now_boot_ms;
     }

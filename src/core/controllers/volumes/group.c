@@ -68,6 +68,8 @@ static void add_settings(const struct store *store, struct volume_group *group,
     group->fails_over = policy.replicas > 0 && policy.fails_over && (is_first || group->fails_over);
     if (is_first || policy.replication_interval_ms < group->interval_ms)
         group->interval_ms = policy.replication_interval_ms;
+    if (is_first || policy.failover_age_ms_max < group->failover_age_ms_max)
+        group->failover_age_ms_max = policy.failover_age_ms_max;
     if (policy.replicas > group->replicas)
         group->replicas = policy.replicas;
 }

@@ -22,6 +22,12 @@
 
 /* ---- Tasks */
 
+/* Returns true if the volume's last pod has stopped, and the replica may lack its last writes. */
+static bool lacks_last_writes(const struct tracked_volume *volume)
+{
+    return volume->plan.idle_id != 0 && volume->plan.idle_id != volume->replica.idle_id;
+}
+
 static bool is_backing_off(const struct reconcile_context *ctx, const struct tracked_volume *volume)
 {
     const struct local_replica *replica = &volume->replica;
@@ -30,6 +36,10 @@ static bool is_backing_off(const struct reconcile_context *ctx, const struct tra
         pause_ms *= 2;
     if (volume->has_plan && pause_ms > volume->plan.interval_ms)
         pause_ms = volume->plan.interval_ms;
+    /* What made a refresh fail, such as a hook or a busy file, may have ended with the pod. */
+    if (replica->task.verb == REPLICA_REFRESH && lacks_last_writes(volume) &&
+        replica->refresh_idle_id != volume->plan.idle_id)
+        return false;
     return replica->failures_count > 0 &&
            ctx->view->now.boot_ms < replica->ended_boot_ms + pause_ms;
 }
@@ -44,12 +54,14 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
                                   : is_same && is_backing_off(ctx, volume))
         return;
     /* Accept a capture that was taken for another replica or another volume of the group. */
+    uint64_t age_ms_max = lacks_last_writes(volume) ? 0 : volume->plan.interval_ms / 4;
+    replica->refresh_idle_id = volume->plan.idle_id;
     replica->task = (struct replica_task){.verb = verb,
                                           .number = ++replication->tasks_count,
                                           .claim_key = volume->claim.key,
                                           .volume = volume->claim.binding.volume,
                                           .epoch = volume->claim.binding.epoch,
-                                          .age_ms_max = volume->plan.interval_ms / 4,
+                                          .age_ms_max = age_ms_max,
                                           .interval_ms = volume->plan.interval_ms};
     memcpy(replica->task.claim_uid, volume->claim.binding.claim_uid, 16);
     replica->started_boot_ms = ctx->view->now.boot_ms;
@@ -78,6 +90,12 @@ static void end_task(struct local_replica *replica, const struct error *error)
     replica->ended_boot_ms = 0; /* The next reconciliation has the current time. */
     replica->failures_count = error != NULL ? replica->failures_count + 1 : 0;
     replica->is_verified = error == NULL && replica->task.verb == REPLICA_VERIFY;
+    if (error == NULL && replica->task.verb == REPLICA_REFRESH) {
+        replica->knows_age = true;
+        replica->captured_boot_ms =
+            (int64_t)replica->started_boot_ms - (int64_t)replica->task.age_ms_max;
+        replica->idle_id = replica->refresh_idle_id;
+    }
     if (error == NULL && replica->task.verb == REPLICA_PROMOTE)
         replica->promoted_epoch = replica->task.epoch;
     if (error == NULL && replica->task.verb == REPLICA_DROP && replica->is_full)
@@ -103,6 +121,21 @@ void control_replica_report(struct control *control, const struct replica_report
     replica->instant_wall_ms = report->exists ? report->instant_wall_ms : 0;
     if (report->number != 0)
         end_task(replica, report->error);
+    if (!replica->exists) {
+        replica->knows_age = false;
+        replica->idle_id = 0;
+    }
+}
+
+void control_replica_orphans_set(struct control *control, const struct replica_orphan *orphans,
+                                 size_t count)
+{
+    for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
+         volume = tracked_after(volume))
+        volume->replica.orphan_revision = 0;
+    for (size_t i = 0; i < count; i++)
+        tracked_ensure(control, orphans[i].claim_key, orphans[i].claim_uid)
+            ->replica.orphan_revision = orphans[i].revision;
 }
 
 void control_replicas_loaded(struct control *control)
@@ -121,7 +154,7 @@ static bool refresh_is_due(const struct reconcile_context *ctx, const struct tra
     uint64_t lead_ms = 2 * replica->refresh_ms + 2 * VOLUME_TICK_MS;
     uint64_t period_ms = lead_ms < interval_ms / 2 ? interval_ms - lead_ms : interval_ms / 2;
     if (!replica->exists || replica->is_damaged || replica->failures_count > 0 ||
-        replica->epoch != volume->claim.binding.epoch)
+        replica->epoch != volume->claim.binding.epoch || lacks_last_writes(volume))
         return true;
     /* The instant is by the clock of the volume's node, which may be ahead or behind. */
     uint64_t since_ms =
@@ -293,7 +326,8 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)model_replica_key(volume->claim.key, volume->claim.binding.claim_uid, shown.node, key);
     bool was_full = replica->is_full && ctx->view->now.boot_ms < replica->ended_boot_ms + FORGET_MS;
-    if (!replica->exists && !is_listed && !was_full && !volume->claim.binding.promoting) {
+    if (!replica->exists && !is_listed && !was_full && !volume->claim.binding.promoting &&
+        replica->orphan_revision == 0) {
         if (store_object(ctx->view->store, key) != NULL)
             (void)ctx->output->write_object(ctx->output->context,
                                             &(struct control_write){.key = key});
@@ -304,13 +338,26 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     (void)snprintf(shown.node_name, sizeof(shown.node_name), "%.*s",
                    (int)self->record->name.size_bytes, (const char *)self->record->name.data);
     memcpy(shown.error, replica->error, sizeof(shown.error));
+    memcpy(shown.withheld, volume->withheld, sizeof(shown.withheld));
+    shown.orphan_revision = replica->orphan_revision;
     shown.is_full = is_listed ? replica->is_full : was_full;
     /* Withdraw a replica as soon as its removal begins. */
     if (!replica->is_damaged && (replica->task.number == 0 || replica->task.verb < REPLICA_DROP)) {
         shown.instant_wall_ms = replica->instant_wall_ms;
         shown.epoch = replica->epoch;
+        shown.idle_id = replica->idle_id;
     }
     tracked_publish(ctx, &volume->claim, key, model_replica_encode(&shown));
+}
+
+void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    struct local_replica *replica = &volume->replica;
+    struct model_replica shown;
+    if (replica->exists && replica->started_boot_ms == 0 &&
+        group_replica(ctx->view->store, &volume->claim, ctx->control->config.node, &shown) &&
+        shown.instant_wall_ms == replica->instant_wall_ms && shown.epoch == replica->epoch)
+        replica->idle_id = shown.idle_id;
 }
 
 void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,

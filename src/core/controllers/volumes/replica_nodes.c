@@ -176,6 +176,11 @@ static void explain(const struct survey *survey, struct model_replication *plan)
     else if (group->fails_over && !plan->fails_over)
         (void)snprintf(plan->problem, size_bytes,
                        "automatic failover is off until the cluster has three lease voters");
+    else if (plan->fails_over && group->failover_age_ms_max < group->interval_ms)
+        (void)snprintf(
+            plan->problem, size_bytes,
+            "automatic failover will often be withheld, because " MODEL_VOLUME_FAILOVER_MAX_AGE
+            " is shorter than the replication interval");
     else if (survey->candidates[0].tier == TIER_KEPT_UNFIT ||
              survey->candidates[0].tier == TIER_NEW_UNFIT)
         (void)snprintf(plan->problem, size_bytes,
@@ -215,7 +220,10 @@ static void publish(const struct reconcile_context *ctx, const struct group_volu
     if (sweep.gone[0] != '\0')
         (void)output->write_object(output->context, &(struct control_write){.key = sweep.gone});
     (void)model_replication_key(volume->key, volume->binding.claim_uid, key);
+    const struct tracked_volume *tracked =
+        tracked_find(ctx->control, volume->key, volume->binding.claim_uid);
     plan->epoch = volume->binding.epoch;
+    plan->idle_id = tracked != NULL ? tracked->idle_id : 0;
     if (plan->replicas > 0 || sweep.count > 0 || volume->binding.leased)
         tracked_publish(ctx, volume, key, model_replication_encode(plan));
     else if (store_object(ctx->view->store, key) != NULL)
@@ -260,9 +268,24 @@ static bool follows(const struct control *control, const struct volume_group *gr
     return false;
 }
 
+/* Publishes the start or the end of an idle period without waiting for the next survey. */
+static void publish_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!volume->exists || !volume->is_confirmed || volume->plan.idle_id == volume->idle_id ||
+        volume->plan.node != binding->node || volume->plan.epoch != binding->epoch ||
+        (volume->idle_id != 0 && ctx->view->is_minority))
+        return;
+    volume->plan.idle_id = volume->idle_id;
+    (void)model_replication_key(volume->claim.key, binding->claim_uid, key);
+    tracked_publish(ctx, &volume->claim, key, model_replication_encode(&volume->plan));
+}
+
 void replica_nodes_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_view *view = ctx->view;
+    publish_idle_period(ctx, volume);
     if (!volume->exists || !volume->is_confirmed || !view->may_heal || view->is_minority ||
         !view->replicates_volumes || view->now.boot_ms < volume->survey_boot_ms)
         return;

@@ -18,6 +18,7 @@ struct binding_request {
     bool has_value;
     struct model_binding value;
     uint64_t sequence, age_ms;
+    uint32_t idle_id;
 };
 
 /* This node's replica. */
@@ -27,6 +28,13 @@ struct local_replica {
     uint32_t epoch;
     wall_ms_t instant_wall_ms;
     uint32_t promoted_epoch; /* The epoch for which it became the volume; 0 if it did not. */
+    /* It has every write from before `captured_boot_ms`, which may be before this node booted. That
+     * time is known only if this agent has refreshed the replica. */
+    bool knows_age;
+    int64_t captured_boot_ms;
+    /* The idle periods in which its data was captured and its last refresh began, or 0. */
+    uint32_t idle_id, refresh_idle_id;
+    uint32_t orphan_revision; /* See `struct model_replica`. */
 
     struct replica_task task; /* Its number is 0 if no task is queued or running. */
     bool task_is_queued;
@@ -58,6 +66,9 @@ struct tracked_volume {
      * was sent; and how long the register had been unchanged by then. */
     uint64_t sequence, age_ms;
     boot_ms_t read_boot_ms;
+    /* The latest time at which that value can have been written, and the idle period in it. */
+    int64_t written_boot_ms;
+    uint32_t stored_idle_id;
     bool lacks_majority; /* The last request had no definite result. */
 
     /* ---- fencing.c */
@@ -70,6 +81,9 @@ struct tracked_volume {
     bool has_left;                 /* The volume was here, and is now bound to another node. */
     /* The lease is not renewed before this time, because part of the group has failed over. */
     boot_ms_t yields_until_boot_ms;
+    /* The current idle period, in which no pod uses the volume, or 0 (docs/adr/0144). */
+    uint32_t idle_id;
+    bool may_store_idle; /* The register may hold an idle period, so no pod may start. */
 
     struct local_replica replica;
 
@@ -77,8 +91,13 @@ struct tracked_volume {
     boot_ms_t requested_until_boot_ms; /* An administrator asks for a failover to this node. */
     wall_ms_t promised_wall_ms;        /* The instant that the administrator agreed to. */
     bool node_is_off;
-    boot_ms_t committed_until_boot_ms; /* Part of the group has failed over to this node. */
-    const char *waits_for;             /* What the failover waits for; a literal or NULL. */
+    boot_ms_t committed_until_boot_ms;       /* Part of the group has failed over to this node. */
+    const char *waits_for;                   /* What the failover waits for; a literal or NULL. */
+    bool is_taking;                          /* The last reconciliation worked on a failover. */
+    char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
+
+    const char *event_reason; /* A literal; NULL if no Event waits for the driver. */
+    struct buf event_message;
 };
 RB_HEAD(tracked_volumes, tracked_volume);
 
@@ -86,8 +105,8 @@ struct replication {
     struct tracked_volumes volumes; /* Ordered by key, then by UID. */
     boot_ms_t due_boot_ms;
     bool is_loaded; /* The driver has reported all replicas on this node's disk. */
-    bool has_queued_tasks;
-    uint64_t tasks_count;
+    bool has_queued_tasks, has_events;
+    uint64_t tasks_count, idle_periods_count;
     size_t requests_count; /* Outstanding requests to registers. */
 };
 
@@ -104,6 +123,9 @@ void tracked_schedule(struct control *control, struct tracked_volume *volume, bo
 /* Writes an object that the PVC owns, unless it is unchanged. Takes ownership of `spec`. */
 void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
                      const char *key, json_t *spec);
+/* Queues an Event for the PVC. Returns the empty buffer for its message. */
+struct buf *tracked_event(struct control *control, struct tracked_volume *volume,
+                          const char *reason);
 
 /* ---- binding_requests.c. Both requests do nothing while another one is outstanding. */
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume);
@@ -130,12 +152,21 @@ bool replica_is_complete(const struct control_view *view, const struct group_vol
                          uint64_t node);
 
 /* ---- local_replica.c: a node with a replica */
+/* Reads the replica's idle period from what this node published before its agent restarted. */
+void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Refreshes, publishes and removes this node's replica. `may_refresh` is false in a failover. */
 void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,
                        bool may_refresh);
 /* Queues a task, unless one is running that cannot be replaced or the last one has just failed. */
 void replica_start_task(const struct reconcile_context *ctx, struct tracked_volume *volume,
                         enum replica_verb verb);
+
+/* ---- failover_loss.c: a node with a replica. Both need the register's last value. */
+/* Returns true if an automatic failover of the group would lose too much. Sets `withheld` of its
+ * volumes accordingly, and queues an Event when that begins. */
+bool failover_withhold(const struct reconcile_context *ctx, const struct volume_group *group);
+/* Queues the Event for a volume whose replica is being promoted. */
+void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 /* ---- failover.c: a node with a replica */
 /* Takes over the volume's group if it is this node's turn. Returns true while that is under way. */

@@ -29,6 +29,7 @@ struct replication *replication_new(void)
 static void untrack(struct replication *replication, struct tracked_volume *volume)
 {
     RB_REMOVE(tracked_volumes, &replication->volumes, volume);
+    buf_fini(&volume->event_message);
     mem_free(volume);
 }
 
@@ -76,6 +77,7 @@ struct tracked_volume *tracked_ensure(struct control *control, const char *key,
     struct tracked_volume *volume = tracked_find(control, key, uid);
     if (volume == NULL) {
         volume = MEM_NEW(struct tracked_volume);
+        volume->event_message = BUF_INIT;
         identify(volume, key, uid);
         RB_INSERT(tracked_volumes, &control->replication->volumes, volume);
     }
@@ -102,6 +104,32 @@ void tracked_publish(const struct reconcile_context *ctx, const struct group_vol
         volumes_write_owned(ctx, pvc, key, json_incref(spec));
     json_decref(stored);
     json_decref(spec);
+}
+
+struct buf *tracked_event(struct control *control, struct tracked_volume *volume,
+                          const char *reason)
+{
+    control->replication->has_events = true;
+    volume->event_reason = reason;
+    buf_clear(&volume->event_message);
+    return &volume->event_message;
+}
+
+bool control_replica_event_take(struct control *control, struct replica_event *ret_event)
+{
+    if (!control->replication->has_events)
+        return false;
+    for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
+         volume = tracked_after(volume))
+        if (volume->event_reason != NULL) {
+            *ret_event = (struct replica_event){.claim_key = volume->claim.key,
+                                                .reason = volume->event_reason,
+                                                .message = buf_text(&volume->event_message)};
+            volume->event_reason = NULL;
+            return true;
+        }
+    control->replication->has_events = false;
+    return false;
 }
 
 /* ---- Which volumes concern this node */
@@ -201,7 +229,8 @@ static bool is_needed(const struct reconcile_context *ctx, const struct tracked_
 {
     const struct store *store = ctx->view->store;
     uint64_t self = ctx->control->config.node;
-    if (volume->replica.exists || volume->replica.task.number != 0 || volume->request.number != 0)
+    if (volume->replica.exists || volume->replica.task.number != 0 || volume->request.number != 0 ||
+        volume->replica.orphan_revision != 0)
         return true;
     /* Pods must stay fenced even if the volume's objects are quarantined. After a deletion, they
      * belong to a new PVC of the same name. */
@@ -222,8 +251,10 @@ static void reconcile(const struct reconcile_context *ctx, struct tracked_volume
     load(ctx, volume);
     fencing_reconcile(ctx, volume, has_written);
     replica_nodes_reconcile(ctx, volume);
-    if (ctx->control->replication->is_loaded)
-        replica_reconcile(ctx, volume, !failover_reconcile(ctx, volume));
+    if (!ctx->control->replication->is_loaded)
+        return;
+    replica_recall(ctx, volume);
+    replica_reconcile(ctx, volume, !failover_reconcile(ctx, volume));
 }
 
 void replication_run(const struct reconcile_context *ctx)

@@ -27,6 +27,23 @@ bool core_replica_task_take(struct core *core, struct replica_task *ret_task)
     return control_replica_task_take(core->control, ret_task);
 }
 
+bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
+                                  struct buf *advice)
+{
+    const struct control_view view = control_view_of(core);
+    return control_volume_has_newer_orphan(&view, claim->key, advice);
+}
+
+bool core_replica_event_take(struct core *core, struct replica_event *ret_event)
+{
+    return control_replica_event_take(core->control, ret_event);
+}
+
+void core_replica_orphans_set(struct core *core, const struct replica_orphan *orphans, size_t count)
+{
+    control_replica_orphans_set(core->control, orphans, count);
+}
+
 void core_replica_report(struct core *core, const struct replica_report *report)
 {
     control_replica_report(core->control, report);

@@ -41,4 +41,18 @@ struct replica_report {
     const struct error *error; /* NULL unless the task failed. */
 };
 
+/* A warning that the driver records as an Event of the PVC. Valid until the next call into the
+ * core. */
+struct replica_event {
+    const char *claim_key, *reason, *message;
+};
+
+/* An orphaned volume on this node that has later data than its PVC's binding knows of, because the
+ * cluster was restored from an earlier state. */
+struct replica_orphan {
+    const char *claim_key;
+    uint8_t claim_uid[16];
+    uint32_t revision; /* The last revision of the binding at which it was the PVC's data. */
+};
+
 #endif

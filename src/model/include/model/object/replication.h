@@ -20,6 +20,8 @@ struct model_replication {
     uint64_t interval_ms;
     bool fails_over;
     uint64_t group; /* Equal for PVCs that are mounted together. */
+    /* Identifies the current period in which no pod uses the volume; 0 if one may use it. */
+    uint32_t idle_id;
     /* The nodes that keep a replica. Those after the first `replicas` are being replaced. */
     uint64_t nodes[MODEL_REPLICA_NODES_MAX];
     size_t nodes_count;
@@ -34,6 +36,13 @@ struct model_replica {
     uint32_t epoch;                       /* The binding's epoch at that time. */
     char error[MODEL_REPLICA_TEXT_BYTES]; /* Why the last refresh failed, or "". */
     bool is_full;                         /* It failed because the node has too little space. */
+    /* The idle period in which the data was captured, or 0. While that period lasts, the replica
+     * has every write. */
+    uint32_t idle_id;
+    char withheld[MODEL_REPLICA_TEXT_BYTES]; /* Why it is not promoted automatically, or "". */
+    /* The node has an orphaned volume that was the PVC's data at this revision of the binding,
+     * although the binding is at an earlier one. Otherwise 0. */
+    uint32_t orphan_revision;
 };
 
 /* Builds the key of a PVC's VolumeReplication. Returns false if `claim_key` is not a key. */
@@ -53,5 +62,8 @@ bool model_replica_read(struct bytes canonical, struct model_replica *ret_replic
 bool model_replication_lists(const struct model_replication *replication, uint64_t node);
 /* Returns true if `a` has later data than `b`. */
 bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b);
+/* Appends the sentence for a replica whose `withheld` is `reason`. It names the command that fails
+ * the PVC over anyway. */
+void model_replica_explain_withheld(const char *claim_key, const char *reason, struct buf *text);
 
 #endif

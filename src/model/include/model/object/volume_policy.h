@@ -10,6 +10,7 @@
 #define MODEL_VOLUME_REPLICAS             "shoal.dev/replicas"
 #define MODEL_VOLUME_REPLICATION_INTERVAL "shoal.dev/replication-interval"
 #define MODEL_VOLUME_FAILOVER             "shoal.dev/failover"
+#define MODEL_VOLUME_FAILOVER_MAX_AGE     "shoal.dev/failover-max-age"
 #define MODEL_VOLUME_SNAPSHOT_SCHEDULE    "shoal.dev/snapshot-schedule"
 #define MODEL_VOLUME_SNAPSHOT_KEEP        "shoal.dev/snapshot-keep"
 #define MODEL_VOLUME_BACKUP               "shoal.dev/backup"
@@ -22,6 +23,8 @@ struct model_volume_policy {
     bool sets_replicas;               /* `replicas` was set, even if to 0. */
     uint64_t replication_interval_ms; /* The age that a replica should not exceed; by default 1m. */
     bool fails_over;                  /* Failover is automatic. */
+    /* The oldest replica that is promoted automatically; by default three intervals. */
+    uint64_t failover_age_ms_max;
     bool has_snapshot_schedule;
     struct model_schedule snapshot_schedule; /* In UTC. */
     uint32_t snapshot_keep;                  /* Snapshots to retain; by default 7. */

@@ -13,6 +13,12 @@
 /* Maximum number of node IDs in a manifest. A node gets a new ID each time it loses its state. */
 #define VOLUME_NODES_MAX 8
 
+/* A point in the history of a PVC's binding (model/object/volume.h). */
+struct volume_history {
+    uint64_t created_wall_ms; /* Tells PVCs with the same UID apart. */
+    uint32_t revision, epoch;
+};
+
 /* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
 struct volume_manifest {
     char pvc[VOLUME_PVC_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
@@ -24,6 +30,9 @@ struct volume_manifest {
     uint64_t nodes[VOLUME_NODES_MAX];
     uint64_t inode;        /* Inode of the data directory, to detect copies. */
     uint64_t moved_digest; /* Checksum of the data when it was moved to this node. */
+    /* The last binding under which this was the PVC's data. Zero once a later one names other data.
+     */
+    struct volume_history history;
     /* This copy is outdated, because the PVC has since used other data. Only an administrator can
      * bind or delete it. */
     bool stale;

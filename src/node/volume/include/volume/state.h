@@ -30,6 +30,7 @@ struct volume_facts {
         bool names_host;               /* The bound node had the same name as this node. */
         enum volume_presence presence; /* Liveness of `node`. */
         bool promoting;                /* A replica is about to become the volume. */
+        struct volume_history history;
         uint64_t moving_to;
         uint64_t moved_digest; /* Digest of the last completed move. */
         bool confirms_receipt; /* The move named in this node's receipt was verified. */
@@ -57,6 +58,9 @@ struct volume_verdict {
     enum volume_state state;
     const char *reason; /* Why the volume is orphaned. A string literal, never NULL. */
     bool is_displaced;  /* The PVC is bound to other data, so pods must stop using this copy. */
+    /* This copy was the PVC's data under a later binding than the current one, which must have been
+     * restored from an earlier state (docs/adr/0145). */
+    bool is_ahead;
 };
 
 /* Updates `manifest` from `facts` and returns the volume's state. The caller stores the manifest if
