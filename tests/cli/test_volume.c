@@ -324,6 +324,60 @@ START_TEST(failover_needs_consent_and_a_fenced_node)
 }
 END_TEST
 
+#define REPLICATED(replica)                                                                        \
+    LIST("{\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"},\"status\":{\"shoal\":{"       \
+         "\"node\":\"m2\",\"replication\":{\"wanted\":1,\"replicas\":[{\"node\":\"m1\","           \
+         "\"nodeIsUp\":true,\"instantMs\":1" replica "}]}}}}")
+#define ALL_CLAIMS "GET /api/v1/persistentvolumeclaims"
+#define CORDON                                                                                     \
+    {                                                                                              \
+        .request = NULL, .status = 200, .body = "{}"                                               \
+    }
+
+START_TEST(a_drain_waits_for_a_complete_replica)
+{
+    static const struct fake_exchange script[] = {
+        CORDON,
+        {.request = NULL, .status = 200, .body = LIST("")},
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED("")},
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED(",\"complete\":true")}};
+    struct fake_run run = FAKE_RUN(script, "drain", "m2");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_ptr_nonnull(strstr(run.out, "a replica is being refreshed\nnode/m2 drained\n"));
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_drain_fails_if_no_replica_can_be_refreshed)
+{
+    static const struct fake_exchange script[] = {
+        CORDON,
+        {.request = NULL, .status = 200, .body = LIST("")},
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED(",\"error\":\"disk full\"")}};
+    struct fake_run run = FAKE_RUN(script, "drain", "m2", "--timeout", "0s");
+    ck_assert_int_eq(run.code, 1);
+    ck_assert_ptr_null(strstr(run.out, "drained"));
+    ck_assert_ptr_nonnull(strstr(run.err, "complete replica: disk full"));
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_drain_does_not_wait_for_a_volume_that_stays_in_use)
+{
+    static const struct fake_exchange script[] = {
+        CORDON,
+        {.request = NULL,
+         .status = 200,
+         .body = LIST("{\"metadata\":{\"namespace\":\"default\",\"ownerReferences\":[{\"kind\":"
+                      "\"DaemonSet\"}]},\"spec\":{\"volumes\":[{\"persistentVolumeClaim\":{"
+                      "\"claimName\":\"db\"}}]}}")},
+        {.request = ALL_CLAIMS, .status = 200, .body = REPLICATED("")}};
+    struct fake_run run = FAKE_RUN(script, "drain", "m2");
+    ck_assert_ptr_nonnull(strstr(run.out, "a DaemonSet's pod still uses it\nnode/m2 drained\n"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/volume");
@@ -344,6 +398,9 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);
     tcase_add_test(tcase, failover_states_the_loss_and_waits_for_the_lease);
     tcase_add_loop_test(tcase, failover_needs_consent_and_a_fenced_node, 0, 2);
+    tcase_add_test(tcase, a_drain_waits_for_a_complete_replica);
+    tcase_add_test(tcase, a_drain_fails_if_no_replica_can_be_refreshed);
+    tcase_add_test(tcase, a_drain_does_not_wait_for_a_volume_that_stays_in_use);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

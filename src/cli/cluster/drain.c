@@ -107,6 +107,7 @@ struct draining {
     const struct drain *drain;
     const char *node;
     json_t *reported; /* Maps a pod's UID to the last message printed for it. */
+    json_t *pods;     /* The node's pods in the last round. */
     struct buf wait;  /* Why the last blocked pod was not evicted; empty if none was blocked. */
 };
 
@@ -228,7 +229,8 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
         else if (field_at(pod, "metadata.deletionTimestamp") == NULL)
             result = evict(draining, pod, error);
     }
-    json_decref(pods);
+    json_decref(draining->pods);
+    draining->pods = pods;
     return result;
 }
 
@@ -252,10 +254,13 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
             client_sleep(drain->client, POLL_MS);
     }
     if (result == 0 && drain->budgets == NULL)
+        result = drain_await_replicas(drain, node, draining.pods, error);
+    if (result == 0 && drain->budgets == NULL)
         (void)fprintf(drain->cli->io.out, "node/%s drained\n", node);
     buf_fini(&query);
     buf_fini(&draining.wait);
     json_decref(draining.reported);
+    json_decref(draining.pods);
     return result;
 }
 
@@ -317,7 +322,8 @@ const struct cli_command command_drain = {
         "are\n"
         "gone. DaemonSet pods are not evicted, and PodDisruptionBudgets can delay an eviction.\n"
         "A pod whose volume is on the node cannot start elsewhere and waits until the node is\n"
-        "uncordoned. With --move-volumes, the data moves first, as in `shoal volume move`.",
+        "uncordoned. With --move-volumes, the data moves first, as in `shoal volume move`.\n"
+        "If a volume on the node has replicas, the drain waits until they have its last writes.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",
     .options = drain_options,

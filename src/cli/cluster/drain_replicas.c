@@ -1,0 +1,118 @@
+/* The last step of a drain: waits until the replicas of the node's volumes are complete. The
+ * agents refresh them by themselves once the last pod has stopped (docs/adr/0144). */
+#include <string.h>
+
+#include "client/resource.h"
+#include "drain.h"
+#include "model/encoding/json_field.h"
+#include "volumes/volume.h"
+
+#define REPLICAS_POLL_MS 500
+
+/* Returns true if a pod that is not evicted, such as that of a DaemonSet, still uses the PVC. */
+static bool claim_stays_mounted(const json_t *pods, const json_t *claim)
+{
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        const char *phase = field_text(pod, "status.phase");
+        if (strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0 &&
+            strcmp(field_text(pod, "metadata.namespace"),
+                   field_text(claim, "metadata.namespace")) == 0 &&
+            field_find(field_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName",
+                       field_text(claim, "metadata.name")) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns false if the PVC has no replica and will get none, which `shoal status` reports. */
+static bool claim_is_replicated(const json_t *claim)
+{
+    const json_t *replication = field_at(claim, "status.shoal.replication");
+    return field_number(replication, "wanted", 0) > 0 &&
+           (json_array_size(volume_replicas(claim)) > 0 ||
+            field_at(replication, "problem") == NULL);
+}
+
+/* Returns what the PVC's replicas wait for, or NULL if one is complete and no other is about to be.
+ * A replica that fails, or is still being created, does not hold up the drain then. */
+static const char *find_replica_delay(const json_t *claim)
+{
+    const json_t *replicas = volume_replicas(claim);
+    const char *delay = "no replica is on a node that is up";
+    bool has_complete = false;
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        const json_t *replica = json_array_get(replicas, i);
+        const char *error = field_text(replica, "error");
+        if (!field_true(replica, "nodeIsUp"))
+            continue;
+        if (field_true(replica, "complete"))
+            has_complete = true;
+        else if (error[0] != '\0')
+            delay = error;
+        else if (field_at(replica, "instantMs") != NULL && !field_true(replica, "surplus"))
+            return "a replica is being refreshed";
+        else
+            delay = "a replica is being created";
+    }
+    return has_complete ? NULL : delay;
+}
+
+/* Describes the first PVC whose replicas are not complete, and prints each message once. */
+static void check_replicas(const struct drain *drain, const char *node, const json_t *claims,
+                           const json_t *pods, json_t *printed, struct buf *ret_wait)
+{
+    struct buf line = BUF_INIT;
+    buf_clear(ret_wait);
+    for (size_t i = 0; i < json_array_size(claims); i++) {
+        const json_t *claim = json_array_get(claims, i);
+        const char *delay = find_replica_delay(claim);
+        if (strcmp(field_text(claim, "status.shoal.node"), node) != 0 ||
+            !claim_is_replicated(claim) || delay == NULL)
+            continue;
+        bool is_mounted = claim_stays_mounted(pods, claim);
+        buf_clear(&line);
+        buf_printf(&line, "persistentvolumeclaim/%s in %s %s: %s",
+                   field_text(claim, "metadata.name"), field_text(claim, "metadata.namespace"),
+                   is_mounted ? "gets no complete replica" : "is waiting for a complete replica",
+                   is_mounted ? "a DaemonSet's pod still uses it" : delay);
+        if (json_object_get(printed, buf_text(&line)) == NULL)
+            (void)fprintf(drain->cli->io.out, "%s\n", buf_text(&line));
+        (void)json_object_set_new(printed, buf_text(&line), json_true());
+        if (!is_mounted && ret_wait->size_bytes == 0)
+            buf_append_text(ret_wait, buf_text(&line));
+    }
+    (void)fflush(drain->cli->io.out);
+    buf_fini(&line);
+}
+
+int drain_await_replicas(const struct drain *drain, const char *node, const json_t *pods,
+                         struct error *error)
+{
+    json_t *printed = json_object();
+    struct buf wait = BUF_INIT;
+    int result = 0;
+    while (result == 0) {
+        json_t *claims = NULL;
+        result =
+            resource_list(drain->client, &model_kind_persistentvolumeclaim, NULL, &claims, error);
+        check_replicas(drain, node, claims, pods, printed, &wait);
+        json_decref(claims);
+        if (result < 0 && error->code == ERROR_DENIED) {
+            (void)fprintf(drain->cli->io.err,
+                          "Warning: not waiting for the replicas of volumes: %s\n", error->message);
+            *error = ERROR_INIT;
+            result = 0;
+        }
+        if (wait.size_bytes == 0)
+            break;
+        if (client_now_ms(drain->client) >= drain->until_ms)
+            result = error_set(error, ERROR_TIMEOUT, "node %s has no pods left, but %s", node,
+                               buf_text(&wait));
+        else
+            client_sleep(drain->client, REPLICAS_POLL_MS);
+    }
+    buf_fini(&wait);
+    json_decref(printed);
+    return result;
+}
