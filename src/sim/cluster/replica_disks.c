@@ -1,6 +1,7 @@
 /* The simulated volumes and replicas of the `--replicas` mode. Checks that a volume never has two
  * writers (invariant 51), that its epochs only rise (52), that a promoted replica is as new as it
- * was shown to be (53), and that no needed copy is removed (54). */
+ * was shown to be (53), that no needed copy is removed (54), and that an automatic failover loses
+ * a bounded amount (144). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -9,6 +10,10 @@
 
 /* How long a transfer from an unreachable node takes to fail. */
 #define HANG_MS 20000
+/* Pods run for up to this long after the last renewal of a lease. */
+#define LAST_LEASE_MS 15000
+/* A request for a failover, and the takeover of the rest of its group, end within this time. */
+#define REQUEST_LASTS_MS 90000
 
 static struct sim_copies *copies_of(struct sim *sim, const struct sim_node *node, size_t volume)
 {
@@ -96,6 +101,7 @@ void replicas_check_pods(struct sim *sim)
                       writer->index, copies->volume_epoch, replicas_claim_keys[volume],
                       *used_epoch);
         *used_epoch = copies->volume_epoch;
+        sim->replicas->written_ms[volume] = sim->now_ms;
     }
 }
 
@@ -124,6 +130,8 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
     struct sim_node *source = find_source(sim, node, volume);
     if (sim->now_ms < sim->replicas->nodes[node->index].full_until_ms) {
         (void)error_set(error, ERROR_NO_SPACE, "the disk is full");
+    } else if (sim->now_ms < sim->replicas->captures_fail_until_ms) {
+        (void)error_set(error, ERROR_TIMEOUT, "the volume cannot be captured");
     } else if (source == NULL) {
         (void)error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
     } else if (copies->has_replica &&
@@ -133,8 +141,34 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
         /* Instants are virtual time, so that they compare correctly whatever the clocks do. */
         copies->has_replica = true;
         copies->replica_epoch = copies_of(sim, source, volume)->volume_epoch;
-        copies->instant_wall_ms = SIM_EPOCH_WALL_MS + sim->now_ms;
+        if (SIM_EPOCH_WALL_MS + copies->captured_ms > copies->instant_wall_ms)
+            copies->instant_wall_ms = SIM_EPOCH_WALL_MS + copies->captured_ms;
     }
+}
+
+/* Returns for how long pods have written since the data of the node's replica was captured. */
+static uint64_t lost_ms(struct sim *sim, const struct sim_node *node, size_t volume)
+{
+    uint64_t captured_ms = copies_of(sim, node, volume)->instant_wall_ms - SIM_EPOCH_WALL_MS;
+    uint64_t written_ms = sim->replicas->written_ms[volume];
+    return written_ms > captured_ms ? written_ms - captured_ms : 0;
+}
+
+/* The rest of a group follows its first volume, whatever that loses. */
+static void check_loss(struct sim *sim, const struct sim_node *node, size_t volume)
+{
+    const struct sim_copies *copies = copies_of(sim, node, volume);
+    struct model_binding other;
+    bool follows = volume == 1 || (volume == 0 && replica_disks_binding(node, 1, &other) &&
+                                   other.node == node->node_id && !other.promoting);
+    bool is_requested =
+        copies->requested_ms != 0 &&
+        copies->instant_wall_ms < SIM_EPOCH_WALL_MS + copies->requested_ms + REQUEST_LASTS_MS;
+    if (!follows && !is_requested &&
+        lost_ms(sim, node, volume) > REPLICAS_AGE_MS_MAX + LAST_LEASE_MS)
+        sim_break(sim, "invariant 144: m%u promotes a replica of %s that lacks %u s of writes",
+                  node->index, replicas_claim_keys[volume],
+                  (unsigned)(lost_ms(sim, node, volume) / 1000));
 }
 
 static void check_promotion(struct sim *sim, const struct sim_node *node, size_t volume)
@@ -161,6 +195,7 @@ static void promote(struct sim *sim, struct sim_node *node, size_t volume, struc
         return;
     }
     check_promotion(sim, node, volume);
+    check_loss(sim, node, volume);
     copies->has_replica = false;
     copies->has_volume = true;
     copies->volume_epoch = copies->task.epoch;
@@ -215,17 +250,35 @@ static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
     node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
 }
 
+static size_t volume_with_key(const char *claim_key)
+{
+    size_t volume = 0;
+    while (strcmp(claim_key, replicas_claim_keys[volume]) != 0)
+        volume++;
+    return volume;
+}
+
+static void check_event(struct sim *sim, const struct sim_node *node,
+                        const struct replica_event *event)
+{
+    sim_trace(sim, "m%u reports for %s: %s", node->index, event->claim_key, event->message);
+    sim->replicas->withheld_count += strcmp(event->reason, "FailoverWithheld") == 0;
+    if (strstr(event->message, "has every write") != NULL &&
+        lost_ms(sim, node, volume_with_key(event->claim_key)) > 0)
+        sim_break(sim, "invariant 144: m%u takes its replica of %s for complete", node->index,
+                  event->claim_key);
+}
+
 static void start_task(struct sim *sim, struct sim_node *node, const struct replica_task *task)
 {
     struct prng *prng = &sim->replicas->prng;
-    size_t volume = 0;
-    while (strcmp(task->claim_key, replicas_claim_keys[volume]) != 0)
-        volume++;
+    size_t volume = volume_with_key(task->claim_key);
     struct sim_copies *copies = copies_of(sim, node, volume);
     bool refreshes = task->verb == REPLICA_REFRESH;
     bool is_long = refreshes && !copies->has_replica && !sim->replicas->is_calm;
     ASSERT(copies->task.number == 0 || copies->task.verb == REPLICA_REFRESH);
     copies->task = *task;
+    copies->captured_ms = sim->now_ms - task->age_ms_max; /* The oldest capture that will do. */
     copies->done_ms = sim->now_ms + (refreshes && find_source(sim, node, volume) == NULL
                                          ? HANG_MS
                                          : prng_between(prng, 50, is_long ? 60000 : 2000));
@@ -250,12 +303,15 @@ void replica_disks_tick(struct sim *sim)
         struct sim_node *node = &sim->nodes[i];
         struct sim_replica_node *disk = &sim->replicas->nodes[i];
         struct replica_task task;
+        struct replica_event event;
         if (disk->node_id != node->node_id) /* The disk was lost. */
             *disk = (struct sim_replica_node){.node_id = node->node_id};
         if (node->core == NULL || node->stalled)
             continue;
         if (disk->incarnation != node->incarnation)
             load(sim, node);
+        while (core_replica_event_take(node->core, &event))
+            check_event(sim, node, &event);
         while (core_replica_task_take(node->core, &task))
             start_task(sim, node, &task);
         for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)

@@ -1,7 +1,8 @@
 /* The `--replicas` mode. Besides the usual faults, the nodes with the volumes fail for long enough
  * to be replaced, disks fill up, users switch automatic failover on and off, and an administrator
  * fails volumes over by hand. Afterward the newest replica must take over within FAILOVER_MS_MAX,
- * several times in a row (invariant 53), and deleting the PVCs must remove the replicas (54). */
+ * several times in a row (invariant 53), but not if it is too old or if it lacks writes from before
+ * a drain (144). Deleting the PVCs must remove the replicas (54). */
 #include "replicas.h"
 
 #include <stdio.h>
@@ -129,6 +130,7 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
     struct sim_node *target = node_with_id(sim, id);
     if (target != NULL && target->core != NULL && !target->stalled) {
         bool node_is_off = is_off(sim, volume) && is_off(sim, volume == 0 ? 1 : volume);
+        sim->replicas->nodes[target->index].copies[volume].requested_ms = sim->now_ms;
         json_decref(core_failover_request(target->core, replicas_claim_keys[volume], plan,
                                           node_is_off, &error));
         sim_trace(sim, "administrator fails %s over to m%u%s: %s", replicas_claim_keys[volume],
@@ -136,6 +138,36 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
         node_step(sim, target, &(struct event){.kind = EVENT_TIMER});
     }
     json_decref(plan);
+}
+
+static void set_cordoned(struct sim *sim, struct sim_node *node, bool cordoned)
+{
+    struct buf encoded = BUF_INIT;
+    struct core_member self;
+    if (!core_member(node->core, node->node_id, &self) || self.record->unschedulable == cordoned)
+        return;
+    struct wire_member record = *self.record;
+    record.unschedulable = cordoned;
+    sim_trace(sim, "user %s m%u", cordoned ? "cordons" : "uncordons", node->index);
+    wire_member_encode(&record, &encoded);
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_NODE_METADATA,
+                              .payload = {encoded.data, encoded.size_bytes}});
+    buf_fini(&encoded);
+}
+
+/* Stops the StatefulSet's pod until the node is uncordoned or restarts. */
+static void drain_statefulset(struct sim *sim, struct sim_node *node)
+{
+    set_cordoned(sim, node, true);
+    request_delete(sim, node, "pods/default/set-0");
+}
+
+static void uncordon_all(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (sim->nodes[i].core != NULL && !sim->nodes[i].stalled)
+            set_cordoned(sim, &sim->nodes[i], false);
 }
 
 /* ---- Faults */
@@ -180,6 +212,14 @@ static void act(struct sim *sim, bool administers)
     } else if (choice >= 7 && choice < 12 && responds) {
         uint32_t replicas = prng_below(prng, 4) == 0 ? 2 : 1;
         apply_claim(sim, node, volume, replicas, prng_below(prng, 3) > 0);
+    } else if (choice == 12 && prng_below(prng, 2) == 0) {
+        sim_trace(sim, "volumes cannot be captured");
+        sim->replicas->captures_fail_until_ms = sim->now_ms + prng_below(prng, 120000);
+    } else if (choice == 13 && volume == 2 && writer != NULL && writer->core != NULL &&
+               !writer->stalled) {
+        drain_statefulset(sim, writer);
+    } else if (choice >= 14 && choice < 19) {
+        uncordon_all(sim);
     } else if (choice >= 70 && responds && administers) {
         fail_over(sim, node, volume);
     }
@@ -199,6 +239,7 @@ static void run_faults(struct sim *sim)
     }
     faults_end(sim);
     sim->replicas->is_calm = true;
+    sim->replicas->captures_fail_until_ms = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         sim->replicas->nodes[i].full_until_ms = 0;
 }
@@ -271,6 +312,71 @@ static bool check_failover(struct sim *sim)
            await(sim, has_two_replicas, SETTLE_MS_MAX, "invariant 54: replicas are not replaced");
 }
 
+static bool has_stopped(struct sim *sim)
+{
+    return replica_disks_writer(sim, 2) == NULL;
+}
+
+/* Powers the node off, expects no failover, and brings it back. */
+static bool check_withheld(struct sim *sim, struct sim_node *writer, const char *replica)
+{
+    uint32_t epoch = sim->replicas->used_epochs[2];
+    sim->replicas->withheld_count = 0;
+    node_power_off(sim, writer);
+    if (run_for(sim, FAILOVER_MS_MAX + 5000) && sim->replicas->used_epochs[2] != epoch)
+        sim_break(sim, "invariant 144: a replica that %s was promoted", replica);
+    else if (!sim->result->broken && sim->replicas->withheld_count == 0)
+        sim_break(sim, "invariant 144: no Event says that a replica %s", replica);
+    sim->replicas->captures_fail_until_ms = 0;
+    boot_later(sim, writer, 1000);
+    return run_for(sim, 30000) &&
+           await(sim, has_two_replicas, SETTLE_MS_MAX, "invariant 54: the pods do not run again");
+}
+
+static bool check_old_replica(struct sim *sim)
+{
+    sim->replicas->captures_fail_until_ms = UINT64_MAX;
+    return run_for(sim, REPLICAS_AGE_MS_MAX + 20000) &&
+           check_withheld(sim, replica_disks_writer(sim, 2), "is too old");
+}
+
+static bool check_unfinished_drain(struct sim *sim)
+{
+    struct sim_node *writer = replica_disks_writer(sim, 2);
+    sim->replicas->captures_fail_until_ms = UINT64_MAX;
+    drain_statefulset(sim, writer);
+    return await(sim, has_stopped, 60000, "invariant 144: the drained pod does not stop") &&
+           run_for(sim, 500) && check_withheld(sim, writer, "lacks writes from before a drain");
+}
+
+static bool runs_statefulset(struct sim *sim)
+{
+    return !has_stopped(sim);
+}
+
+/* The refresh after a drain takes less than the interval, and its result never gets too old. */
+static bool check_drain(struct sim *sim)
+{
+    struct sim_node *writer = replica_disks_writer(sim, 2);
+    drain_statefulset(sim, writer);
+    if (!await(sim, has_stopped, 60000, "invariant 144: the drained pod does not stop"))
+        return false;
+    const wall_ms_t stopped_wall_ms = SIM_EPOCH_WALL_MS + sim->replicas->written_ms[2];
+    (void)run_for(sim, 8000);
+    sim->replicas->captures_fail_until_ms = UINT64_MAX;
+    (void)run_for(sim, REPLICAS_AGE_MS_MAX + 5000);
+    node_power_off(sim, writer);
+    if (!await(sim, runs_statefulset, FAILOVER_MS_MAX,
+               "invariant 144: no complete replica takes over after a drain"))
+        return false;
+    const struct sim_node *successor = replica_disks_writer(sim, 2);
+    if (sim->replicas->nodes[successor->index].copies[2].instant_wall_ms < stopped_wall_ms)
+        sim_break(sim, "invariant 144: m%u lacks writes from before the drain", successor->index);
+    sim->replicas->captures_fail_until_ms = 0;
+    boot_later(sim, writer, 1000);
+    return run_for(sim, 10000);
+}
+
 static bool has_no_replicas(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
@@ -284,7 +390,9 @@ static bool has_no_replicas(struct sim *sim)
 static void settle(struct sim *sim)
 {
     struct sim_node *node = &sim->nodes[0];
-    if (!run_for(sim, 90000) || durability_lost_disks(sim))
+    bool has_run = run_for(sim, 30000);
+    uncordon_all(sim);
+    if (!has_run || !run_for(sim, 60000) || durability_lost_disks(sim))
         return;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
         apply_claim(sim, node, volume, 2, true);
@@ -293,6 +401,8 @@ static void settle(struct sim *sim)
                         "invariant 54: the volumes do not get their pods and replicas back");
     for (int i = 0; i < FAILOVERS_COUNT && checks && sim->options.nodes >= 3; i++)
         checks = check_failover(sim);
+    if (checks && sim->options.nodes >= 3 && check_old_replica(sim) && check_unfinished_drain(sim))
+        (void)check_drain(sim);
     if (sim->result->broken)
         return;
     request_delete(sim, node, REPLICAS_DEPLOYMENT);

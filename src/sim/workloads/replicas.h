@@ -9,6 +9,8 @@
 #define REPLICAS_VOLUMES_COUNT 3
 #define REPLICAS_DEPLOYMENT    "deployments.apps/default/db"
 #define REPLICAS_STATEFULSET   "statefulsets.apps/default/set"
+/* The default of shoal.dev/failover-max-age for the interval of 20 s. */
+#define REPLICAS_AGE_MS_MAX 60000
 extern const char *const replicas_claim_keys[REPLICAS_VOLUMES_COUNT];
 
 /* What one node has of one volume. */
@@ -16,8 +18,10 @@ struct sim_copies {
     bool has_volume, has_replica;
     uint32_t volume_epoch, replica_epoch;
     wall_ms_t instant_wall_ms;
-    struct replica_task task; /* Its number is 0 if none is running. */
-    uint64_t done_ms;
+    struct replica_task task;      /* Its number is 0 if none is running. */
+    uint64_t captured_ms, done_ms; /* Of that task. */
+    /* When an administrator last asked for a failover to this node, or 0. */
+    uint64_t requested_ms;
 };
 
 struct sim_replica_node {
@@ -32,6 +36,9 @@ struct sim_replicas {
     struct sim_replica_node *nodes;
     uint8_t uids[REPLICAS_VOLUMES_COUNT][16];
     uint32_t used_epochs[REPLICAS_VOLUMES_COUNT]; /* The highest that a pod has run on. */
+    uint64_t written_ms[REPLICAS_VOLUMES_COUNT];  /* When a pod last ran. */
+    uint64_t captures_fail_until_ms;              /* No replica can be refreshed. */
+    uint32_t withheld_count;                      /* Events that said so. */
     bool is_calm;                                 /* Tasks finish quickly. */
 };
 
