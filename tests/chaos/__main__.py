@@ -5,6 +5,7 @@ import os
 import sys
 
 import journal
+import scenarios
 from cluster import Cluster
 from driver import NAMES, Driver
 
@@ -13,19 +14,27 @@ def parse_arguments():
     parser = argparse.ArgumentParser(prog='tests/nightly/chaos')
     parser.add_argument('--seed', type=int, default=int(datetime.date.today().strftime('%Y%m%d')), help='default: the date')
     parser.add_argument('--steps', type=int, default=300)
+    parser.add_argument('--scenario', choices=scenarios.SCENARIOS, help='run this fixed sequence instead of random steps')
     parser.add_argument('--without', action='append', default=[], choices=NAMES, metavar='ACTION',
                         help=f'never choose this action; without upgrade, all nodes keep the old version ({", ".join(NAMES)})')
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    if arguments.scenario:
+        arguments.steps = 0
+    return arguments
 
 
 def main():
     arguments = parse_arguments()
-    journal.log(f'seed {arguments.seed}, {arguments.steps} steps')
+    journal.log(f'seed {arguments.seed}, {arguments.scenario or f"{arguments.steps} steps"}')
     cluster = Cluster(os.environ['CHAOS_IMAGE'])
     driver = Driver(cluster, arguments.seed, set(NAMES) - set(arguments.without))
     number = 0
     try:
+        for node in cluster.nodes if arguments.scenario else ():
+            node.version = 'new'
         cluster.start()
+        if arguments.scenario:
+            scenarios.run(arguments.scenario, cluster, arguments.seed)
         for number in range(1, arguments.steps + 1):
             driver.step(number)
         driver.repair()
@@ -34,6 +43,7 @@ def main():
     except journal.Failure as failure:
         cluster.describe()
         options = ''.join(f' --without {name}' for name in arguments.without)
+        options += f' --scenario {arguments.scenario}' if arguments.scenario else ''
         print(f'FAILED in step {number}: {failure}')
         print(f'Replay: SHOAL_KEEP_LOGS=/tmp/chaos tests/nightly/chaos --seed {arguments.seed} --steps {number}{options}')
         return 1

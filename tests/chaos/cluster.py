@@ -1,5 +1,6 @@
 """The cluster as its operator knows it, and the liveness oracle: after a repair, everything works within 60 s."""
 import json
+import re
 import shutil
 import time
 
@@ -31,6 +32,7 @@ class Cluster:
         self.backup = None
         self.has_offsite_backup = False
         self.slowest_recovery_s = 0
+        self.advised_adoptions_count = 0
         machines('machines_make', NODES_COUNT + 1)
         self.spare.power_off()
         servers = SHARED / 'servers'
@@ -137,6 +139,11 @@ class Cluster:
             if 'shoal lease reset' in advice and self._majority_is_lost(node):
                 journal.detail(f'Shoal advises:\n{advice}')
                 self.votes_lost = not node.shoal(*RESET).ok
+            elif adoption := re.search(r'`shoal (volume adopt [^`]* --node (\S+) --replace)`', advice):
+                journal.detail(f'Shoal advises:\n{advice}')
+                if adoption[2] != self.client.node:
+                    raise journal.Failure(f'status advises the volume on {adoption[2]}, but the newest is on {self.client.node}')
+                self.advised_adoptions_count += node.shoal(*adoption[1].split()).ok
             elif 'shoal volume adopt' in advice:
                 self._handle_orphans(node, advice, obstructive='unbound volume' in output)
 
@@ -155,7 +162,9 @@ class Cluster:
             volume = (orphan['volume'], '--node', holder)
             if orphan['state'] != 'Orphaned':
                 continue
-            if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], holder) in current:
+            # Never make up for advice to promote a replica, which would lose the rows of this volume.
+            if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], holder) in current and \
+                    not re.search('shoal volume failover|is promoted', advice):
                 journal.detail(f'Shoal advises:\n{advice}\n{orphan["reason"]}')
                 node.shoal('volume', 'adopt', *volume, 'data', '--replace')
             elif self.client.down_for_s() < 1 and obstructive:

@@ -128,9 +128,9 @@ def restore_node(cluster, random):
     cluster.join(node)
 
 
-def restore_cluster(cluster, random):
+def restore_cluster(cluster, random, first=None):
     """Restores the last backup, however old, after all members have lost everything but their volumes."""
-    first, *others = random.sample(cluster.members(), len(cluster.members()))
+    first, *others = sorted(random.sample(cluster.members(), len(cluster.members())), key=lambda node: node is not first)
     for node in cluster.members():
         node.power_off()
         node.erase(keep=['volumes'])
