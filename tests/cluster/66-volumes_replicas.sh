@@ -22,14 +22,19 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_match "the metric" 'shoal_volume_replica_age_seconds\{[^}]*replica_node="m2"\} [0-9]' \
         "$(machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics)"
 
+    expect_match "the drain" "node/m1 drained" "$(machine_exec m2 shoal drain m1)"
+    expect_equal "the replica is complete" true \
+        "$(machine_exec m2 shoal get pvc diary -o json | jq '.status.shoal.replication.replicas[0].complete')"
     machine_power_off m1
     expect_soon 60 "the advice" status_says m2 "shoal volume failover"
     machine_exec m2 shoal lease reset --voters-are-lost
     machine_exec m2 shoal volume failover diary --node-is-off --yes
     expect_soon 60 "the pod has its data" diary_says 2 m2
+    expect_match "the Event" "FailedOver .*replica on m2" "$(machine_exec m2 shoal get events)"
 
     machine_power_on m1
     cluster_agent_start m1
+    expect_soon 60 "the uncordon" machine_exec m1 shoal uncordon m1
     expect_soon 60 "the old copy is kept" status_says m2 "1 orphaned volume"
     expect_soon 90 "the old node gets a replica" has_replica_since m1 0
     expect_equal "the old copy is unchanged" start "$(<"$(data_of m1)/volumes/$(diary_volume)/data/diary")"
