@@ -59,8 +59,9 @@ static const char *find_replica_delay(const json_t *claim)
 }
 
 /* Describes the first PVC whose replicas are not complete, and prints each message once. */
-static void check_replicas(const struct drain *drain, const char *node, const json_t *claims,
-                           const json_t *pods, json_t *printed, struct buf *ret_wait)
+static void describe_replica_waits(const struct drain *drain, const char *node,
+                                   const json_t *claims, const json_t *pods, json_t *printed,
+                                   struct buf *ret_wait)
 {
     struct buf line = BUF_INIT;
     buf_clear(ret_wait);
@@ -96,7 +97,7 @@ int drain_await_replicas(const struct drain *drain, const char *node, const json
         json_t *claims = NULL;
         result =
             resource_list(drain->client, &model_kind_persistentvolumeclaim, NULL, &claims, error);
-        check_replicas(drain, node, claims, pods, printed, &wait);
+        describe_replica_waits(drain, node, claims, pods, printed, &wait);
         json_decref(claims);
         if (result < 0 && error->code == ERROR_DENIED) {
             (void)fprintf(drain->cli->io.err,
