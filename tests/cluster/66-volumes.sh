@@ -261,3 +261,18 @@ YAML
 }
 _photos_says() { [[ $(machine_exec m4 shoal logs "$1" 2>/dev/null | head -n 1) == "$2" ]]; }
 _photos_waits() { machine_exec m4 shoal describe pod "$1" | grep -qF "$2"; }
+
+_diary_is_stopping() { [[ $(machine_exec m1 shoal logs deployment/diary) == *stopping* ]]; }
+
+case_a_pod_that_terminates_during_an_agent_restart_is_replaced() {
+    given_disposable_cluster
+    apply_diary 's/^      terminationGracePeriodSeconds: 0/      nodeSelector: {kubernetes.io\/hostname: m2}/
+                 s/sleep 1000/trap "echo stopping" TERM; until rm \/data\/exit 2>\&-; do sleep 0.1; done/'
+    expect_soon 20 "the first pod" diary_says 1
+    machine_exec m1 shoal delete pod --all --wait=false
+    expect_soon 20 "the pod gets SIGTERM" _diary_is_stopping
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+    touch "$(data_of m2)/volumes/$(diary_volume)/data/exit"
+    expect_soon 30 "its successor" diary_says 2
+}

@@ -349,6 +349,8 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
     if (pod == NULL)
         pod = pods_add(agent, event.pod.pod_uid);
     pod->in_runtime = true;
+    /* Otherwise the removal of a pod that the last agent stopped would count as a failed start. */
+    pod->stop_requested = status->terminating;
     bool finished = event.pod.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                     event.pod.state == WIRE_ASSIGNMENT_STATE_FAILED;
     if (lost && !finished) {
