@@ -8,6 +8,7 @@
 #include "image/digest.h"
 #include "image/store.h"
 #include "images_internal.h"
+#include "model/kind.h"
 #include "model/object/namespace.h"
 #include "namespace_images.h"
 #include "prune.h"

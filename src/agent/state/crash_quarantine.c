@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "crashes.h"
+#include "model/kind.h"
 #include "state_internal.h"
 
 static void restore_culprit(void *context, const struct trail_subject *culprit)

@@ -5,6 +5,7 @@
 #include "base/big_endian.h"
 #include "base/integer.h"
 #include "base/ranges.h"
+#include "model/decode/workload.h"
 #include "pod_index.h"
 
 #define LOCAL_ADDRESS "the address is loopback or link-local"

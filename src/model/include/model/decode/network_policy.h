@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "model/decode/workload.h"
+#include "model/types.h"
 
 /* An IPv4 network in host byte order. */
 struct model_subnet {
