@@ -158,7 +158,7 @@ class Cluster:
         # The node that last ran the database may also have older copies, under other names.
         current = [(claim['volume'], self.client.node) for claim in listing['claims'] if claim['claim'] == 'data']
         for orphan in listing['orphans']:
-            holder = orphan.get('node') or orphan['machine']  # 0.1.0 prints the second key
+            holder = orphan['node']
             volume = (orphan['volume'], '--node', holder)
             if orphan['state'] != 'Orphaned':
                 continue

@@ -25,7 +25,7 @@ class Copies:
         while True:
             time.sleep(INTERVAL_S)
             for node in self.cluster.running():
-                if node.version == 'new' and not node.fault:
+                if not node.fault:
                     self.read(node)
 
     def read(self, node):

@@ -9,8 +9,7 @@ import status
 
 FAULTS_MAX = 2
 
-# `early` actions also run while nodes have the old version, whose known bugs the other actions would hit.
-Action = collections.namedtuple('Action', 'run weight possible early', defaults=[False])
+Action = collections.namedtuple('Action', 'run weight possible')
 
 
 def _can_fail(cluster):
@@ -48,21 +47,21 @@ def _running(cluster):
 
 
 ACTIONS = (
-    Action(faults.power_cut, 8, _can_fail, early=True),
-    Action(faults.partition, 7, _can_partition, early=True),
+    Action(faults.power_cut, 8, _can_fail),
+    Action(faults.partition, 7, _can_partition),
     Action(faults.full_disk, 5, _can_fail),
     Action(faults.clock_jump, 6, _can_fail),
     Action(faults.damaged_state, 4, lambda cluster: _can_fail(cluster) and _can_lose_state(cluster)),
     Action(faults.cloned_disk, 3, lambda cluster: not cluster.faults),
     Action(procedures.interrupted_move, 4, lambda cluster: not cluster.faults and _several(cluster)),
-    Action(procedures.reapply, 8, _running, early=True),
-    Action(procedures.restart_pod, 5, _running, early=True),
-    Action(procedures.restart_agent, 6, _running, early=True),
+    Action(procedures.reapply, 8, _running),
+    Action(procedures.restart_pod, 5, _running),
+    Action(procedures.restart_agent, 6, _running),
     Action(procedures.drain, 5, _running),
     Action(procedures.leave, 5, _can_leave),
     Action(procedures.rejoin, 10, _can_rejoin),
     Action(procedures.reinstall, 4, _can_lose_state),
-    Action(procedures.back_up, 4, lambda cluster: cluster.healthy(), early=True),
+    Action(procedures.back_up, 4, lambda cluster: cluster.healthy()),
     Action(procedures.restore_node, 3, lambda cluster: cluster.backup and _can_lose_state(cluster)),
     Action(procedures.restore_cluster, 2, lambda cluster: cluster.backup and not cluster.faults),
     Action(procedures.back_up_offsite, 4, lambda cluster: cluster.healthy()),
@@ -70,7 +69,7 @@ ACTIONS = (
     Action(procedures.replicate, 10, _running),
     Action(procedures.fail_over, 12, _can_fail_over),
     Action(procedures.move, 7, _several),
-    Action(procedures.upgrade, 50, lambda cluster: any(node.version == 'old' for node in cluster.running()), early=True),
+    Action(procedures.upgrade, 50, lambda cluster: any(node.version == 'old' for node in cluster.running())),
     Action(procedures.days_pass, 7, lambda cluster: True),
 )
 NAMES = [action.run.__name__ for action in ACTIONS]
@@ -101,9 +100,7 @@ class Driver:
             cluster.recover()
 
     def _choose(self, random):
-        upgrading = any(action.run is procedures.upgrade for action in self.actions) and \
-            any(node.version == 'old' for node in self.cluster.nodes)
-        actions = [action for action in self.actions if action.possible(self.cluster) and (action.early or not upgrading)]
+        actions = [action for action in self.actions if action.possible(self.cluster)]
         return random.choices(actions, [action.weight for action in actions])[0] if actions else None
 
     def _hold(self, random):

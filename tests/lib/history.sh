@@ -1,6 +1,18 @@
 # shellcheck shell=bash
 # Builds earlier versions of Shoal from git history, for the upgrade tests. Source it after common.sh.
 
+# The commit of the previous release, or empty if there is none (docs/adr/0148).
+PREVIOUS_RELEASE=
+
+# previous_build: prints the release build directory to upgrade from, or nothing if there is no previous release.
+previous_build() {
+    if [[ -n ${SHOAL_BUILD_OLD:-} ]]; then
+        printf '%s' "$SHOAL_BUILD_OLD"
+    elif [[ -n $PREVIOUS_RELEASE ]]; then
+        build_release_of "$PREVIOUS_RELEASE"
+    fi
+}
+
 # build_release_of COMMIT: prints the release build directory of that commit. The build is cached.
 build_release_of() {
     local tree=$SHOAL_CACHE/shoal-$1
