@@ -138,7 +138,7 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
 }
 
 /* The API only warns about values that cannot work. In a manifest, they are errors. Returns
- * true if there are none, so that only older nodes would reject the document. */
+ * true if there are none. */
 static bool load_as_manifest(const json_t *document, struct model_issues *ret_issues)
 {
     struct buf text = BUF_INIT;

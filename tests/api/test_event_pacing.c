@@ -5,7 +5,6 @@
 #include "api_internal.h"
 #include "events/events_internal.h"
 #include "rig.h"
-#include "shoal/features.h"
 
 #define KEY      "events/default/e"
 #define DELAY_MS 30 /* Every new Event waits this long. */
@@ -22,7 +21,7 @@ void __wrap_core_each_member(const struct core *core,
                              bool (*each)(void *context, const struct core_member *member),
                              void *context)
 {
-    const struct wire_member record = {.schema = CORE_FEATURE_EVENT_STORE};
+    const struct wire_member record = {.generation = 0};
     (void)core;
     for (uint64_t node = 1; node <= members_count; node++)
         (void)each(context, &(struct core_member){.node = node,

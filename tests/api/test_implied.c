@@ -65,21 +65,6 @@ static void write_back(const char *url)
     free(text);
 }
 
-static void announce_older_node(void)
-{
-    struct buf payload = BUF_INIT;
-    struct wire_member member;
-    wire_member_init(&member);
-    member.node = 0x22;
-    member.generation = 1;
-    member.schema = 10;
-    member.name = (struct bytes){(const uint8_t *)"n2", 2};
-    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
-    wire_put_member(&payload, &member);
-    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&payload);
-}
-
 START_TEST(shown_defaults_can_be_written_back)
 {
     again("POST", DEPLOYMENTS, WEB("\"serviceAccountName\":\"a\","), 201);
@@ -109,7 +94,6 @@ START_TEST(shown_defaults_can_be_written_back)
 }
 END_TEST
 
-/* An earlier version stored a default if the manifest had it. */
 START_TEST(a_stored_default_stays_stored)
 {
     again("POST", DEPLOYMENTS, WEB("\"dnsPolicy\":\"ClusterFirst\","), 201);
@@ -199,9 +183,8 @@ START_TEST(explicit_values_are_kept)
 }
 END_TEST
 
-START_TEST(explicit_values_restart_no_pods_after_an_upgrade)
+START_TEST(explicit_values_restart_no_pods)
 {
-    /* This is what an earlier release stored for the manifests below. */
     again("POST", DEPLOYMENTS, WEB(""), 201);
     again("POST", PODS, POD(""), 201);
     again("PUT", DEPLOYMENTS "/web", WEB(EXPLICIT), 200);
@@ -209,11 +192,6 @@ START_TEST(explicit_values_restart_no_pods_after_an_upgrade)
     again("PUT", PODS "/p", POD(EXPLICIT "\"activeDeadlineSeconds\":9,"), 200);
     again("PUT", DEPLOYMENTS "/web", WEB(EXPLICIT "\"hostname\":\"a\","), 200);
     ck_assert(json_is_false(field_at(response.json, "spec.template.spec.shareProcessNamespace")));
-
-    announce_older_node();
-    again("POST", "/api/v1/namespaces/kube-public/pods?dryRun=All", POD(EXPLICIT), 201);
-    ck_assert_ptr_null(field_at(response.json, "spec.shareProcessNamespace"));
-    ck_assert_ptr_null(field_at(response.json, "spec.volumes"));
 }
 END_TEST
 
@@ -222,7 +200,6 @@ START_TEST(a_toleration_keeps_its_spelling)
     again("POST", PODS, POD(TOLERATION("")), 201);
     write_back(PODS "/p");
     ck_assert_ptr_null(strstr(response.text, "Equal"));
-    /* An earlier release added the operator. */
     again("POST", DEPLOYMENTS, WEB(TOLERATION("\"operator\":\"Equal\",")), 201);
     again("PUT", DEPLOYMENTS "/web", WEB(TOLERATION("")), 200);
     ck_assert_int_eq(generation(), 1);
@@ -375,13 +352,10 @@ START_TEST(a_job_keeps_its_manual_selector_and_leaves_its_pods)
 }
 END_TEST
 
-START_TEST(values_that_older_nodes_reject_wait_for_their_upgrade)
+START_TEST(a_value_that_cannot_work_causes_a_warning)
 {
     again("POST", PODS "?dryRun=All&fieldValidation=Strict", DUBIOUS_POD, 201);
     ck_assert_ptr_nonnull(strstr(response.head, "spec.imagePullSecrets[0].name"));
-    announce_older_node();
-    again("POST", PODS, DUBIOUS_POD, 503);
-    again("POST", JOBS, MANUAL_JOB, 503);
 }
 END_TEST
 
@@ -398,7 +372,7 @@ int main(void)
     tcase_add_test(tcase, a_deletion_returns_a_status_or_the_object);
     tcase_add_test(tcase, errors_have_the_details_of_kubernetes);
     tcase_add_test(tcase, explicit_values_are_kept);
-    tcase_add_test(tcase, explicit_values_restart_no_pods_after_an_upgrade);
+    tcase_add_test(tcase, explicit_values_restart_no_pods);
     tcase_add_test(tcase, a_toleration_keeps_its_spelling);
     tcase_add_test(tcase, a_pod_shows_its_priority_and_token);
     tcase_add_test(tcase, only_a_job_gets_the_defaults_of_a_job);
@@ -409,7 +383,7 @@ int main(void)
     tcase_add_test(tcase, an_unscheduled_pod_accepts_its_ephemeral_containers_back);
     tcase_add_test(tcase, an_image_id_names_the_repository);
     tcase_add_test(tcase, a_job_keeps_its_manual_selector_and_leaves_its_pods);
-    tcase_add_test(tcase, values_that_older_nodes_reject_wait_for_their_upgrade);
+    tcase_add_test(tcase, a_value_that_cannot_work_causes_a_warning);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

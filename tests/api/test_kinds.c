@@ -141,26 +141,6 @@ START_TEST(a_pod_template_runs_nothing)
 }
 END_TEST
 
-START_TEST(new_kinds_wait_for_older_nodes)
-{
-    struct buf payload = BUF_INIT;
-    struct wire_member member;
-    wire_member_init(&member);
-    member.node = 0x22;
-    member.generation = 1;
-    member.schema = 10;
-    member.name = (struct bytes){(const uint8_t *)"n2", 2};
-    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
-    wire_put_member(&payload, &member);
-    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&payload);
-    again("POST", TEMPLATES, TEMPLATE("t"), 503);
-    again("POST", CLASSES, CLASS("runc", ""), 503);
-    again("POST", RBAC "/clusterroles",
-          "{'metadata':{'name':'r'},'aggregationRule':{'clusterRoleSelectors':[{}]}}", 503);
-}
-END_TEST
-
 /* ---- CertificateSigningRequests */
 
 /* The first and last line of a PEM request, and the first line of a certificate. */
@@ -281,7 +261,6 @@ int main(void)
     tcase_add_test(tcase, a_template_follows_its_class);
     tcase_add_test(tcase, a_replica_can_be_labeled_after_its_class_is_deleted);
     tcase_add_test(tcase, a_pod_template_runs_nothing);
-    tcase_add_test(tcase, new_kinds_wait_for_older_nodes);
     tcase_add_test(tcase, a_request_names_its_real_author_and_never_changes);
     tcase_add_test(tcase, approving_and_signing_need_their_own_verbs);
     tcase_add_test(tcase, a_revision_keeps_its_data);

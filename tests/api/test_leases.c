@@ -215,7 +215,7 @@ static void write_register(const char *key, enum core_register_verb verb)
     rig_turn(&rig, 10);
 }
 
-START_TEST(a_lease_of_an_earlier_release_becomes_an_object)
+START_TEST(a_lease_without_an_object_gets_one)
 {
     char uid[40];
     write_register("leases/default/a", CORE_LEASE_ACQUIRE);
@@ -454,7 +454,7 @@ int main(void)
     tcase_add_test(tcase, every_type_of_patch_works);
     tcase_add_test(tcase, a_dry_run_changes_nothing);
     tcase_add_test(tcase, a_race_has_one_winner);
-    tcase_add_test(tcase, a_lease_of_an_earlier_release_becomes_an_object);
+    tcase_add_test(tcase, a_lease_without_an_object_gets_one);
     tcase_add_test(tcase, a_watch_reports_changes_made_anywhere);
     tcase_add_test(tcase, a_watch_from_an_unknown_version_expires);
     tcase_add_test(tcase, a_finalizer_delays_the_deletion);

@@ -102,7 +102,6 @@ static const struct {
     {"GET /shoal/v1/bans", CLUSTER},
     {"GET /shoal/v1/blobs/{name}", OWNER "p"},
     {"GET /shoal/v1/ended", CLUSTER "p"},
-    {"GET /shoal/v1/events/{name}", OWNER "p"},
     {"GET /shoal/v1/events/{name}/held", OWNER "p"},
     {"POST /shoal/v1/events/{name}/held", OWNER "p"},
     {"PUT /shoal/v1/events/{name}/held", OWNER "p"},

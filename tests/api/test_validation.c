@@ -82,7 +82,7 @@ static const struct {
            "name':'a:b'}]"),
      422, "subjects[0].name:Invalid"},
     {SLICES, SLICE("IPv6", "2001:db8::1", "{'port':80}"), 201, ""},
-    /* An older node would forward to these addresses on its own host. */
+    /* Read as IPv4, these would be addresses of the node itself. */
     {SLICES, SLICE("IPv6", "::ffff:7f00:1", ""), 422, "endpoints[0].addresses:Invalid"},
     {SLICES, SLICE("FQDN", "169.254.169.254", ""), 422, "endpoints[0].addresses[0]:Invalid"},
     {REVIEWS, "{'spec':{'user':'a'}}", 422, "spec.resourceAttributes:Invalid"},
@@ -95,21 +95,6 @@ START_TEST(a_create_gets_the_verdict_of_kubernetes)
     expect_causes(creates[_i].causes);
 }
 END_TEST
-
-static void add_older_node(void)
-{
-    struct buf payload = BUF_INIT;
-    struct wire_member member;
-    wire_member_init(&member);
-    member.node = 0x22;
-    member.generation = 1;
-    member.schema = 10;
-    member.name = (struct bytes){(const uint8_t *)"n2", 2};
-    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
-    wire_put_member(&payload, &member);
-    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&payload);
-}
 
 static const struct {
     const char *url, *body;
@@ -124,61 +109,10 @@ static const struct {
      "'spec':{'restartPolicy':'Never','containers':[{'name':'a','image':'a:1'}]}}}}"},
 };
 
-START_TEST(a_value_that_cannot_work_is_accepted_once_all_nodes_expect_it)
+START_TEST(a_value_that_cannot_work_is_accepted_with_a_warning)
 {
     call("POST", dubious[_i].url, dubious[_i].body, 201);
     ck_assert_ptr_nonnull(strstr(response.head, "Warning: 299"));
-    add_older_node();
-    call("POST", dubious[_i].url, dubious[_i].body, 503);
-}
-END_TEST
-
-#define INGRESSES   IN("networking.k8s.io/v1", "ingresses")
-#define NGINX(name) "'nginx.ingress.kubernetes.io/" name "':"
-
-static const char *const access_rules[] = {
-    NGINX("auth-type") "'basic'," NGINX("auth-secret") "'users'",
-    NGINX("allowlist-source-range") "'10.0.0.0/8'",
-    NGINX("whitelist-source-range") "'10.0.0.0/8'",
-    NGINX("denylist-source-range") "'10.0.0.0/8'",
-};
-
-static void write_ingress(const char *method, const char *url, const char *name,
-                          const char *annotations, int status)
-{
-    char text[500];
-    (void)snprintf(text, sizeof(text),
-                   "{'metadata':{'name':'%s','annotations':{%s}},'spec':{'defaultBackend':{"
-                   "'service':{'name':'s','port':{'number':80}}}}}",
-                   name, annotations);
-    call(method, url, text, status);
-}
-
-static bool reports_older_node(void)
-{
-    struct rig_connection connection;
-    rig_connect_as(&rig, &connection, RIG_LOCAL);
-    put_request(&connection, "GET", INGRESSES, "Accept: application/json;shoal=diagnostics\r\n",
-                "");
-    rig_turn(&rig, 50);
-    response_free(&response);
-    take_response(&connection, &response);
-    rig_hang_up(&connection);
-    ck_assert_int_eq(response.status, 200);
-    return strstr(response.text, "serves this Ingress to all clients") != NULL;
-}
-
-START_TEST(access_rules_need_every_node_to_enforce_them)
-{
-    write_ingress("POST", INGRESSES, "protected", access_rules[_i], 201);
-    write_ingress("POST", INGRESSES, "open", "", 201);
-    ck_assert(!reports_older_node());
-    add_older_node();
-    ck_assert(reports_older_node());
-    write_ingress("POST", INGRESSES, "new", access_rules[_i], 503);
-    write_ingress("PUT", INGRESSES "/open", "open", access_rules[_i], 503);
-    write_ingress("PUT", INGRESSES "/protected?dryRun=All", "protected", NGINX("limit-rps") "'1'",
-                  200);
 }
 END_TEST
 
@@ -246,10 +180,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_create_gets_the_verdict_of_kubernetes, 0,
                         sizeof(creates) / sizeof(creates[0]));
-    tcase_add_loop_test(tcase, a_value_that_cannot_work_is_accepted_once_all_nodes_expect_it, 0,
+    tcase_add_loop_test(tcase, a_value_that_cannot_work_is_accepted_with_a_warning, 0,
                         sizeof(dubious) / sizeof(dubious[0]));
-    tcase_add_loop_test(tcase, access_rules_need_every_node_to_enforce_them, 0,
-                        sizeof(access_rules) / sizeof(access_rules[0]));
     tcase_add_test(tcase, a_new_rule_spares_the_objects_that_already_break_it);
     tcase_add_test(tcase, the_source_of_a_volume_is_immutable);
     tcase_add_test(tcase, names_that_are_longer_than_a_key_stay_distinct);

@@ -10,7 +10,7 @@
 #include "volumes/review.h"
 
 #define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
-#define MOVE   "/shoal/v1/volumes/move?claim=data&machine="
+#define MOVE   "/shoal/v1/volumes/move?claim=data&node="
 #define CLAIM                                                                                      \
     "{\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"             \
     "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}"
@@ -51,7 +51,7 @@ START_TEST(a_claim_moves_once_it_has_data)
     ck_assert_str_eq(at(&response, "status.shoal.node"), "n1");
     again("POST", MOVE "nowhere", "", 404);
     again("POST", MOVE "n1", "", 200);
-    ck_assert_str_eq(at(&response, "machine"), "n1");
+    ck_assert_str_eq(at(&response, "node"), "n1");
     ck_assert_str_eq(at(&response, "movingTo"), "");
 }
 END_TEST
@@ -145,7 +145,7 @@ START_TEST(an_interrupted_move_is_canceled)
     bind_claim();
     rebind(source, _i == 0 ? OTHER_NODE : RIG_NODE);
     for (int i = 0; i < 30 && _i == 1; i++) {
-        again("POST", "/shoal/v1/volumes/renew?machine=n1", "", 200);
+        again("POST", "/shoal/v1/volumes/renew?node=n1", "", 200);
         pass(1);
     }
     ck_assert_uint_ne(look()->moving_to, 0);
@@ -169,7 +169,7 @@ END_TEST
 START_TEST(a_stale_register_does_not_undo_a_move)
 {
     bind_claim();
-    publish(OTHER_NODE, _i == 0 ? 2 : 0); /* Earlier versions do not count revisions. */
+    publish(OTHER_NODE, _i == 0 ? 2 : 0); /* With and without a higher revision. */
     again("DELETE", "/shoal/v1/volumes/move?claim=data", NULL, 200);
     ck_assert_uint_eq(look()->node, OTHER_NODE);
 }

@@ -103,6 +103,18 @@ static void set_peer(enum wire_member_status status)
     buf_fini(&payload);
 }
 
+/* Adds a peer that is cut off, so that writes do not wait for it. */
+static void add_unreachable_peer(void)
+{
+    struct core_member member = {.status = CORE_MEMBER_ALIVE};
+    set_peer(WIRE_MEMBER_STATUS_ALIVE);
+    for (int i = 0; member.status != CORE_MEMBER_DEAD; i++) {
+        ck_assert_int_lt(i, 600);
+        rig_turn(&rig, 100);
+        ck_assert(core_member(rig.core, 0x22, &member));
+    }
+}
+
 static void keep_revision(const json_t *object)
 {
     (void)snprintf(revision, sizeof(revision), "%s",
@@ -212,7 +224,7 @@ END_TEST
 START_TEST(a_watch_resumes_after_any_write_or_event)
 {
     if (_i == 1)
-        set_peer(WIRE_MEMBER_STATUS_ALIVE);
+        add_unreachable_peer();
     write_config("POST", "a", "x");
     write_config("POST", "b", "x");
     keep_revision(response.json);
@@ -314,7 +326,7 @@ END_TEST
 /* The client may have received "b" from a node that had not seen "a" yet. */
 START_TEST(an_event_from_another_node_does_not_hide_earlier_changes)
 {
-    set_peer(WIRE_MEMBER_STATUS_ALIVE);
+    add_unreachable_peer();
     list(CONFIGS);
     receive_config("a", "x");
     if (_i == 0)

@@ -679,60 +679,6 @@ START_TEST(the_deletion_of_a_collection_has_a_deadline)
 
 /* ---- Upgrades */
 
-static void meet_node_of_previous_release(void)
-{
-    struct buf payload = BUF_INIT;
-    struct wire_member member;
-    wire_member_init(&member);
-    member.node = 0x22;
-    member.generation = 1;
-    member.schema = 10;
-    member.name = bytes_of_string("n2");
-    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
-    wire_put_member(&payload, &member);
-    rig_datagram(&rig, member.node, bytes_of_buf(&payload));
-    buf_fini(&payload);
-}
-
-/* A new kind needs a `feature` in the API's table of kinds. Do not add it to this list. */
-START_TEST(every_new_kind_waits_for_older_nodes)
-{
-    static const char previous_kinds[] =
-        " clusterrolebindings clusterroles configmaps cronjobs daemonsets deployments endpoints"
-        " endpointslices horizontalpodautoscalers ingressclasses ingresses jobs limitranges"
-        " namespaces networkpolicies persistentvolumeclaims persistentvolumes pipelineruns"
-        " pipelines poddisruptionbudgets pods priorityclasses replicasets replicationcontrollers"
-        " resourcequotas rolebindings roles secrets serviceaccounts services statefulsets"
-        " storageclasses ";
-    char word[100], collection[200];
-    size_t kinds_count = 0;
-    meet_node_of_previous_release();
-    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
-        (void)snprintf(word, sizeof(word), " %s ", kind->plural);
-        if (!kind->writable || kind->unreplicated || strstr(previous_kinds, word) != NULL)
-            continue;
-        char *sample = read_sample(kind);
-        (void)snprintf(collection, sizeof(collection), "/%s/%s%s/%s",
-                       kind->group[0] != '\0' ? "apis" : "api", kind->api_version,
-                       kind->namespaced ? "/namespaces/default" : "", kind->plural);
-        POST(collection, sample, 503);
-        ASSERT_MESSAGE("until every node is upgraded");
-        free(sample);
-        kinds_count++;
-    }
-    ck_assert_uint_gt(kinds_count, 0);
-}
-
-START_TEST(a_webhook_applies_and_can_be_deleted_after_an_older_node_joins)
-{
-    CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
-    meet_node_of_previous_release();
-    POST(CONFIGMAPS, "{metadata: {name: a}}", 400);
-    CALL("DELETE", VALIDATING "/a", NULL, "", 200);
-    POST(CONFIGMAPS, "{metadata: {name: a}}", 201);
-}
-
 int main(void)
 {
     Suite *suite = suite_create("api/webhooks");
@@ -765,8 +711,6 @@ int main(void)
     tcase_add_test(tcase, one_user_cannot_use_up_the_calls_of_a_node);
     tcase_add_loop_test(tcase, waiting_reviews_count_as_the_memory_of_their_clients, 0, 2);
     tcase_add_test(tcase, the_deletion_of_a_collection_has_a_deadline);
-    tcase_add_test(tcase, every_new_kind_waits_for_older_nodes);
-    tcase_add_test(tcase, a_webhook_applies_and_can_be_deleted_after_an_older_node_joins);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

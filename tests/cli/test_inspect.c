@@ -285,29 +285,6 @@ START_TEST(test_status_of_a_user_with_a_binding)
 }
 END_TEST
 
-START_TEST(test_status_of_an_older_agent)
-{
-    static const struct fake_exchange script[] = {
-        {.status = 404, .body = "{}"},
-        {.status = 200, .body = GOSSIP},
-        {.status = 200, .body = LIST(NODE("m2", "dead", "False"))},
-        {.status = 404, .body = "{}"},
-        {.status = 200, .body = LIST(DEPLOYMENT)},
-        EMPTY,
-        EMPTY,
-        EMPTY,
-        EMPTY,
-        EMPTY,
-        EMPTY,
-    };
-    struct fake_run run = FAKE_RUN(script, "status", "--check");
-    ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.out, "  node m2: dead\n  deployment.apps/web: not all pods are ready");
-    EXPECT_HAS(run.out, "Notes\n  this node: its agent is too old");
-    fake_run_fini(&run);
-}
-END_TEST
-
 static const struct {
     const char *report, *expected;
     int code;
@@ -707,7 +684,6 @@ int main(void)
     tcase_add_test(tcase, test_status_of_a_user_with_one_namespace);
     tcase_add_test(tcase, test_status_as_json_includes_the_objects);
     tcase_add_test(tcase, test_status_of_a_user_with_a_binding);
-    tcase_add_test(tcase, test_status_of_an_older_agent);
     tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);

@@ -61,10 +61,10 @@ START_TEST(nodes_may_be_forbidden)
 END_TEST
 
 #define QUERY  "?namespace=default&claim=db"
-#define CHECK  "GET /shoal/v1/volumes/move" QUERY "&machine="
-#define MOVE   "POST /shoal/v1/volumes/move" QUERY "&machine="
+#define CHECK  "GET /shoal/v1/volumes/move" QUERY "&node="
+#define MOVE   "POST /shoal/v1/volumes/move" QUERY "&node="
 #define CANCEL "DELETE /shoal/v1/volumes/move" QUERY
-#define COPY   "POST /shoal/v1/volumes/copy" QUERY "&machine=m3"
+#define COPY   "POST /shoal/v1/volumes/copy" QUERY "&node=m3"
 #define DISKS(others)                                                                              \
     "{\"items\":[{\"node\":\"m2\",\"volumes\":[{\"name\":\"pvc-1\",\"bytes\":2097152}]}" others "]}"
 #define DISK(node, bytes) ",{\"node\":\"" node "\",\"availableBytes\":" #bytes "}"
@@ -79,8 +79,8 @@ END_TEST
 #define PLANNED                                                                                    \
     GET(CLAIMS "/db", CLAIM), GET("/shoal/v1/volumes", DISKS(DISK("m3", 9000000))),                \
         ASK(CHECK "m3", "{}")
-#define PRECOPY   "POST /shoal/v1/volumes/precopy" QUERY "&machine=m3"
-#define PRECOPIED ASK(PRECOPY, "{\"machine\":\"m2\"}\n")
+#define PRECOPY   "POST /shoal/v1/volumes/precopy" QUERY "&node=m3"
+#define PRECOPIED ASK(PRECOPY, "{\"node\":\"m2\"}\n")
 #define OWNED                                                                                      \
     "{\"metadata\":{\"name\":\"db-0\",\"namespace\":\"default\",\"uid\":\"u1\","                   \
     "\"ownerReferences\":[{"                                                                       \
@@ -94,14 +94,14 @@ START_TEST(move_stops_the_pods_and_copies)
         PLANNED,
         {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
         PRECOPIED,
-        {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
+        {.request = MOVE "m3", .status = 200, .body = "{\"node\":\"m2\"}"},
         {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
         {.request = "POST " PODS "/db-0/eviction", .status = 201, .body = "{}"},
-        ASK("POST /shoal/v1/volumes/renew" QUERY "&machine=m3", "{}"),
+        ASK("POST /shoal/v1/volumes/renew" QUERY "&node=m3", "{}"),
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         {.request = COPY,
          .status = 200,
-         .body = "{\"copiedBytes\":4096}\n{\"machine\":\"m3\",\"movingTo\":\"\"}\n"}};
+         .body = "{\"copiedBytes\":4096}\n{\"node\":\"m3\",\"movingTo\":\"\"}\n"}};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out,
@@ -117,10 +117,10 @@ START_TEST(a_failed_move_is_rolled_back)
         PLANNED,
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         PRECOPIED,
-        {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
+        {.request = MOVE "m3", .status = 200, .body = "{\"node\":\"m2\"}"},
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         {.request = COPY, .status = 200, .body = "{\"error\":\"the disk is full\"}\n"},
-        {.request = CANCEL, .status = 200, .body = "{\"machine\":\"m2\"}"}};
+        {.request = CANCEL, .status = 200, .body = "{\"node\":\"m2\"}"}};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_int_eq(run.code, 1);
     ck_assert_str_eq(run.err, "shoal: the data stays on m2: the disk is full\n");
@@ -148,8 +148,8 @@ START_TEST(move_waits_for_a_busy_target)
         ASK(MOVE "m3", "{}"),
         GET(PODS, LIST("")),
         {.request = COPY, .status = 429, .body = "{\"message\":\"busy\"}"},
-        ASK("POST /shoal/v1/volumes/renew" QUERY "&machine=m3", "{}"),
-        ASK(COPY, "{\"machine\":\"m3\"}\n")};
+        ASK("POST /shoal/v1/volumes/renew" QUERY "&node=m3", "{}"),
+        ASK(COPY, "{\"node\":\"m3\"}\n")};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_msg(run.code == 0, "%s", run.err);
     fake_run_fini(&run);
@@ -165,7 +165,7 @@ START_TEST(move_whose_response_is_lost_has_succeeded)
                                                   ASK(MOVE "m3", "{}"),
                                                   GET(PODS, LIST("")),
                                                   ASK(COPY, "{\"copiedBytes\":1}\n"),
-                                                  ASK(CANCEL, "{\"machine\":\"m3\"}")};
+                                                  ASK(CANCEL, "{\"node\":\"m3\"}")};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out, "persistentvolumeclaim/db moved to m3\n");
@@ -212,7 +212,7 @@ START_TEST(leave_moves_volumes_to_nodes_where_their_pods_can_run)
         PRECOPIED,
         ASK(MOVE "m3", "{}"),
         GET(PODS, LIST("")),
-        ASK(COPY, "{\"machine\":\"m3\"}\n"),
+        ASK(COPY, "{\"node\":\"m3\"}\n"),
         GET("/shoal/v1/leave", "{\"node\":\"m2\"}"),
         ASK("POST /shoal/v1/leave?timeoutSeconds=120&force=true", "{}")};
     struct fake_run run = FAKE_RUN(script, "leave", "--move-volumes", "--force");

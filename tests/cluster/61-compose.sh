@@ -48,14 +48,6 @@ YAML
 case_compose_names_keep_their_addresses() {
     local address before
     given_disposable_cluster
-    # The Services of release 0.1: a LoadBalancer, and a headless one for a service without ports.
-    machine_exec m1 shoal apply -f - <<'YAML'
-{apiVersion: v1, kind: Service, metadata: {name: web, labels: {app.kubernetes.io/part-of: one}},
-  spec: {clusterIP: None, selector: {app: web}}}
----
-{apiVersion: v1, kind: Service, metadata: {name: proxy, labels: {app.kubernetes.io/part-of: one}},
-  spec: {type: LoadBalancer, selector: {app: proxy}, ports: [{name: tcp-8081, port: 8081}]}}
-YAML
     compose_write one <<'YAML'
 services:
   web:

@@ -38,7 +38,7 @@ struct game {
     uint64_t hash;
     uint64_t sequence; /* The newest pending disk write. */
     uint64_t request;
-    bool is_coordinated;        /* The known peers announce the current schema. */
+    bool is_coordinated;        /* Requests use all commit modes. */
     uint64_t round;             /* That of the last commit message that the core sent. */
     uint8_t pods[PODS_MAX][16]; /* Pods that the core has started. */
     size_t pods_count;
@@ -436,7 +436,7 @@ static void introduce(struct game *game)
     for (uint64_t node = 2; node < 2 + PEERS_COUNT; node++) {
         struct buf payload = BUF_INIT;
         struct wire_member record = record_of(node);
-        record.schema = game->is_coordinated ? CORE_SCHEMA : 0;
+        record.schema = CORE_SCHEMA;
         wire_put_member(&payload, &record);
         hear(game, node, (struct bytes){payload.data, payload.size_bytes}, false);
         buf_fini(&payload);

@@ -366,7 +366,6 @@ START_TEST(managers_conflict_across_api_versions)
 }
 END_TEST
 
-/* Earlier releases listed the keys of a Service's selector. */
 START_TEST(parts_of_an_atomic_value_stand_for_the_value)
 {
     struct run run = {.kind = model_kind_info(MODEL_KIND_SERVICE)};

@@ -144,25 +144,12 @@ END_TEST
     "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {volumes: [{name: v}], containers: "   \
     "[{name: c, image: i, volumeMounts: [" mounts "]}]}}"
 
-START_TEST(a_mount_that_an_earlier_release_rewrote_is_replaced)
-{
-    struct model_object merged =
-        load_one(POD("{name: v, mountPath: /data}, {name: v, mountPath: /data/}"));
-    struct model_object wanted = load_one(POD("{name: v, mountPath: /data/}"));
-    ck_assert_str_eq(merged.canonical, wanted.canonical);
-    ck_assert_ptr_nonnull(strstr(wanted.canonical, "\"/data/\""));
-    model_object_fini(&merged);
-    model_object_fini(&wanted);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("reapply");
     TCase *tcase = tcase_create("reapply");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, every_spelling_of_a_merge_key_can_be_applied_twice);
-    tcase_add_test(tcase, a_mount_that_an_earlier_release_rewrote_is_replaced);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

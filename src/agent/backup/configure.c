@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
-#include "shoal/features.h"
 #include "submit.h"
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
@@ -19,8 +18,6 @@ static int prepare(struct operation *operation, struct error *error)
     const json_t *changes = json_object_get(operation->request, "settings");
     struct model_backup_plan plan;
     struct error ignored = ERROR_INIT;
-    if (!core_all_support(operation->agent->core, CORE_FEATURE_OFFSITE_BACKUP))
-        return error_set(error, ERROR_CONFLICT, "upgrade all nodes before you configure backups");
     json_t *settings = backup_settings_read(operation->agent, &ignored);
     if (settings == NULL)
         settings = json_pack("{s:s, s:i}", "schedule", MODEL_BACKUP_SCHEDULE_DEFAULT, "keep",

@@ -310,8 +310,6 @@ static int host_build_open(void *context, const uint8_t pod_uid[static 16],
     int fds[2];
     if (has_build(agent, pod_uid))
         return error_set(error, ERROR_CONFLICT, "a build is already running in this pod");
-    if (!options->cluster_wide && namespace_images_check_support(agent, error) < 0)
-        return -1;
     struct podspec *podspec = build_pod_read(agent, pod_uid, options->cluster_wide, error);
     if (podspec == NULL)
         return -1;

@@ -57,7 +57,7 @@ void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
     ret_key->phase = WIRE_KEY_PHASE_USED;
 }
 
-/* ---- Upgrading from a version without these keys */
+/* ---- Creating keys that the cluster lacks */
 
 static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {

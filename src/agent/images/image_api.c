@@ -61,7 +61,7 @@ static int admit(struct agent *agent, const char *namespace_name, struct error *
         return error_set(error, ERROR_LIMIT,
                          "namespace %s is already loading %d archives on node %s; try again later",
                          namespace_name, NAMESPACE_UPLOADS_MAX, agent->name);
-    return namespace_images_check_support(agent, error);
+    return 0;
 }
 
 static int host_image_begin(void *context, const char *namespace_name, void **ret_load,

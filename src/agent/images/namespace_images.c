@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
-#include "shoal/features.h"
 
 /* ---- Tags */
 
@@ -164,15 +163,6 @@ static int add_objects(struct agent *agent, const char *namespace_name, const ch
     return 0;
 }
 
-int namespace_images_check_support(const struct agent *agent, struct error *error)
-{
-    return core_all_support(agent->core, CORE_FEATURE_NAMESPACE_IMAGES)
-               ? 0
-               : error_set(error, ERROR_UNSUPPORTED,
-                           "a namespace cannot have images until every node is upgraded; until "
-                           "then, a cluster administrator can build and load without --namespace");
-}
-
 int namespace_images_announce(struct agent *agent, const char *namespace_name,
                               const struct image_strings *tags, loaded_done *done, void *user,
                               struct error *error)
@@ -182,7 +172,7 @@ int namespace_images_announce(struct agent *agent, const char *namespace_name,
                          NAMESPACE_IMAGES_TAGS_MAX);
     struct loaded_image *images = MEM_NEW_ARRAY(struct loaded_image, 2 * tags->count + 1);
     size_t count = 0;
-    int result = namespace_images_check_support(agent, error);
+    int result = 0;
     for (size_t i = 0; result == 0 && i < tags->count; i++)
         result = add_objects(agent, namespace_name, tags->items[i], images, &count, error);
     if (result == 0)

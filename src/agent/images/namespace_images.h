@@ -27,8 +27,6 @@ const char *namespace_images_resolve(struct agent *agent, const char *namespace_
 int namespace_images_find(struct agent *agent, const char *namespace_name, const char *name,
                           const char *secrets, struct image **ret_image, struct error *error);
 
-/* Fails while some node does not support these images, because it would let any pod use them. */
-int namespace_images_check_support(const struct agent *agent, struct error *error);
 /* Announces stored images under `tags`, each "NAME:TAG@DIGEST", like loaded_announce(). Fails
  * without calling `done` if a tag is unsuitable or the namespace would exceed a limit. */
 int namespace_images_announce(struct agent *agent, const char *namespace_name,

@@ -37,8 +37,8 @@ static bool is_well_formed(const json_t *wanted)
     return true;
 }
 
-/* Parses and validates the annotation that lists the pod's input and output files; older builds
- * accepted any string. `ret_wanted` is a new reference, or NULL if there is no annotation. */
+/* Parses and validates the annotation that lists the pod's input and output files. `ret_wanted` is
+ * a new reference, or NULL if there is no annotation. */
 static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct error *error)
 {
     const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FILES);

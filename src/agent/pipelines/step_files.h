@@ -7,7 +7,7 @@
  *   for      the namespace; written before the pod starts
  *   data     the volume, once the pod has stopped
  *   digest   the resulting layer; replaces `data`
- *   trouble  the error, if creating the image failed */
+ *   problem  the error, if creating the image failed */
 #ifndef SHOAL_AGENT_PIPELINES_STEP_FILES_H
 #define SHOAL_AGENT_PIPELINES_STEP_FILES_H
 

@@ -23,7 +23,7 @@
 
 /* Images younger than this are not pruned, because their LoadedImage object may not exist yet. */
 #define NEW_S 120
-/* Maximum size of the files "for", "digest" and "trouble". */
+/* Maximum size of the files "for", "digest" and "problem". */
 #define TEXT_BYTES_MAX ERROR_MESSAGE_BYTES_MAX
 
 struct save_job {
@@ -134,7 +134,7 @@ static void run_save(void *context)
     struct save_job *save_job = context;
     if (step_files_prepare(save_job->fd, "data", &save_job->error) < 0 ||
         create_image(save_job, &save_job->error) < 0)
-        write_text(save_job->fd, "trouble", save_job->error.message);
+        write_text(save_job->fd, "problem", save_job->error.message);
     else
         write_text(save_job->fd, "digest", save_job->digest);
     (void)dirtree_remove(save_job->fd, "data");
@@ -196,7 +196,7 @@ void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct
         (void)snprintf(line, sizeof(line), MODEL_FILES_OUTPUT "=%.*s\n", IMAGE_DIGEST_BYTES_MAX,
                        text);
         pod_status_prepend_message(report, status, line);
-    } else if (read_text(fd, "trouble", report->problem)) {
+    } else if (read_text(fd, "problem", report->problem)) {
         status->state = WIRE_ASSIGNMENT_STATE_FAILED;
         status->reason = "OutputsNotSaved";
         status->message = report->problem;

@@ -103,20 +103,3 @@ void pod_logs_set_origin(struct agent *agent, const uint8_t uid[static 16], stru
     podspec->pod.log_origin = podspec_strdup(podspec, buf_text(&origin));
     buf_fini(&origin);
 }
-
-static void describe_adopted(void *context, const struct runtime_pod *pod, struct buf *origin)
-{
-    struct agent *agent = context;
-    uint8_t uid[16];
-    pod_id_parse(pod->id, uid);
-    /* Without an assignment, the pod may belong to an earlier namespace with the same name. */
-    struct podspec *podspec = pod_object_describe(agent, pod);
-    if (podspec != NULL)
-        api_log_origin(agent->api, pod->namespace_name, uid, &podspec->spec.labels, origin);
-    podspec_free(podspec);
-}
-
-void pod_logs_complete_adopted(struct agent *agent)
-{
-    runtime_complete_logs(agent->runtime, describe_adopted, agent);
-}

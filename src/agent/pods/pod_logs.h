@@ -12,7 +12,5 @@ extern const struct api_host_logs host_logs;
 /* Records in a translated podspec what its logs belong to. */
 void pod_logs_set_origin(struct agent *agent, const uint8_t uid[static 16],
                          struct podspec *podspec);
-/* Does the same for the adopted pods that an earlier release started. */
-void pod_logs_complete_adopted(struct agent *agent);
 
 #endif

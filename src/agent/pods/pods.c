@@ -377,7 +377,6 @@ static void on_adoption_done(void *user)
     configs_refresh(agent); /* Tokens may have expired while the agent was down. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
     pod_object_apply_all(agent);
-    pod_logs_complete_adopted(agent);
     volume_review_open(agent);
     replica_tasks_open(agent);
     captures_open(agent);

@@ -99,7 +99,7 @@ static void start(struct creation *creation, enum admission_phase phase, admissi
     json_t *object = admission_decode(api, kind, json, MODEL_UNKNOWN_DROPPED, &issues);
     if (kind->standalone)
         pod_defaults_add(api, creation->key.namespace_name, json_object_get(object, "spec"));
-    present_implied(api, kind, object);
+    present_implied(kind, object);
     (void)json_object_set_new(object, "status", json_object());
     model_status_normalize(kind->api_version, kind->name, object);
     if (phase == ADMISSION_VALIDATE)

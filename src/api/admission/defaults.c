@@ -38,7 +38,7 @@ json_t *admission_defaults(struct api *api, const struct model_kind_info *kind,
     json_t *decoded = admission_decode(api, kind, copy, MODEL_UNKNOWN_DROPPED, &issues);
     if (kind->standalone)
         pod_defaults_add(api, namespace_name, json_object_get(decoded, "spec"));
-    present_implied(api, kind, decoded);
+    present_implied(kind, decoded);
     model_issues_fini(&issues);
     json_decref(copy);
     return decoded;

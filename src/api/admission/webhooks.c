@@ -136,7 +136,7 @@ static int decode(struct admission_chain *chain, const json_t *before, json_t **
     const int result =
         issue != NULL ? error_set(error, ERROR_INVALID, "%s: %s", issue->path, issue->message) : 0;
     model_issues_fini(&issues);
-    present_implied(chain->api, kind, decoded);
+    present_implied(kind, decoded);
     json_decref(*object);
     *object = view_in_version(
         strcmp(api_version, kind->api_version) != 0 ? kind->legacy_version : NULL, decoded);

@@ -192,7 +192,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
         computed_fields_add(api, path, shown);
         if (path->kind->standalone)
             pod_defaults_add(api, path->namespace_name, json_object_get(shown, "spec"));
-        present_implied(api, path->kind, shown);
+        present_implied(path->kind, shown);
     }
     for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
         copy_metadata(old, from_old[i], shown);

@@ -16,7 +16,6 @@
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
 #include "server/pending.h"
-#include "shoal/features.h"
 
 #define URL_BYTES_MAX     2048
 #define ALERTMANAGER_PATH "/api/v2/alerts"
@@ -145,8 +144,6 @@ static int check_room(const struct core *core, const char *key, struct error *er
     struct core_object receiver;
     size_t count = 0;
     core_each_object(core, ALERTS_RECEIVER_PREFIX, count_receiver, &count);
-    if (!core_all_support(core, CORE_FEATURE_ALERTS))
-        return error_set(error, ERROR_CONFLICT, "alerts work once all nodes are upgraded");
     if (count >= ALERTS_RECEIVERS_MAX && !core_object(core, key, &receiver))
         return error_set(error, ERROR_CONFLICT,
                          "a cluster has at most %d receivers; remove one first",

@@ -211,12 +211,11 @@ struct params {
     json_int_t ttl_s;
 };
 
-/* Returns true if the log uses `name` for clients without a token; older nodes use "member".
+/* Returns true if the log uses `name` for clients without a token.
  * "system:" names need no check, because credential names cannot contain a colon. */
 static bool is_system_name(const char *name)
 {
-    return strcmp(name, "root") == 0 || strcmp(name, "member") == 0 ||
-           strcmp(name, "join-token") == 0;
+    return strcmp(name, "root") == 0 || strcmp(name, "join-token") == 0;
 }
 
 /* Returns a validation error, or NULL if the request is valid. */

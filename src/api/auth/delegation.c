@@ -8,7 +8,6 @@
 #include "model/encoding/json_parser.h"
 #include "rbac.h"
 #include "server/route.h"
-#include "shoal/features.h"
 #include "write/write.h"
 
 /* Maximum string comparisons for one write, which block the event loop for about 50 ms. */
@@ -317,11 +316,9 @@ bool escalation_allows_role(struct api_connection *connection, const struct mode
     if (aggregates) /* The role may come to include any rule. */
         (void)clusterroles_resolve(connection->api, "cluster-admin", &role);
     bool allowed =
-        (may(connection, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
-             ? holds_reserved_rules(connection, key, &role)
-             : holds_role(connection, key, &role, "the verb \"escalate\"")) &&
-        (!aggregates ||
-         admission_has_feature(connection, CORE_FEATURE_MORE_KINDS, "aggregationRule"));
+        may(connection, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
+            ? holds_reserved_rules(connection, key, &role)
+            : holds_role(connection, key, &role, "the verb \"escalate\"");
     json_decref(json);
     return allowed;
 }

@@ -13,7 +13,6 @@
 #include "read/read.h"
 #include "server/pending.h"
 #include "shoal/coordinator.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 /* A parsed value takes about 200 bytes. The largest schemas in use have about 26,000. */
@@ -311,8 +310,7 @@ bool definitions_fetch(struct api_connection *connection)
     char name[MODEL_NAME_CHARS_MAX + 2];
     struct model_key key;
     if (request->fetched_definition || request->url.resource == NULL ||
-        !model_group_is_custom(request->url.group) || !core_has_coordinators(core) ||
-        !core_all_support(core, CORE_FEATURE_CUSTOM_RESOURCES))
+        !model_group_is_custom(request->url.group) || !core_has_coordinators(core))
         return false;
     (void)snprintf(name, sizeof(name), "%s.%s", request->url.resource, request->url.group);
     request->fetched_definition =

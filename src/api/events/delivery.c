@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "events_internal.h"
-#include "shoal/features.h"
 
 /* An entry's mark is one of these, or the identity of the holders that have it. */
 enum { UNDELIVERED, IN_TRANSIT };
@@ -45,7 +44,7 @@ static bool rank(void *context, const struct core_member *member)
 {
     struct ranking *ranking = context;
     bool live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (!member->self && (!live || member->record->schema < CORE_FEATURE_EVENT_STORE))
+    if (!member->self && !live)
         return true;
     uint64_t score = hash64_pair(ranking->seed, member->node);
     size_t at = ranking->count;

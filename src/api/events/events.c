@@ -9,7 +9,6 @@
 #include "event_ring.h"
 #include "events_internal.h"
 #include "model/encoding/json_field.h"
-#include "shoal/features.h"
 
 /* Limit for a list of all namespaces, which the nodes share equally. */
 #define LIST_BYTES_MAX ((size_t)32 << 20)
@@ -183,12 +182,11 @@ static void retry(struct operation *operation, const struct exchange_result *res
 
 /* ---- Reads */
 
-static struct peer_target target_of(const char *namespace_name, bool held)
+static struct peer_target target_of(const char *namespace_name)
 {
     struct peer_target target = PEER_TARGET("/shoal/v1/events");
     peer_target_segment(&target, namespace_name[0] != '\0' ? namespace_name : "-");
-    if (held)
-        peer_target_segment(&target, "held");
+    peer_target_segment(&target, "held");
     return target;
 }
 
@@ -206,19 +204,17 @@ static bool count_member(void *context, const struct core_member *member)
     return true;
 }
 
-/* Queries the member if it can have Events of the namespace. An agent that has no Event store keeps
- * its own Events. */
+/* Queries the member if it can have Events of the namespace. */
 static bool query_member(void *context, const struct core_member *member)
 {
     struct survey *survey = context;
     const struct held_query *query = survey->query;
-    bool has_store = member->record->schema >= CORE_FEATURE_EVENT_STORE;
-    bool wanted = member->status == CORE_MEMBER_ALIVE && (!has_store || survey->everyone);
+    bool wanted = member->status == CORE_MEMBER_ALIVE && survey->everyone;
     for (size_t i = 0; i < survey->holders.count; i++)
         wanted = wanted || survey->holders.nodes[i] == member->node;
     if (member->self || !wanted)
         return true;
-    struct peer_target target = target_of(query->namespace_name, has_store);
+    struct peer_target target = target_of(query->namespace_name);
     peer_target_number(&target, "bytes", query->bytes_max);
     peer_target_number(&target, "withinMs", query->within_ms);
     if (query->name != NULL)
@@ -320,7 +316,7 @@ static void put_remotely(struct operation *operation, uint64_t node)
 {
     const struct backend_write *write = &operation->write;
     struct buf body = BUF_INIT;
-    struct peer_target target = target_of(operation->namespace_name, true);
+    struct peer_target target = target_of(operation->namespace_name);
     char *text = backend_dump(write->object);
     event_record_write(&(struct text_object){.key = write->key,
                                              .text = text,

@@ -16,8 +16,6 @@ void events_free(struct events *events);
 void events_held_get(struct api_connection *connection);
 void events_held_merge(struct api_connection *connection);
 void events_held_put(struct api_connection *connection);
-/* Serves this node's Events to an agent that queries every node for its own. */
-void events_local(struct api_connection *connection);
 
 /* ---- delivery.c */
 /* Checks whether Events must move to other holders. */

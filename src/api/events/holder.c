@@ -176,30 +176,3 @@ void events_held_put(struct api_connection *connection)
     text_table_fini(&given);
     respond_records(connection, code == ERROR_NONE ? 200 : 409, &result);
 }
-
-void events_local(struct api_connection *connection)
-{
-    const struct request *request = &connection->request;
-    const struct held_query query = {.namespace_name = namespace_of(request),
-                                     .bytes_max = EVENTS_NAMESPACE_BYTES_MAX};
-    uint64_t count_max = query_number(request, "last", EVENTS_NAMESPACE_COUNT_MAX);
-    const struct text_entry *entry = NULL;
-    struct text_table events;
-    struct view view;
-    if (!view_parse(connection, &model_kind_event, &view))
-        return;
-    json_t *items = json_array();
-    text_table_init(&events);
-    held_select(connection->api->events, &query, &events);
-    TAILQ_FOREACH (entry, &events.by_arrival, by_arrival) {
-        if (entry->object.deleted || json_array_size(items) >= count_max)
-            continue;
-        json_t *event = text_object_parse(&entry->object);
-        if (model_query_matches(&view.query, event))
-            (void)json_array_append(items, event);
-        json_decref(event);
-    }
-    text_table_fini(&events);
-    view_fini(&view);
-    respond_json(connection, 200, json_pack("{s:o}", "items", items));
-}

@@ -134,8 +134,7 @@ static void fill_dns(struct api *api, json_t *object)
                  ports);
 }
 
-/* It is not `read_only`, which would hide a Service that an earlier release stored under this name.
- * services.c rejects the writes that would store a new one. */
+/* services.c rejects the writes that would store a Service under this name. */
 static const struct implicit implicit_dns_service = {.namespace_name = MODEL_DNS_SERVICE_NAMESPACE,
                                                      .name = MODEL_DNS_SERVICE_NAME,
                                                      .fill = fill_dns};

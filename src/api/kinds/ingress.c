@@ -17,7 +17,6 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
-#include "shoal/features.h"
 
 /* Limits for one TLS Secret. A typical chain has three certificates of 2 KiB, and each takes 1 ms
  * to parse. */
@@ -351,11 +350,6 @@ static void check_access(struct api *api, const struct model_ingress *ingress, j
                     access->is_closed ? "all requests are rejected" : "it is ignored");
     if (access->secret[0] != '\0')
         check_users(api, ingress, problems);
-    /* Such an Ingress cannot be written now, but an older agent can join afterward. */
-    if ((access->secret[0] != '\0' || access->allowed.count > 0 || access->denied.count > 0) &&
-        !core_all_support(api->host.core, CORE_FEATURE_INGRESS_ACCESS))
-        add_problem(problems, "a node with an older version serves this Ingress to all clients: "
-                              "upgrade or remove that node");
 }
 
 /* ---- Requests received by this node */

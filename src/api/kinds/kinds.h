@@ -23,7 +23,7 @@ json_t *present_spliced(struct api *api, const struct core_object *object,
 struct bytes present_head(struct api *api, const struct core_object *object,
                           const struct model_kind_info *kind, struct buf *text);
 /* Adds the defaults that are shown but not stored (model/object/implied.h). */
-void present_implied(struct api *api, const struct model_kind_info *kind, json_t *json);
+void present_implied(const struct model_kind_info *kind, json_t *json);
 /* Returns the status that the object's controller stored in a separate object of kind `kind`. */
 json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind);
 json_t *cronjob_status(struct api *api, const struct core_object *object);
@@ -148,8 +148,6 @@ struct api_kind {
     /* The setting that prevents old and new pods from running together in a rolling update. NULL if
      * they never do. */
     const char *no_surge_setting;
-    /* If not 0, every node must support this feature before objects can be written. */
-    uint16_t feature;
 };
 const struct api_kind *api_kind(const struct model_kind_info *info);
 /* Enumerates the built-in kinds, and then every served version of a custom resource. Returns NULL

@@ -35,11 +35,11 @@ static bool shorten(const char *text, char *ret_text, size_t capacity)
     return false;
 }
 
-bool lease_register_key(const char *key, char ret_text[static LEASE_KEY_BYTES])
+void lease_register_key(const char *key, char ret_text[static LEASE_KEY_BYTES])
 {
     char whole[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(whole, sizeof(whole), PREFIX "%s", strchr(key, '/') + 1);
-    return shorten(whole, ret_text, LEASE_KEY_BYTES);
+    (void)shorten(whole, ret_text, LEASE_KEY_BYTES);
 }
 
 const char *lease_holder(const json_t *lease, char text[static LEASE_HOLDER_BYTES])

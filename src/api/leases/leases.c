@@ -14,7 +14,6 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "server/pending.h"
-#include "shoal/features.h"
 
 /* Arena limit for the largest list, 16,384 registers. Their contents are not copied. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
@@ -43,11 +42,6 @@ struct lease_op {
     unsigned attempts;
     struct error unknown; /* Why the outcome is unknown. */
 };
-
-static bool stores_objects(const struct api *api)
-{
-    return core_all_support(api->host.core, CORE_FEATURE_LEASE_OBJECTS);
-}
 
 static void on_response(void *user, enum error_code code, const char *message, struct bytes encoded)
 {
@@ -142,7 +136,7 @@ static struct lease_op *op_new(struct api *api, const char *key, backend_done do
     struct lease_op *op = MEM_NEW(struct lease_op);
     *op = (struct lease_op){.api = api, .done = done, .user = user};
     (void)snprintf(op->key, sizeof(op->key), "%s", key);
-    (void)lease_register_key(key, op->register_key);
+    lease_register_key(key, op->register_key);
     return op;
 }
 
@@ -203,7 +197,7 @@ static void write_register(struct lease_op *op)
 {
     json_t *lease = op->write.object;
     char holder[LEASE_HOLDER_BYTES];
-    bool has_object = !op->write.deletes && stores_objects(op->api);
+    bool has_object = !op->write.deletes;
     char *text = has_object ? lease_encode(lease, op->writes) : NULL;
     const struct core_register_request strong = {
         .verb = op->write.deletes ? CORE_REGISTER_DELETE : CORE_LEASE_REPLACE,
@@ -252,10 +246,7 @@ static void put(struct api *api, const struct backend_write *write, backend_done
     op->write = *write;
     op->write.key = op->key;
     json_incref(op->write.object);
-    if (!lease_register_key(op->key, op->register_key) && !stores_objects(api))
-        fail(op, ERROR_INVALID, "the Lease's name is too long until all nodes are upgraded");
-    else
-        read_register(op, on_base_read);
+    read_register(op, on_base_read);
 }
 
 /* ---- List */
@@ -307,21 +298,6 @@ static void list(struct api *api, const char *namespace_name, uint64_t within_ms
 
 /* ---- The backend */
 
-static bool admit(struct api_connection *connection, const json_t *lease)
-{
-    static const char *const lost[] = {
-        "metadata.labels",     "metadata.annotations", "metadata.ownerReferences",
-        "metadata.finalizers", "spec.strategy",        "spec.preferredHolder"};
-    for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
-        if (field_at(lease, lost[i]) != NULL && !stores_objects(connection->api)) {
-            respond_warning(
-                connection,
-                "a Lease keeps only its holder and duration until all nodes are upgraded");
-            break;
-        }
-    return true;
-}
-
 static void present(json_t *lease, uint64_t age_ms)
 {
     (void)json_object_set_new(json_object_get(lease, "shoal"), "ageMs",
@@ -343,7 +319,6 @@ const struct backend leases_backend = {.get = get,
                                        .put = put,
                                        .list = list,
                                        .normalize = lease_normalize,
-                                       .admit = admit,
                                        .present = present,
                                        .serve_implicit = nodes_lease_serve,
                                        .always_renews = true};

@@ -16,8 +16,8 @@ void roster_reset_handle(struct api_connection *connection);
 #define LEASE_KEY_BYTES    (WIRE_REGISTER_RECORD_KEY_BYTES_MAX + 1)
 #define LEASE_HOLDER_BYTES (WIRE_LEASE_HOLDER_BYTES_MAX + 1)
 
-/* Formats the register key for an object key. Returns false if the name had to be shortened. */
-bool lease_register_key(const char *key, char ret_text[static LEASE_KEY_BYTES]);
+/* Formats the register key for an object key. A long name is shortened. */
+void lease_register_key(const char *key, char ret_text[static LEASE_KEY_BYTES]);
 /* A Lease as the cache holds it. `object` points into the other members. */
 struct lease_view {
     struct text_object object;

@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
-#include "shoal/features.h"
 
 /* Clients recognize the volume by its prefix. Kubernetes appends five random characters. */
 #define VOLUME_NAME "kube-api-access-shoal"
@@ -124,7 +123,7 @@ static void remove_token(const json_t *stored, json_t *spec)
 
 void pod_defaults_add(struct api *api, const char *namespace_name, json_t *spec)
 {
-    if (spec == NULL || !core_all_support(api->host.core, CORE_FEATURE_IMPLIED_FIELDS))
+    if (spec == NULL)
         return;
     json_t *fields = priorityclasses_pod_fields(api, field_text(spec, "priorityClassName"));
     (void)json_object_update_missing(spec, fields);

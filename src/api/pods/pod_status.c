@@ -234,7 +234,6 @@ void pod_status_add_deletion(const struct wire_assignment *assignment, json_t *m
     if (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING &&
         assignment->state != WIRE_ASSIGNMENT_STATE_RELEASED)
         return;
-    /* An older node does not report when it began to stop the pod. */
     wall_ms_t began_wall_ms = assignment->stopping_wall_ms != 0 ? assignment->stopping_wall_ms
                                                                 : assignment->created_wall_ms;
     (void)json_object_set_new(metadata, "deletionTimestamp",

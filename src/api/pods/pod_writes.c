@@ -14,7 +14,6 @@
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
 #include "model/pod/scheduling.h"
-#include "shoal/features.h"
 #include "shoal/pod_objects.h"
 #include "write/managers.h"
 #include "write/pipeline.h"
@@ -78,11 +77,6 @@ static bool begin_storing(struct api_connection *connection, const struct model_
     const struct core *core = connection->api->host.core;
     const uint8_t *uid = target->mirror.pod_uid;
     const char *conflict = NULL;
-    if (!core_all_support(core, CORE_FEATURE_POD_OBJECTS)) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "the pods of a workload can be changed only after all nodes are upgraded");
-        return false;
-    }
     if (request->precondition_uid != NULL && memcmp(request->precondition_uid, uid, 16) != 0)
         conflict = "the pod with that name has a different UID";
     else if (request->precondition_hlc != 0 && request->precondition_hlc != target->seq)
@@ -200,18 +194,6 @@ bool pods_write(struct api_connection *connection, const struct model_object *ob
 }
 
 /* ---- Deferred scheduling */
-
-bool pods_admit(struct api_connection *connection, const struct model_object *object)
-{
-    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (model_pod_hold_of(body) == MODEL_HOLD_NONE ||
-        core_all_support(connection->api->host.core, CORE_FEATURE_POD_OBJECTS))
-        return true;
-    respond_failure(connection, 422, "Invalid", NULL,
-                    "schedulingGates and schedulerName can be used only after all nodes are "
-                    "upgraded; older nodes would start the pod");
-    return false;
-}
 
 json_t *present_binding(json_t *pod)
 {

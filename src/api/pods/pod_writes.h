@@ -9,7 +9,6 @@
 json_t *pods_unstored(struct api *api, const struct model_key *key);
 bool pods_write(struct api_connection *connection, const struct model_object *object,
                 struct core_request *request, json_t *(*present)(json_t *object));
-bool pods_admit(struct api_connection *connection, const struct model_object *object);
 
 /* The binding subresource, with which another scheduler assigns a Pod to a node. */
 void binding_handle(struct api_connection *connection, const struct resource_path *path);

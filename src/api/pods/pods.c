@@ -101,7 +101,7 @@ static const json_t *version_of(struct pod_listing *listing,
         json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
         json_t *template = field_at(json, "spec.template");
         template = template != NULL ? template : json;
-        present_implied(listing->api, &model_kind_pod, template);
+        present_implied(&model_kind_pod, template);
         if (!listing->needs_exact_version)
             pod_defaults_add(listing->api, field_text(json, "metadata.namespace"),
                              json_object_get(template, "spec"));
@@ -308,7 +308,7 @@ static void overlay_spec(struct api *api, const struct wire_assignment *assignme
         return;
     json_t *stored = present_body(api, &object);
     pod_enrich(api, &object, stored);
-    present_implied(api, &model_kind_pod, stored);
+    present_implied(&model_kind_pod, stored);
     (void)json_object_update(spec, json_object_get(stored, "spec"));
     json_decref(stored);
 }

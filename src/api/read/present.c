@@ -17,7 +17,6 @@
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
 #include "model/validation/status.h"
-#include "shoal/features.h"
 #include "status/status.h"
 #include "write/quarantine.h"
 
@@ -137,9 +136,9 @@ json_t *present_body(struct api *api, const struct core_object *object)
     return json;
 }
 
-void present_implied(struct api *api, const struct model_kind_info *kind, json_t *json)
+void present_implied(const struct model_kind_info *kind, json_t *json)
 {
-    if (model_has_implied(kind) && core_all_support(api->host.core, CORE_FEATURE_IMPLIED_FIELDS))
+    if (model_has_implied(kind))
         model_implied_add(kind, json);
 }
 
@@ -159,7 +158,7 @@ static void add_computed(struct api *api, const struct core_object *object,
         kind->complete(json);
     if (status_is_writable(info))
         model_status_normalize(info->api_version, info->name, json);
-    present_implied(api, info, json);
+    present_implied(info, json);
     core_leave(api->host.core);
 }
 

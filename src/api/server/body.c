@@ -13,7 +13,6 @@
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/schema/limits.h"
-#include "shoal/features.h"
 #include "write/defaults.h"
 #include "write/runtime_classes.h"
 #include "write/write.h"
@@ -338,10 +337,7 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
         if (!valid && path->kind->is_custom) /* They are about rules that were ratcheted. */
             respond_warnings(connection, &issues);
         if (valid)
-            taken = (!path->kind->namespaced || namespace_admits(connection, path, &object.key)) &&
-                    admission_has_feature(
-                        connection, issues.dubious_count > 0 ? CORE_FEATURE_DUBIOUS_VALUES : 0,
-                        "an object with a value that release 0.1 rejects");
+            taken = !path->kind->namespaced || namespace_admits(connection, path, &object.key);
         else
             respond_issues(connection, 422, "Invalid", &issues);
     }

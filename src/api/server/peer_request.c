@@ -24,7 +24,7 @@ bool peer_request_upgrades(const struct request *request)
 static void add_upgrade(struct head *head, const struct request *request)
 {
     const char *subprotocols = buf_text(&request->subprotocols);
-    /* Add "close", so that an older node closes the tunnel if it does not switch protocols. */
+    /* Add "close", so that the peer closes the tunnel if it does not switch protocols. */
     add_header(head, "Connection", "Upgrade, close");
     if (request->tail != NULL) { /* The other headers are in `fields`. */
         add_header(head, "Upgrade", buf_text(&request->upgrade));

@@ -96,7 +96,6 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/backups/verify", offsite_request_verify, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
-    {HTTP1_GET, "/shoal/v1/events/{name}", events_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/events/{name}/held", events_held_get, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_POST, "/shoal/v1/events/{name}/held", events_held_merge, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_PUT, "/shoal/v1/events/{name}/held", events_held_put, NULL, RULE_OWNER_OR_NODE},

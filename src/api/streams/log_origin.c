@@ -86,8 +86,8 @@ static bool has_owner(const json_t *origin, const char *key)
     return false;
 }
 
-/* Logs have no scope if an earlier release kept them, or if their pod started before its Namespace
- * reached the node. Their age then decides. */
+/* Logs have no scope if their pod started before its Namespace reached the node. Their age then
+ * decides. */
 static bool is_in_scope(const struct log_scope *scope, const struct log_source *source,
                         const json_t *origin)
 {

@@ -57,9 +57,8 @@ void volumes_data(struct api_connection *connection)
     uint64_t to = number_of(connection, "to", 16);
     struct error error = ERROR_INIT;
     void *handle = NULL;
-    if (request_query(&connection->request, "format") == NULL || to == 0) {
-        respond_error(connection, ERROR_UNSUPPORTED,
-                      "the receiving node runs an older version of Shoal: upgrade it first");
+    if (to == 0) {
+        respond_error(connection, ERROR_INVALID, "the request does not name the receiving node");
         return;
     }
     struct outflow *outflow = new_outflow(connection);

@@ -1,11 +1,11 @@
 /* Moves the data of a PVC to another node M (proto/placement.md 11). All paths start with
  * /shoal/v1/volumes and take namespace=N&claim=C.
  *
- * - GET /move?machine=M checks whether the move can start, and changes nothing.
- * - POST /precopy?machine=M makes M copy the data while the pods still run.
- * - POST /move?machine=M marks the PVC, which keeps its pods from starting.
+ * - GET /move?node=M checks whether the move can start, and changes nothing.
+ * - POST /precopy?node=M makes M copy the data while the pods still run.
+ * - POST /move?node=M marks the PVC, which keeps its pods from starting.
  * - DELETE /move cancels a move and returns the node that has the data.
- * - POST /renew?machine=M keeps M from canceling its moves while the pods stop.
+ * - POST /renew?node=M keeps M from canceling its moves while the pods stop.
  * - POST /copy makes M fetch and verify the data, and bind the PVC to itself. */
 #include "move.h"
 
@@ -22,9 +22,6 @@
 /* Interval of progress reports, which also keep the connection alive. */
 #define PROGRESS_MS 500
 #define CANCELED    "this move was canceled or replaced by another move"
-/* Minimum wire schema version for a move. Older agents use tar, which loses hard links and
- * xattrs. */
-#define MOVE_SCHEMA 10
 
 struct move {
     struct binding_change change;      /* Must be first, because callbacks cast it. */
@@ -70,7 +67,7 @@ static void end(struct binding_change *change, enum error_code code, const char 
 {
     const struct model_binding *binding = &change->binding;
     finish((struct move *)change, code, message,
-           code == ERROR_NONE ? json_pack("{s:s, s:s}", "machine", binding->node_name, "movingTo",
+           code == ERROR_NONE ? json_pack("{s:s, s:s}", "node", binding->node_name, "movingTo",
                                           binding->moving_to_name)
                               : json_pack("{s:s}", "error", message));
 }
@@ -165,7 +162,7 @@ static void read_binding(struct move *move, binding_done done)
 /* Returns the live node named in the request, or 0 after sending an error response. */
 static uint64_t find_target(struct api_connection *connection)
 {
-    const char *node_name = request_query(&connection->request, "machine");
+    const char *node_name = request_query(&connection->request, "node");
     const char *name = node_name != NULL ? node_name : "";
     uint64_t node;
     if (nodes_count_named(connection->api, name, true, &node) > 0)
@@ -204,11 +201,6 @@ static int check_nodes(const struct move *move, struct error *error)
         return error_set(error, ERROR_CONFLICT, "node %s is down", move->to_name);
     if (core_is_leaving(&to))
         return error_set(error, ERROR_CONFLICT, "node %s is leaving the cluster", move->to_name);
-    if (from.record->schema < MOVE_SCHEMA || to.record->schema < MOVE_SCHEMA)
-        return error_set(error, ERROR_CONFLICT,
-                         "node %s runs an older version of Shoal, which would lose hard links and "
-                         "extended attributes: upgrade it first",
-                         to.record->schema < MOVE_SCHEMA ? move->to_name : binding->node_name);
     if (!has_capacity(move, &to))
         return error_set(error, ERROR_NO_SPACE, "the disk of node %s is smaller than the PVC",
                          move->to_name);
@@ -231,7 +223,7 @@ static void on_checked(struct binding_change *change, enum error_code code, cons
     json_t *companions = json_object();
     (void)core_pvc_can_move(core_of(move), change->pvc, move->to, add_companion, companions, &why);
     finish(move, ERROR_NONE, NULL,
-           json_pack("{s:s, s:s, s:o, s:s*}", "machine", change->binding.node_name, "volume",
+           json_pack("{s:s, s:s, s:o, s:s*}", "node", change->binding.node_name, "volume",
                      change->binding.volume, "companions", companions, "obstacle",
                      why.size_bytes > 0 ? buf_text(&why) : NULL));
     buf_fini(&why);
@@ -259,7 +251,7 @@ static void begin_with_target(struct api_connection *connection, binding_done do
         return;
     move->to = to;
     (void)snprintf(move->to_name, sizeof(move->to_name), "%s",
-                   request_query(&connection->request, "machine"));
+                   request_query(&connection->request, "node"));
     if (check_nodes(move, &error) < 0)
         end(&move->change, error.code, error.message);
     else
@@ -309,7 +301,7 @@ static void end_copy(struct move *move, const struct error *error)
 {
     if (move->is_early && error != NULL && error->code == ERROR_UNSUPPORTED)
         finish(move, ERROR_NONE, NULL,
-               json_pack("{s:s, s:s}", "machine", move->change.binding.node_name, "skipped",
+               json_pack("{s:s, s:s}", "node", move->change.binding.node_name, "skipped",
                          error->message));
     else
         end(&move->change, error != NULL ? error->code : ERROR_NONE,

@@ -7,7 +7,6 @@
 #include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "shoal/features.h"
 #include "shoal/volume_replicas.h"
 
 /* ---- Status */
@@ -57,13 +56,11 @@ static json_t *list_replicas(struct api *api, const struct core_object *pvc,
 }
 
 /* Returns why a volume that asks for replicas has no VolumeReplication, or NULL if it soon will. */
-static const char *explain_absence(struct api *api, const struct model_binding *binding)
+static const char *explain_absence(const struct model_binding *binding)
 {
     if (binding->anywhere || strncmp(binding->volume, "pvc-", 4) != 0)
         return "only volumes that Shoal provisions can be replicated";
-    return core_all_support(api->host.core, CORE_FEATURE_VOLUME_REPLICAS)
-               ? NULL
-               : "replication starts once all nodes are upgraded";
+    return NULL;
 }
 
 json_t *replicas_status(struct api *api, const struct core_object *pvc,
@@ -80,7 +77,7 @@ json_t *replicas_status(struct api *api, const struct core_object *pvc,
             return NULL;
         plan = (struct model_replication){.replicas = policy.replicas,
                                           .interval_ms = policy.replication_interval_ms};
-        problem = policy.replicas > 0 ? explain_absence(api, binding)
+        problem = policy.replicas > 0 ? explain_absence(binding)
                   : policy.fails_over ? "automatic failover needs " MODEL_VOLUME_REPLICAS
                                       : NULL;
     }

@@ -9,7 +9,6 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "replicas.h"
-#include "shoal/features.h"
 
 /* ---- Protection finalizers. A node keeps the data of a volume until no pod uses it, whatever
  * happens to the objects. So these finalizers are shown but not stored, and removing one has no
@@ -29,21 +28,19 @@ static void remove_protection(json_t *json, const char *finalizer)
         }
 }
 
-static void add_protection(struct api *api, json_t *json, const char *finalizer)
+static void add_protection(json_t *json, const char *finalizer)
 {
     json_t *metadata = json_object_get(json, "metadata");
-    if (!core_all_support(api->host.core, CORE_FEATURE_IMPLIED_FIELDS))
-        return;
     if (json_object_get(metadata, "finalizers") == NULL)
         (void)json_object_set_new(metadata, "finalizers", json_array());
-    remove_protection(json, finalizer); /* An earlier release stored it if the manifest had it. */
+    remove_protection(json, finalizer); /* Never list it twice. */
     (void)json_array_append_new(json_object_get(metadata, "finalizers"), json_string(finalizer));
 }
 
 void volume_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
-    (void)object;
-    add_protection(api, json, VOLUME_PROTECTION);
+    (void)api, (void)object;
+    add_protection(json, VOLUME_PROTECTION);
 }
 
 bool volume_choose(struct api_connection *connection, const struct resource_path *path,
@@ -69,7 +66,7 @@ static bool find_binding(struct api *api, const struct core_object *pvc,
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
     struct model_binding binding;
-    add_protection(api, json, PVC_PROTECTION);
+    add_protection(json, PVC_PROTECTION);
     if (find_binding(api, object, &binding))
         (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
                                   json_string(binding.volume));

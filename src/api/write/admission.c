@@ -19,7 +19,6 @@
 #include "port_conflicts.h"
 #include "runtime_classes.h"
 #include "shared_volume_warning.h"
-#include "shoal/features.h"
 #include "write.h"
 
 /* How many existing workloads are checked, and how many are named in warnings, when a namespace's
@@ -240,58 +239,6 @@ static void warn_of_priority(struct api_connection *connection, const struct mod
     priorityclasses_check(connection, name);
 }
 
-/* Returns true if a container has a stop signal that agents before schema 11 reject. */
-static bool has_new_stop_signal(const char *canonical)
-{
-    static const char field[] = "\"stopSignal\":\"SIG";
-    static const char *const old[] = {"TERM\"", "INT\"",   "QUIT\"", "HUP\"", "KILL\"",   "USR1\"",
-                                      "USR2\"", "WINCH\"", "ABRT\"", "PWR\"", "RTMIN+3\""};
-    for (const char *at = canonical; (at = strstr(at, field)) != NULL;) {
-        bool is_old = false;
-        at += strlen(field);
-        for (size_t i = 0; i < sizeof(old) / sizeof(old[0]); i++)
-            is_old = is_old || string_has_prefix(at, old[i]);
-        if (!is_old)
-            return true;
-    }
-    return false;
-}
-
-/* Rejects the values that an older node would ignore, while there is such a node. Quotes inside of
- * strings are escaped, so the text can only match a field. */
-static bool values_are_supported(struct api_connection *connection,
-                                 const struct model_object *object)
-{
-    static const struct {
-        const char *text, *name;
-        uint16_t feature;
-    } values[] = {
-        {"\"readinessGates\":[", "readinessGates", CORE_FEATURE_READINESS_GATES},
-        {"\"schedulingGates\":[", "schedulingGates", CORE_FEATURE_ADMISSION},
-        {"\"matchFields\":[", "matchFields", CORE_FEATURE_MATCH_FIELDS},
-        {"\"manualSelector\":true", "manualSelector", CORE_FEATURE_MORE_JOB_VALUES},
-        {"\"" MODEL_INGRESS_ANNOTATION "auth-type\":", "auth-type", CORE_FEATURE_INGRESS_ACCESS},
-        {"\"" MODEL_INGRESS_ANNOTATION "allowlist-source-range\":", "allowlist-source-range",
-         CORE_FEATURE_INGRESS_ACCESS},
-        {"\"" MODEL_INGRESS_ANNOTATION "whitelist-source-range\":", "whitelist-source-range",
-         CORE_FEATURE_INGRESS_ACCESS},
-        {"\"" MODEL_INGRESS_ANNOTATION "denylist-source-range\":", "denylist-source-range",
-         CORE_FEATURE_INGRESS_ACCESS},
-        {"\"activeDeadlineSeconds\":0", "a deadline of 0 seconds", CORE_FEATURE_MORE_JOB_VALUES},
-        {"\"" MODEL_ANNOTATION_ALL_PORTS "\":\"true\"", MODEL_ANNOTATION_ALL_PORTS,
-         CORE_FEATURE_COMPOSE},
-        {"\"" MODEL_ANNOTATION_USER "\":", MODEL_ANNOTATION_USER, CORE_FEATURE_COMPOSE},
-        {"\"" MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "\":\"true\"",
-         MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, CORE_FEATURE_COMPOSE},
-    };
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
-        if (strstr(object->canonical, values[i].text) != NULL &&
-            !admission_has_feature(connection, values[i].feature, values[i].name))
-            return false;
-    return !has_new_stop_signal(object->canonical) ||
-           admission_has_feature(connection, CORE_FEATURE_STOP_SIGNALS, "this stopSignal");
-}
-
 /* Admits each embedded Job as if the user had written it. Sends an error response and returns false
  * on denial. A stored Job of the same name is no exemption for a new spec, which runs it again. */
 static bool jobs_are_allowed(struct api_connection *connection, const char *owner_key,
@@ -324,15 +271,6 @@ static bool jobs_are_allowed(struct api_connection *connection, const char *owne
     return allowed;
 }
 
-bool admission_has_feature(struct api_connection *connection, uint16_t feature, const char *what)
-{
-    if (feature == 0 || core_all_support(connection->api->host.core, feature))
-        return true;
-    respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                    "%s cannot be written until every node is upgraded", what);
-    return false;
-}
-
 bool admission_allows_privileges(struct api_connection *connection,
                                  const struct model_object *object)
 {
@@ -360,7 +298,7 @@ bool admission_allows_usage(struct api_connection *connection, const char *key,
     if (info->namespaced &&
         (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
         return false;
-    if (!values_are_supported(connection, object) || !exposure_allows(connection, key, object))
+    if (!exposure_allows(connection, key, object))
         return false;
     if (info->jobs != NULL)
         return jobs_are_allowed(connection, key, object);
@@ -386,8 +324,6 @@ bool admission_allows(struct api_connection *connection, const char *key,
     struct api *api = connection->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (!admission_has_feature(connection, api_kind(info)->feature, info->plural))
-        return false;
     if (api_kind(info)->admit != NULL && !api_kind(info)->admit(connection, object))
         return false;
     const struct bytes before = object_body(api, key);

@@ -9,7 +9,6 @@
 #include "model/object/scale_decision.h"
 #include "model/validation/canonical.h"
 #include "read/read.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 void defaults_match(struct api *api, const struct resource_path *path, json_t *json)
@@ -59,10 +58,8 @@ void defaults_choose_form(struct api *api, json_t *json, struct model_object *ob
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     const struct bytes stored = stored_body(api, object);
     struct model_object minimal;
-    /* An older node would drop the explicit values in its next write. In a pipeline, they would
-     * keep the results of steps from being reused. */
-    bool must_be_minimal =
-        !core_all_support(api->host.core, CORE_FEATURE_IMPLIED_FIELDS) || kind->jobs != NULL;
+    /* In a pipeline, the explicit values would keep the results of steps from being reused. */
+    bool must_be_minimal = kind->jobs != NULL;
     bool replaces_template = model_template_slice(kind, stored).size_bytes > 0;
     if ((!must_be_minimal && !replaces_template) || has_template_of(object, stored) ||
         model_load_json_minimal(json, object->key.namespace_name, &minimal) < 0)

@@ -11,7 +11,6 @@
 #include "model/object/adoption.h"
 #include "quarantine.h"
 #include "server/failures.h"
-#include "shoal/features.h"
 #include "status/status.h"
 #include "write.h"
 
@@ -37,20 +36,19 @@ static bool parse_propagation(struct api_connection *connection, const struct mo
                            "must be Background, Foreground or Orphan");
         return false;
     }
-    bool is_upgraded = core_all_support(connection->api->host.core, CORE_FEATURE_POD_OBJECTS);
     if (policy[0] == '\0' && !json_is_boolean(json_object_get(json, "orphanDependents")) &&
-        model_orphans_pods_by_default(kind) && is_upgraded) {
+        model_orphans_pods_by_default(kind)) {
         options->orphans = true;
         if (kind->runs_to_completion)
             respond_warning(connection, JOB_WARNING);
     }
     if (!options->orphans || !model_kind_is_workload(kind) || kind->standalone)
         return true;
-    if (!model_can_orphan_pods(kind) || !is_upgraded) {
+    if (!model_can_orphan_pods(kind)) {
         respond_failure(
             connection, 422, "Invalid", NULL,
-            "propagationPolicy Orphan is not supported for %s%s: their pods are deleted with them",
-            kind->plural, model_can_orphan_pods(kind) ? " until all nodes are upgraded" : "");
+            "propagationPolicy Orphan is not supported for %s: their pods are deleted with them",
+            kind->plural);
         return false;
     }
     return true;

@@ -224,7 +224,7 @@ static bool find_marked(void *context, const struct core_object *autoscaler)
 }
 
 /* Returns true if a user other than a cluster administrator may have written an autoscaler of the
- * namespace. Older agents do not mark them. */
+ * namespace. That is assumed if the namespace has tenants. */
 static bool has_tenant_autoscalers(struct api *api, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];

@@ -169,7 +169,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     if (unstored != NULL) {
         (void)json_object_del(json_object_get(unstored, "metadata"), "resourceVersion");
         pod_defaults_add(connection->api, path->namespace_name, json_object_get(unstored, "spec"));
-        present_implied(connection->api, path->kind, unstored);
+        present_implied(path->kind, unstored);
         return unstored;
     }
     json_t *shown = object_find(connection->api, path);

@@ -35,9 +35,6 @@ json_t *quota_status(struct api *api, const struct core_object *object);
 json_t *budget_status(struct api *api, const struct core_object *object);
 
 /* ---- admission.c */
-/* Sends an error response about `what` and returns false unless every node supports `feature`, or
- * that is 0. */
-bool admission_has_feature(struct api_connection *connection, uint16_t feature, const char *what);
 /* Runs the admission checks. Sends an error response and returns false on
  * denial. */
 bool admission_allows(struct api_connection *connection, const char *key,

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -111,13 +110,13 @@ static void show_list(struct cli *cli, const json_t *list)
     json_array_foreach(field_at(list, "items"), index, access)
     {
         const char *namespace_name = field_text(access, "namespace");
-        bool expired = field_true(access, renamed_key(access, "expired"));
+        bool expired = field_true(access, "expired");
         table_cell(&table, TONE_BOLD, "%s", field_text(access, "name"));
         table_cell(&table, TONE_NONE, "%s", field_text(access, "role"));
         table_cell(&table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "*");
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(access, "tokens", 0));
-        table_cell(&table, expired ? TONE_WARN : TONE_NONE, "%s%s",
-                   field_text(access, renamed_key(access, "expires")), expired ? " (expired)" : "");
+        table_cell(&table, expired ? TONE_WARN : TONE_NONE, "%s%s", field_text(access, "expires"),
+                   expired ? " (expired)" : "");
         table_cell(&table, TONE_NONE, "%s", field_text(access, "by"));
     }
     if (table_is_empty(&table))

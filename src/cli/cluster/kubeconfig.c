@@ -10,7 +10,6 @@
 
 #include "access.h"
 #include "client/kubeconfig_file.h"
-#include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
@@ -127,8 +126,7 @@ static int generate(struct cli *cli, const struct cli_arguments *arguments, json
         (void)fprintf(cli->io.err,
                       "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
                       field_text(access, "name"), field_text(access, "role"),
-                      field_text(access, renamed_key(access, "expires")),
-                      field_text(access, "name"));
+                      field_text(access, "expires"), field_text(access, "name"));
     }
     json_decref(access);
     json_decref(servers);

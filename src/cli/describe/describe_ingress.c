@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "client/renamed.h"
 #include "client/resource.h"
 #include "describe.h"
 #include "model/decode/ingress.h"
@@ -123,7 +122,7 @@ static void add_share(struct table *table, const json_t *object,
 static const json_t *local_requests(const json_t *ingress)
 {
     const json_t *status = field_at(ingress, "status.shoal");
-    return field_at(status, renamed_key(status, "localRequests"));
+    return field_at(status, "localRequests");
 }
 
 static void add_version(struct table *table, const json_t *object,

@@ -43,9 +43,7 @@ static int choose_node(const struct own_pod *pod, json_t *spec, struct error *er
     images_namespace_path(pod->namespace_name, "namespacedimages", &path);
     int result = client_get(pod->client, buf_text(&path), &list, error);
     const char *node = field_text(list, "node");
-    if (result < 0 && error->code == ERROR_NOT_FOUND)
-        (void)error_prefix(error, "the agent may be too old to build; upgrade it");
-    else if (cli_target_is_local(pod->cli))
+    if (cli_target_is_local(pod->cli))
         (void)json_object_update_new(spec, json_pack("{s:s, s:[{s:s}]}", "nodeName", node,
                                                      "tolerations", "operator", "Exists"));
     else

@@ -147,10 +147,6 @@ static int list_logs(struct history *history, FILE *err, struct error *error)
 {
     json_t *list = NULL;
     int result = client_get(history->client, buf_text(&history->path), &list, error);
-    if (result < 0 && error->code == ERROR_NOT_FOUND) {
-        (void)fprintf(err, "shoal: the agent is too old to list the logs of deleted pods\n");
-        return 0;
-    }
     const json_t *pages = json_object_get(list, "pages"),
                  *missing = json_object_get(list, "unavailable");
     history->scope = field_text(list, "scope");

@@ -8,9 +8,8 @@
 #include "output/output.h"
 #include "up.h"
 
-#define QUERY         "?fieldManager=shoal&fieldValidation=Strict&force=true"
-#define RESULT_BYTES  sizeof(((struct client_response *)NULL)->result)
-#define LABEL_PART_OF "app.kubernetes.io/part-of"
+#define QUERY        "?fieldManager=shoal&fieldValidation=Strict&force=true"
+#define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
 
 static const char *label_of(const json_t *object, const char *key)
 {
@@ -85,12 +84,9 @@ static bool is_selected(const struct up *up, const json_t *manifest)
 
 /* ---- Validation */
 
-/* Release 0.1 converted projects with only the part-of label. */
 static int check_owner(const struct project *project, const json_t *live, struct error *error)
 {
     const char *owner = label_of(live, COMPOSE_LABEL_PROJECT);
-    if (owner == NULL)
-        owner = label_of(live, LABEL_PART_OF);
     if (owner != NULL && strcmp(owner, project->compose->label) == 0)
         return 0;
     return error_set(error, ERROR_EXISTS,

@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "client/renamed.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
@@ -186,12 +185,11 @@ static void show_clock(struct cli *cli, const json_t *clock)
     long long peers = (long long)field_number(clock, "peers", 0);
     const json_t *writer = field_at(clock, "lastWriterAhead");
     if (peers > 0)
-        (void)fprintf(cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
-                      ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of",
-                      peers,
-                      field_true(clock, renamed_key(clock, "writesRejected"))
-                          ? "; writes are rejected here: see `shoal status`"
-                          : "");
+        (void)fprintf(
+            cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
+            ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of", peers,
+            field_true(clock, "writesRejected") ? "; writes are rejected here: see `shoal status`"
+                                                : "");
     if (writer != NULL)
         (void)fprintf(cli->io.out, "Last version from a clock ahead of this one: by %s, %lld ms\n",
                       field_text(writer, "node"), (long long)field_number(writer, "aheadMs", 0));
@@ -212,14 +210,13 @@ static void show(struct cli *cli, const json_t *gossip, bool wide)
     show_clock(cli, field_at(gossip, "clock"));
     (void)fprintf(out, "Local health: %lld (0 is healthy)%s\n\n",
                   (long long)field_number(gossip, "localHealth", 0),
-                  field_true(gossip, renamed_key(gossip, "failoverPaused"))
+                  field_true(gossip, "failoverPaused")
                       ? "; failover is paused: many nodes disappeared at once"
                       : "");
     show_nodes(cli, field_at(gossip, "members"), wide);
     show_counters(cli, "Protocol", field_at(gossip, "protocol"), true);
     show_counters(cli, "Network", field_at(gossip, "net"), false);
-    show_counters(cli, "Rejected, by reason", field_at(gossip, renamed_key(gossip, "rejected")),
-                  false);
+    show_counters(cli, "Rejected, by reason", field_at(gossip, "rejected"), false);
     buf_fini(&text);
 }
 

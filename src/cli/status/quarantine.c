@@ -11,11 +11,8 @@
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error)
 {
     json_t *list = NULL;
-    struct error failure = ERROR_INIT;
-    if (client_get(client, PATH, &list, &failure) < 0 && failure.code != ERROR_NOT_FOUND) {
-        *error = failure;
+    if (client_get(client, PATH, &list, error) < 0)
         return -1;
-    }
     json_t *items = json_object_get(list, "items");
     *ret_items = json_is_array(items) ? json_incref(items) : json_array();
     json_decref(list);

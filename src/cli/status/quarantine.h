@@ -4,8 +4,7 @@
 
 #include "client/client.h"
 
-/* Gets a new reference to the array of quarantine records, which is empty if the agent is too old
- * to have any. Fails like client_get(). */
+/* Gets a new reference to the array of quarantine records. Fails like client_get(). */
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
 
 #endif

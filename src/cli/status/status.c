@@ -210,8 +210,7 @@ static void show_namespace(const struct status *status)
 {
     struct buf line = BUF_INIT;
     buf_printf(&line, "Namespace %s", status->namespace_name);
-    if (status->report != NULL)
-        buf_printf(&line, ", as seen by %s", field_text(status->report, "node"));
+    buf_printf(&line, ", as seen by %s", field_text(status->report, "node"));
     cli_print(status->cli, buf_text(&line));
     (void)fputc('\n', status->cli->io.out);
     buf_fini(&line);
@@ -244,7 +243,7 @@ static void show_cluster(struct status *status)
     }
     show_workloads(status);
     status_show_replicas(status);
-    if (objects != NULL) /* Older agents do not report this. */
+    if (objects != NULL) /* A tenant may not read it. */
         (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
                       (long long)field_number(objects, "used", 0),
                       (long long)field_number(objects, "max", 0));

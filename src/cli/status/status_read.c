@@ -47,7 +47,6 @@ static int unless_denied(struct status *status, int result, struct error *error)
     return 0;
 }
 
-/* Leaves `report` NULL if the agent is too old to find problems. */
 static int read_report(struct status *status, struct client *client, const char *namespace_name,
                        struct error *error)
 {
@@ -59,9 +58,8 @@ static int read_report(struct status *status, struct client *client, const char 
     }
     int result = client_get(client, buf_text(&path), &status->report, error);
     buf_fini(&path);
-    if (result < 0 && error->code != ERROR_NOT_FOUND)
+    if (result < 0)
         return -1;
-    *error = ERROR_INIT;
     status->namespace_name =
         namespace_name != NULL ? namespace_name : field_text(status->report, "namespace");
     return 0;
@@ -112,45 +110,6 @@ static void take_report(struct status *status)
     }
 }
 
-static void add_line(struct problems *section, struct buf *label, const char *message)
-{
-    json_t *detail =
-        json_pack("{s:s, s:[{s:s}]}", "message", message, "objects", "label", buf_text(label));
-    problems_add(section, detail);
-    json_decref(detail);
-    buf_clear(label);
-}
-
-/* Reports what the tables show, so that `--check` remains useful during an upgrade from 0.1.0. */
-static void take_tables(struct status *status)
-{
-    struct buf label = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(status->nodes); i++) {
-        const json_t *node = json_array_get(status->nodes, i);
-        const char *state = field_text(node, "status.shoal.state");
-        if (strcmp(state, "alive") == 0 || strcmp(state, "left") == 0)
-            continue;
-        buf_printf(&label, "node %s", field_text(node, "metadata.name"));
-        add_line(&status->problems, &label, state);
-    }
-    for (size_t i = 0; i < STATUS_WORKLOAD_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = status_kinds[i];
-        const json_t *list = json_object_get(status->lists, kind->plural);
-        for (size_t j = 0; j < json_array_size(list); j++) {
-            const json_t *workload = json_array_get(list, j);
-            if (status_is_revision(kind, workload) ||
-                status_ready_count(kind, workload) >= status_desired_count(kind, workload))
-                continue;
-            resource_title(kind, field_text(workload, "metadata.name"), &label);
-            add_line(&status->problems, &label, "not all pods are ready; see `shoal why`");
-        }
-    }
-    buf_append_text(&label, "this node");
-    add_line(&status->notes, &label,
-             "its agent is too old to report problems; query an upgraded node for a full report");
-    buf_fini(&label);
-}
-
 int status_read(struct status *status, struct client *client, const struct cli_arguments *arguments,
                 struct error *error)
 {
@@ -168,10 +127,7 @@ int status_read(struct status *status, struct client *client, const struct cli_a
     }
     if (read_objects(status, client, &model_kind_pod, fallback, &status->pods, error) < 0)
         return -1;
-    if (status->report != NULL)
-        take_report(status);
-    else
-        take_tables(status);
+    take_report(status);
     return 0;
 }
 

@@ -116,7 +116,7 @@ static void take_line(struct copying *copying)
     } else if (field_text(json, "skipped")[0] != '\0') {
         (void)error_set(&copying->error, ERROR_UNSUPPORTED, "%s", field_text(json, "skipped"));
     } else {
-        copying->done = field_text(json, "machine")[0] != '\0';
+        copying->done = field_text(json, "node")[0] != '\0';
     }
     json_decref(json);
     buf_clear(&copying->line);
@@ -156,7 +156,7 @@ static int copy(const struct volume_mover *mover, const struct volume_plan *plan
                 ? -1
                 : error_set(error, ERROR_UNAVAILABLE, "the connection to the target node was lost");
     }
-    if (result == 0 && copying.copied_bytes > 0) /* An older agent may not report the size. */
+    if (result == 0 && copying.copied_bytes > 0)
         (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s: copied %s%s %s\n", name,
                       model_amount_bytes(copying.copied_bytes, text),
                       copying.copied_bytes < 1024 ? " bytes" : "", when);
@@ -165,18 +165,15 @@ static int copy(const struct volume_mover *mover, const struct volume_plan *plan
     return result;
 }
 
-/* An older agent does not know the request, and responds with 404. */
 static int copy_early(const struct volume_mover *mover, const struct volume_plan *plan,
                       size_t index, struct error *error)
 {
     const char *name = name_at(plan, index);
     if (copy(mover, plan, name, "precopy", "before the downtime", error) == 0)
         return 0;
-    if (error->code != ERROR_UNSUPPORTED && error->code != ERROR_NOT_FOUND)
+    if (error->code != ERROR_UNSUPPORTED)
         return error_prefix(error, "the data stays on %s",
                             field_text(json_array_get(plan->claims, index), "status.shoal.node"));
-    if (error->code == ERROR_NOT_FOUND)
-        (void)error_set(error, ERROR_UNSUPPORTED, "a node runs an older version of Shoal");
     (void)error_prefix(error, "persistentvolumeclaim/%s cannot be copied while its pods run", name);
     output_warning(mover->cli, error->message);
     *error = ERROR_INIT;
@@ -220,7 +217,7 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
         if (volume_request(mover, &anywhere, "DELETE", "move", name_at(plan, i), &response,
                            &ignored) < 0)
             unknown = true;
-        else if (strcmp(field_text(response, "machine"), plan->node) == 0)
+        else if (strcmp(field_text(response, "node"), plan->node) == 0)
             print_moved(mover, name_at(plan, i), plan->node);
         else
             stays = field_text(json_array_get(plan->claims, i), "status.shoal.node");
@@ -348,9 +345,9 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
     const char *name = field_text(claim, "metadata.name");
     json_t *response = NULL;
     int result = volume_request(mover, &plan, "DELETE", "move", name, &response, error);
-    if (result == 0 && strcmp(field_text(response, "machine"), node) != 0)
+    if (result == 0 && strcmp(field_text(response, "node"), node) != 0)
         result = error_set(error, ERROR_CONFLICT, "the PVC has just moved to %s: try again",
-                           field_text(response, "machine"));
+                           field_text(response, "node"));
     if (result == 0)
         (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
     json_decref(response);

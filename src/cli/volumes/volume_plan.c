@@ -16,7 +16,7 @@ void volume_request_path(const struct volume_plan *plan, const char *action, con
     buf_append_text(path, "&claim=");
     resource_escape(path, name);
     if (plan->node != NULL) {
-        buf_append_text(path, "&machine=");
+        buf_append_text(path, "&node=");
         resource_escape(path, plan->node);
     }
 }

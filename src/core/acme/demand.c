@@ -9,7 +9,6 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "service/ingress.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 #define DEFAULT_ISSUER "default"
@@ -119,10 +118,8 @@ static void name_account(struct demand *demand)
 static void check(const struct acme_node *node, const struct acme_subject *subject,
                   struct demand *demand)
 {
-    if (!core_all_support(node->core, CORE_FEATURE_ACME))
-        (void)error_set(&demand->error, ERROR_UNSUPPORTED, "upgrade all nodes first");
-    else if (check_hosts(core_services(node->core), subject->namespace_name, demand->hosts,
-                         &demand->error) == 0)
+    if (check_hosts(core_services(node->core), subject->namespace_name, demand->hosts,
+                    &demand->error) == 0)
         choose_issuer(node, demand);
     name_account(demand);
 }

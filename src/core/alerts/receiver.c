@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "model/encoding/json_slice.h"
-#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 bool alerts_format_find(const char *name, enum alerts_format *ret_format)
@@ -58,8 +57,7 @@ static bool can_send(const struct core_member *member)
         if (bytes_equal_string(member->problems[i].reason, "NotSynchronized"))
             return false;
     return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
-           !member->banned && member->record->schema >= CORE_FEATURE_ALERTS &&
-           !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+           !member->banned && !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
 }
 
 static bool consider(void *context, const struct core_member *member)

@@ -20,19 +20,15 @@
  * by its writer, and a younger promise may belong to a write in progress. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
-/* Returns true if registers may be freed. All voters must be alive. All agents must also be
- * upgraded, because an old one would restart a freed key's sequence at 1. */
+/* Returns true if registers may be freed, which requires all voters to be alive. */
 static bool may_collect(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
     size_t members_count = 0, live_count = 0;
     const struct register_member *members =
         registers->output->members(registers->output->context, &members_count);
-    for (size_t i = 0; i < members_count; i++) {
-        if (members[i].outdated)
-            return false;
+    for (size_t i = 0; i < members_count; i++)
         live_count += members[i].live && register_roster_is_voter(roster, members[i].node);
-    }
     return roster->epoch != 0 && roster->next_count == 0 && live_count == roster->voters_count;
 }
 

@@ -6,8 +6,7 @@
 #include "base/memory.h"
 #include "register_internal.h"
 
-/* The floor is stored as the promised ballot of this pseudo-key, so that older versions can still
- * read the table. */
+/* The floor is stored as the promised ballot of this pseudo-key. */
 static const char floor_key[] = "roster#floor";
 #define FLOOR_KEY ((struct bytes){(const uint8_t *)floor_key, sizeof(floor_key) - 1})
 

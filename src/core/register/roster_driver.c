@@ -356,7 +356,7 @@ static void list_keys(struct registers *registers)
 }
 
 /* Returns true if this node drives roster changes (proto/registers.md 4.3). The first live voter
- * does. So does a leaving voter, because older releases may not notice that it is leaving. Two
+ * does. So does a leaving voter, because the others may not have noticed that yet. Two
  * concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
@@ -395,22 +395,6 @@ static void drive_joint(struct registers *registers, bool next_is_up)
         list_keys(registers);
 }
 
-/* Chooses the next set of voters. Once any register has been freed, it excludes outdated agents,
- * because they would keep its stale records (proto/registers.md 6.4). */
-static size_t plan_voters(const struct registers *registers, const struct register_member *members,
-                          size_t members_count, uint64_t ret_voters[static ROSTER_VOTERS_MAX])
-{
-    bool has_freed = registers->floor % (UINT64_C(1) << EPOCH_SHIFT) != 0;
-    struct register_member *eligible = MEM_NEW_ARRAY(struct register_member, members_count);
-    for (size_t i = 0; i < members_count; i++) {
-        eligible[i] = members[i];
-        eligible[i].stable = members[i].stable && !(has_freed && members[i].outdated);
-    }
-    size_t count = register_roster_plan(&registers->roster, eligible, members_count, ret_voters);
-    mem_free(eligible);
-    return count;
-}
-
 /* Advances a roster change. Returns true if one is in progress, or will start if the next check
  * still finds it necessary. */
 static bool drive(struct registers *registers, const struct register_member *members,
@@ -428,7 +412,7 @@ static bool drive(struct registers *registers, const struct register_member *mem
                     has_live_majority(roster->next, roster->next_count, members, members_count));
         return true;
     }
-    size_t count = plan_voters(registers, members, members_count, plan);
+    size_t count = register_roster_plan(&registers->roster, members, members_count, plan);
     bool same = count == driver->planned_count &&
                 memcmp(plan, driver->planned, count * sizeof(plan[0])) == 0;
     bool changes =

@@ -274,8 +274,8 @@ static void read_object(struct services *services, const struct store *store, co
                              object != NULL ? object->body : (struct bytes){.data = NULL});
         return;
     }
-    /* Ignore a Service with the API Service's name. The API rejects that name, but an older release
-     * or a Job's controller may have stored it. */
+    /* Ignore a Service with the API Service's name. The API rejects that name, but a Job's
+     * controller may have stored it. */
     if (!model_service_is_api(parsed.namespace_name, parsed.name))
         read_service(services, &parsed, object);
 }

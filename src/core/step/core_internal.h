@@ -3,7 +3,6 @@
 #define SHOAL_STEP_CORE_INTERNAL_H
 
 #include "base/prng.h"
-#include "cluster/binding_registers.h"
 #include "controllers/control.h"
 #include "gossip/batches.h"
 #include "gossip/duplicate_cache.h"
@@ -92,7 +91,6 @@ struct clock {
     bool refuted;    /* Peers have disagreed with the system clock since it was last set. */
     /* The system clock is implausible for the stored data, and peers are being queried. */
     bool unverified;
-    bool accepts_future;
     boot_ms_t doubt_boot_ms;    /* When the system clock was last set, or contradicted by peers. */
     boot_ms_t override_boot_ms; /* When the override began. */
     boot_ms_t query_boot_ms;    /* When to send the next query along with a digest. */
@@ -214,7 +212,6 @@ struct core {
     boot_ms_t services_due_boot_ms; /* When to notify them; BOOT_MS_NEVER if nothing has changed. */
     struct register_member *voter_candidates; /* Scratch space for cluster/registers.c. */
     size_t voter_candidates_capacity;
-    struct bindings bindings;
     struct capacity capacity;
     struct prng prng;
     struct wire_arena arena;
@@ -293,11 +290,6 @@ struct core {
     uint64_t candidates_revision;      /* The `member_revision` that `candidates` reflects. */
     struct control_member *candidates; /* Cached placement candidates. */
     size_t candidates_count, candidates_capacity;
-    /* Some member runs a release without start permits. Refreshed with `candidates`. */
-    bool has_old_members;
-    bool stores_pods;        /* All members support CORE_FEATURE_POD_OBJECTS. Refreshed likewise. */
-    bool relays_batches;     /* All members support CORE_FEATURE_BATCHES. Refreshed likewise. */
-    bool replicates_volumes; /* The same for CORE_FEATURE_VOLUME_REPLICAS. */
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
     boot_ms_t majority_check_boot_ms; /* When `strong_timer` next checks for a lost majority. */
@@ -327,7 +319,7 @@ void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. *
 
 /* ---- replication/relay.c */
 /* Returns true if writes belong in `core.batch_queue`. */
-bool relay_is_enabled(struct core *core);
+bool relay_is_enabled(const struct core *core);
 void relay_flush(struct core *core); /* Sends the batches, hints and queries that are due. */
 /* Sends a batch to the members in its range, if it has one. */
 void relay_forward(struct core *core, const struct wire_batch *batch);

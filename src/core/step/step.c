@@ -105,7 +105,6 @@ void core_free(struct core *core)
     buf_fini(&core->devices);
     control_free(core->control);
     registers_free(core->registers);
-    bindings_fini(&core->bindings);
     services_free(core->services);
     mem_free(core->voter_candidates);
     store_free(core->store);

@@ -30,7 +30,6 @@ struct store *store_new(const struct store_config *config)
         config->serial_ranges_max, store->config.objects_max + store->config.deletions_max +
                                        store->config.tombstones_max + 262144);
     store->cluster_objects_max = store->config.objects_max;
-    store->cluster_body_bytes_max = WIRE_OBJECT_BODY_BYTES_MAX;
     entries_init(store);
     serials_init(store);
     records_init(store);
@@ -138,12 +137,6 @@ void store_put_record(const struct store *store, const struct store_change *chan
 void store_set_clock(struct store *store, struct store_clock clock)
 {
     store->clock = clock;
-}
-
-bool store_is_too_far_ahead(const struct store *store, struct instant now)
-{
-    return !store->clock.accepts_future && hlc_is_plausible(now.wall_ms) &&
-           hlc_wall_ms(store->hlc.latest) > now.wall_ms + HLC_AHEAD_MAX_MS;
 }
 
 wall_ms_t store_written_wall_ms(const struct store *store, struct instant now, uint64_t hlc)

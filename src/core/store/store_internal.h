@@ -171,7 +171,7 @@ struct set_aside {
 
 struct store {
     struct store_config config;
-    size_t cluster_objects_max, cluster_body_bytes_max; /* Set by `store_limit_writes`. */
+    size_t cluster_objects_max; /* Set by `store_limit_writes`. */
     struct hlc hlc;
     struct store_clock clock;
     uint64_t seq; /* The seq of this node's last T2 record. */

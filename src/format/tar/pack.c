@@ -12,8 +12,7 @@
 #include "tar/tarball.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
-/* Maximum modification time. It fits in eleven octal digits, the only form that Shoal 0.1.0
- * reads. */
+/* Maximum modification time, which fits in the eleven octal digits of a ustar header. */
 #define MTIME_S_MAX 077777777777
 
 struct packer {

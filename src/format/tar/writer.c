@@ -123,7 +123,7 @@ static void describe(struct archive_entry *entry, const struct tar_member *membe
 }
 
 /* Writes a directory's header as a FIFO and then corrects the type, so that libarchive does not
- * append '/' to the name. A Shoal 0.1.0 shim rejects such names in `shoal cp`. */
+ * append '/' to the name. `tarball_unpack` rejects such names. */
 int tar_writer_begin(struct tar_writer *writer, const struct tar_member *member,
                      struct error *error)
 {

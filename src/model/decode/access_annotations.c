@@ -196,8 +196,7 @@ static const char *keep(struct decoding *decoding, const char *text)
     return model_arena_text(&decoding->decoder->arena, text, strlen(text));
 }
 
-/* Earlier versions stored limits and `satisfy` without checking them, and ignored them. Leaving out
- * an invalid one admits no client that the other annotations exclude. */
+/* Leaving out an invalid limit or `satisfy` admits no client that the other annotations exclude. */
 static void note_problem(void *context, const char *key, enum model_reason reason,
                          const char *message)
 {

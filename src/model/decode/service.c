@@ -68,7 +68,7 @@ static void decode_ports(struct model_decoder *decoder, const json_t *spec,
     service->ports_count = count;
 }
 
-/* Earlier builds stored this field without validating it, so an invalid value is not an error. */
+/* Returns 0, which selects the default, for a value that is out of range. */
 static uint32_t decode_affinity_timeout_s(const json_t *spec)
 {
     const int64_t default_s = 10800;

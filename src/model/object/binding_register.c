@@ -32,26 +32,20 @@ static bool take_rest(struct bytes key, char rest[static MODEL_KEY_TEXT_BYTES_MA
     return true;
 }
 
-bool model_binding_keys(struct bytes name, struct model_binding_keys *ret_keys)
+bool model_binding_register_key(struct bytes name,
+                                char ret_key[static MODEL_BINDING_KEY_CHARS_MAX + 1])
 {
-    char rest[MODEL_KEY_TEXT_BYTES_MAX], hash[HASH_CHARS + 1];
+    char rest[MODEL_KEY_TEXT_BYTES_MAX];
     if (!take_rest(name, rest) || strchr(rest, '/') == NULL)
         return false;
-    ret_keys->is_claim = rest[0] != '/';
-    (void)snprintf(ret_keys->subject, sizeof(ret_keys->subject), "%s/%.320s",
-                   ret_keys->is_claim ? "persistentvolumeclaims" : "persistentvolumes", rest);
-    size_t size_bytes = strlen(ret_keys->subject);
-    (void)snprintf(hash, sizeof(hash), "%016" PRIx64 "%016" PRIx64,
-                   hash64(ret_keys->subject, size_bytes, 1),
-                   hash64(ret_keys->subject, size_bytes, 2));
-    (void)snprintf(ret_keys->legacy, sizeof(ret_keys->legacy), PREFIX "%s", hash);
     if (name.size_bytes <= MODEL_BINDING_KEY_CHARS_MAX)
-        (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s",
+        (void)snprintf(ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s",
                        (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS), rest);
     else
-        (void)snprintf(ret_keys->current, sizeof(ret_keys->current), PREFIX "%.*s#%s",
-                       (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
-                       hash);
+        (void)snprintf(
+            ret_key, MODEL_BINDING_KEY_CHARS_MAX + 1, PREFIX "%.*s#%016" PRIx64 "%016" PRIx64,
+            (int)(MODEL_BINDING_KEY_CHARS_MAX - PREFIX_CHARS - 1 - HASH_CHARS), rest,
+            hash64(name.data, name.size_bytes, 1), hash64(name.data, name.size_bytes, 2));
     return true;
 }
 
@@ -62,10 +56,10 @@ bool model_binding_holder(struct bytes key, struct bytes value,
     if (!take_rest(key, rest))
         return false;
     json_t *json = model_body_parse(value);
-    ret_holder->in_claim_register = json_object_get(json, "claim") != NULL;
-    bool valid = model_uid_parse(field_text(json, ret_holder->in_claim_register ? "claim" : "uid"),
-                                 ret_holder->uid);
-    if (!ret_holder->in_claim_register)
+    bool in_claim_register = json_object_get(json, "claim") != NULL;
+    bool valid =
+        model_uid_parse(field_text(json, in_claim_register ? "claim" : "uid"), ret_holder->uid);
+    if (!in_claim_register)
         (void)snprintf(rest, sizeof(rest), "%s/%s", field_text(json, "namespace"),
                        field_text(json, "name"));
     rest[strchr(rest, '/') != NULL ? strcspn(rest, "#") : 0] = '\0';

@@ -284,7 +284,7 @@ void fields_prune(json_t *document, json_t *dropped, json_t *kept,
     prune_members(document, dropped, kept, &root);
 }
 
-/* ---- Sets from earlier releases */
+/* ---- Sets that were recorded with another schema */
 
 static void collapse(json_t *node, const struct model_schema_field *field)
 {

@@ -35,8 +35,8 @@ json_t *fields_added(const json_t *before, json_t *after, const struct model_sch
 void fields_prune(json_t *document, json_t *dropped, json_t *kept,
                   const struct model_schema_object *schema);
 
-/* Where `set` lists the parts of an atomic value, as earlier releases recorded, replaces them with
- * the value itself. */
+/* Where `set` lists the parts of an atomic value, as after a change of its schema, replaces them
+ * with the value itself. */
 void fields_collapse(json_t *set, const struct model_schema_object *schema);
 
 #endif

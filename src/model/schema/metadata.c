@@ -129,18 +129,10 @@ static const struct model_schema_field claim_template_meta[] = {
     TEMPLATE_META_REST,
 };
 
-static void check_template_meta(struct model_checker *checker, json_t *object,
-                                const struct model_path *path)
-{
-    if (json_array_size(json_object_get(object, "ownerReferences")) > 0)
-        model_check_needs_upgrade(checker);
-    model_check_meta(checker, object, path);
-}
-
 const struct model_schema_object model_schema_template_meta = {
-    "ObjectMeta", template_meta, MODEL_COUNT(template_meta), check_template_meta};
+    "ObjectMeta", template_meta, MODEL_COUNT(template_meta), model_check_meta};
 const struct model_schema_object model_schema_claim_template_meta = {
-    "ObjectMeta", claim_template_meta, MODEL_COUNT(claim_template_meta), check_template_meta};
+    "ObjectMeta", claim_template_meta, MODEL_COUNT(claim_template_meta), model_check_meta};
 
 static const char *const selector_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
 

@@ -48,7 +48,6 @@ struct model_acme_request model_acme_request_of(const json_t *annotations)
     return request;
 }
 
-/* Earlier releases accepted any value, so the errors are ratcheted. */
 static void check_annotation(struct model_checker *checker, const char *key, const char *value,
                              const struct model_path *path)
 {

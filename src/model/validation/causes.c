@@ -161,8 +161,3 @@ void model_check_ratcheted_format(struct model_checker *checker, const json_t *o
                               "invalid value '%.*s': must be %s", MODEL_SHOWN_CHARS_MAX, text,
                               model_format_expected(format));
 }
-
-void model_check_needs_upgrade(struct model_checker *checker)
-{
-    checker->issues->dubious_count++;
-}

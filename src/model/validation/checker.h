@@ -84,8 +84,6 @@ bool model_check_is_manifest(const struct model_checker *checker);
 void model_check_dubious(struct model_checker *checker, const struct model_path *path,
                          enum model_reason reason, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* Notes a valid value that nodes of release 0.1 reject. */
-void model_check_needs_upgrade(struct model_checker *checker);
 /* Reports a value that violates the rules of `field`. Returns true if it is kept anyway. */
 bool model_check_invalid(struct model_checker *checker, const struct model_schema_field *field,
                          const json_t *value, const struct model_path *path,

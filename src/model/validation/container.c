@@ -277,36 +277,12 @@ static void check_propagation(struct model_checker *checker, const json_t *conta
     }
 }
 
-/* Earlier releases stored "/data/" as "/data". Applying the same manifest to such an object yields
- * the mount twice, because mountPath is the merge key. Removes the copy with the rewritten path. */
-static void remove_rewritten_mounts(json_t *mounts)
-{
-    json_t *rewritten = model_json_require(json_object());
-    for (size_t i = 0; i < json_array_size(mounts); i++) {
-        json_t *mount = json_array_get(mounts, i);
-        char *clean = model_path_clean(field_text(mount, "mountPath"));
-        if (strcmp(clean, field_text(mount, "mountPath")) != 0) {
-            json_t *copy = model_json_require(json_copy(mount));
-            model_json_put(copy, "mountPath", json_string(clean));
-            model_json_put(rewritten, clean, copy);
-        }
-        mem_free(clean);
-    }
-    for (size_t i = json_array_size(mounts); i-- > 0;) {
-        const json_t *mount = json_array_get(mounts, i);
-        if (json_equal(mount, json_object_get(rewritten, field_text(mount, "mountPath"))))
-            (void)json_array_remove(mounts, i);
-    }
-    json_decref(rewritten);
-}
-
 static void check_mounts(struct model_checker *checker, json_t *container,
                          const struct model_path *path)
 {
     const struct model_path *at = MODEL_PATH_KEY(path, "volumeMounts");
     json_t *mounts = json_object_get(container, "volumeMounts");
     json_t *seen = model_json_require(json_object());
-    remove_rewritten_mounts(mounts);
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         json_t *mount = json_array_get(mounts, i);
         const char *mount_path = model_json_text(mount, "mountPath");

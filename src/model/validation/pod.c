@@ -295,15 +295,10 @@ static void check_dns(struct model_checker *checker, const json_t *object,
     const json_t *config = json_object_get(object, "dnsConfig");
     const struct model_path *at = MODEL_PATH_KEY(path, "dnsConfig");
     const char *policy = model_json_text(object, "dnsPolicy");
-    bool host = json_is_true(json_object_get(object, "hostNetwork"));
-    if (policy == NULL)
-        policy = "ClusterFirst";
-    if (strcmp(policy, "None") == 0 && json_array_size(json_object_get(config, "nameservers")) == 0)
+    if (policy != NULL && strcmp(policy, "None") == 0 &&
+        json_array_size(json_object_get(config, "nameservers")) == 0)
         model_check_report(checker, config != NULL ? MODEL_PATH_KEY(at, "nameservers") : at,
                            MODEL_REASON_REQUIRED, "must list nameservers when dnsPolicy is None");
-    if (config != NULL &&
-        (strcmp(policy, "Default") == 0 || (host && strcmp(policy, "ClusterFirst") == 0)))
-        model_check_needs_upgrade(checker);
 }
 
 /* As in Kubernetes, a negative grace period means one second. */

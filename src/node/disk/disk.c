@@ -15,8 +15,12 @@
 const char *disk_table_name(enum disk_table table)
 {
     static const char *const names[DISK_TABLES_COUNT] = {
-        [DISK_META] = "meta",           [DISK_OBJECTS] = "objects", [DISK_ASSIGNMENTS] = "claims",
-        [DISK_MEMBERS] = "members",     [DISK_PODS] = "pods",       [DISK_HISTORY] = "history",
+        [DISK_META] = "meta",
+        [DISK_OBJECTS] = "objects",
+        [DISK_ASSIGNMENTS] = "assignments",
+        [DISK_MEMBERS] = "members",
+        [DISK_PODS] = "pods",
+        [DISK_HISTORY] = "history",
         [DISK_REGISTERS] = "registers",
     };
     ASSERT(table < DISK_TABLES_COUNT);
@@ -99,46 +103,6 @@ int open_tables(MDB_env *env, const char *path, bool create,
     return status == 0 ? 0 : lmdb_error(path, status, "opening", error);
 }
 
-/* Migrates format 1 to 2 by adding the `registers` table. The new format number keeps an older
- * Shoal from opening the file, which would vote without knowing this node's earlier promises. */
-static int add_registers(MDB_txn *txn, MDB_dbi root)
-{
-    MDB_dbi table = 0;
-    uint8_t format[FORMAT_BYTES];
-    format_write(format);
-    MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1);
-    MDB_val record = {sizeof(format), format};
-    int status = mdb_dbi_open(txn, disk_table_name(DISK_REGISTERS), MDB_CREATE, &table);
-    return status == 0 ? mdb_put(txn, root, &key, &record, 0) : status;
-}
-
-int migrate(MDB_env *env, const char *path, struct error *error)
-{
-    MDB_txn *txn = NULL;
-    MDB_dbi root = 0;
-    MDB_val key = lmdb_key(FORMAT_KEY, sizeof(FORMAT_KEY) - 1);
-    MDB_val record;
-    uint32_t format = 0;
-    int status = mdb_txn_begin(env, NULL, 0, &txn);
-    if (status != 0)
-        return lmdb_error(path, status, "opening", error);
-    status = mdb_dbi_open(txn, NULL, 0, &root);
-    if (status == 0)
-        status = mdb_get(txn, root, &key, &record);
-    if (status == 0 && format_check(path, record, &format, error) != 0) {
-        mdb_txn_abort(txn);
-        return -1;
-    }
-    if (status == 0 && format < DISK_FORMAT)
-        status = add_registers(txn, root);
-    if (status != 0) {
-        mdb_txn_abort(txn);
-        return lmdb_error(path, status, "migrating", error);
-    }
-    status = mdb_txn_commit(txn); /* A no-op if nothing changed. */
-    return status == 0 ? 0 : lmdb_error(path, status, "migrating", error);
-}
-
 int sync_directory(const char *directory, struct error *error)
 {
     if (directory_sync(directory) < 0)
@@ -197,8 +161,6 @@ static int open_state(struct disk *disk, const char *directory, struct error *er
         return -1;
     }
     if (open_env(disk->path, disk->file_bytes_max, &disk->env, error) != 0)
-        return -1;
-    if (migrate(disk->env, disk->path, error) != 0)
         return -1;
     if (open_tables(disk->env, disk->path, false, disk->tables, error) != 0)
         return -1;

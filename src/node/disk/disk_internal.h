@@ -57,7 +57,7 @@ bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct byte
 #define FORMAT_BYTES 4
 void format_write(uint8_t ret_record[static FORMAT_BYTES]);
 /* Fails with ERROR_UNSUPPORTED for a newer format, or ERROR_CORRUPT for an invalid record. */
-int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, struct error *error);
+int format_check(const char *state_path, MDB_val record, struct error *error);
 int record_corrupt(const char *state_path, const char *what, struct error *error);
 
 /* Defined in batch.c. */
@@ -76,8 +76,6 @@ const char *batch_error(const struct disk_batch *batch);
 int prepare_directory(const char *directory, struct error *error);
 int sync_directory(const char *directory, struct error *error);
 int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struct error *error);
-/* Migrates a verified file from an older format, in one transaction. */
-int migrate(MDB_env *env, const char *path, struct error *error);
 int open_tables(MDB_env *env, const char *path, bool create,
                 MDB_dbi tables[static DISK_TABLES_COUNT], struct error *error);
 

@@ -41,7 +41,7 @@ void format_write(uint8_t ret_record[static FORMAT_BYTES])
     store_be(ret_record, DISK_FORMAT, FORMAT_BYTES);
 }
 
-int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, struct error *error)
+int format_check(const char *state_path, MDB_val record, struct error *error)
 {
     uint32_t format =
         record.mv_size == FORMAT_BYTES ? (uint32_t)load_be(record.mv_data, FORMAT_BYTES) : 0;
@@ -52,7 +52,12 @@ int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, s
                          "%s was written by a newer Shoal (format %u, this version supports %d): "
                          "run that version or a newer one",
                          state_path, format, DISK_FORMAT);
-    *ret_format = format;
+    if (format < DISK_FORMAT)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "%s was written by a build of Shoal before 0.2.0 (format %u, this version "
+                         "supports %d) and cannot be upgraded: run that build, or use another "
+                         "data directory",
+                         state_path, format, DISK_FORMAT);
     return 0;
 }
 

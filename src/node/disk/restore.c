@@ -64,9 +64,7 @@ int state_edit(const char *draft, const struct disk_edit *edit, struct error *er
     (void)snprintf(disk.path, sizeof(disk.path), "%s", draft);
     if (open_env(draft, disk.file_bytes_max, &disk.env, error) != 0)
         return -1;
-    int result = migrate(disk.env, draft, error);
-    if (result == 0)
-        result = open_tables(disk.env, draft, false, disk.tables, error);
+    int result = open_tables(disk.env, draft, false, disk.tables, error);
     if (result == 0) {
         int status = empty_tables(disk.env, disk.tables, edit->tables_emptied);
         if (status != 0)

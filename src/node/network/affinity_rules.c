@@ -3,7 +3,7 @@
  * give each group its own part of the buckets. In `nft list ruleset` syntax, where CLIENT stands
  * for `ip saddr . ip daddr . meta l4proto . th dport`:
  *
- *   chain virtual {   # the same in the chains "machine" and "inside"
+ *   chain virtual {   # the same in the chains "node" and "inside"
  *       ip daddr . meta l4proto . th dport vmap @timeouts
  *       ... }
  *   chain timeout-60 {

@@ -7,7 +7,7 @@
  *       ip saddr . ip daddr @selves accept
  *       ip saddr @unknown drop             # new pods and isolated namespaces
  *       ip saddr @pods-0 jump fence-0      # one per outbound policy rule
- *       ip saddr @machines accept          # gateways: probes, Ingress
+ *       ip saddr @nodes accept          # gateways: probes, Ingress
  *       ip daddr @unknown drop
  *       ip daddr 10.1.2.7 jump fence-1 }   # one per inbound policy rule
  *   chain fence-1 {
@@ -184,10 +184,10 @@ static void put_unknown(struct table_writer *table_writer)
 static void put_nodes(struct table_writer *table_writer)
 {
     const struct podnet *podnet = table_writer->podnet;
-    declare_set(&table_writer->nft, "machines", KEY_ADDRESS, false);
+    declare_set(&table_writer->nft, "nodes", KEY_ADDRESS, false);
     for (size_t i = 0; i < podnet->peers_count; i++)
         if (podnet->peers[i].prefix_bits != 0)
-            put_key(&table_writer->nft, "machines", KEY_ADDRESS,
+            put_key(&table_writer->nft, "nodes", KEY_ADDRESS,
                     podnet->peers[i].network + POOL_GATEWAY, false);
 }
 
@@ -289,7 +289,7 @@ static void put_forward(struct table_writer *table_writer)
     nft_rule_end(nft);
     put_verdict(nft, NFT_SOURCE, "unknown", NF_DROP);
     put_policy_rules(table_writer, true);
-    put_verdict(nft, NFT_SOURCE, "machines", NF_ACCEPT);
+    put_verdict(nft, NFT_SOURCE, "nodes", NF_ACCEPT);
     put_verdict(nft, NFT_DESTINATION, "unknown", NF_DROP);
     put_policy_rules(table_writer, false);
 }

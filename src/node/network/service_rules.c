@@ -5,7 +5,7 @@
  *   chain virtual {   # one rule per bucket count in `spreads`; here 16
  *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
  *           map @buckets }
- *   chain machine {   # node-wide ports use the key 0.0.0.0
+ *   chain node {   # node-wide ports use the key 0.0.0.0
  *       ip daddr 10.1.2.1 th dport 53 return   # DNS on the gateway, TCP and UDP
  *       dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
  *   chain inside { the same with 0.0.0.1 }     # ports only for the host and its pods
@@ -13,7 +13,7 @@
  *   chain prerouting { type nat hook prerouting priority dstnat + 1;
  *       ip daddr 10.96.0.0/12 jump virtual
  *       iifname "sh*" ip daddr 10.96.0.0/12 jump all-ports
- *       ip daddr != 127.0.0.0/8 fib daddr type local jump machine
+ *       ip daddr != 127.0.0.0/8 fib daddr type local jump node
  *       iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
  *   chain output { type nat hook output priority -99; the same, without iifname }
  *   # Floating addresses, while this host holds them. They take precedence over host ports.
@@ -79,7 +79,7 @@ static const struct nft_set masqueraded_set = {
 
 static const struct nft_chain chains[] = {
     {.name = "virtual"},
-    {.name = "machine"},
+    {.name = "node"},
     {.name = "inside"},
     {.name = "all-ports"},
     {.name = "refuse"},
@@ -243,7 +243,7 @@ static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *
 {
     put_virtual_jump(podnet, nft, chain, NULL, "virtual");
     put_virtual_jump(podnet, nft, chain, inside_input, "all-ports");
-    put_local_jump(nft, chain, NULL, "machine");
+    put_local_jump(nft, chain, NULL, "node");
     put_local_jump(nft, chain, inside_input, "inside");
 }
 
@@ -274,8 +274,8 @@ static void put_rejection(const struct podnet *podnet, struct nft *nft, const ch
 
 static void put_rules(const struct podnet *podnet, struct nft *nft)
 {
-    static const char *const names[] = {"virtual", "machine", "inside"};
-    put_name_server(podnet, nft, "machine");
+    static const char *const names[] = {"virtual", "node", "inside"};
+    put_name_server(podnet, nft, "node");
     put_name_server(podnet, nft, "inside");
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         put_spreads(nft, names[i]);

@@ -13,10 +13,6 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     struct nl_addr *to = rtnl_route_get_dst(route);
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     uint32_t network = 0;
-    if (rtnl_route_get_priority(route) != PODNET_ROUTE_METRIC)
-        /* An older version of Shoal added this route with another metric. Remove it, or it would
-         * hide the new route. */
-        return false;
     if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
                         rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
         return true;

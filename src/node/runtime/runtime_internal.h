@@ -130,7 +130,6 @@ struct managed_pod {
     struct arena arena; /* Holds the memory of `spec`. */
     struct runtime_pod spec;
     struct buf tag;
-    const char *log_origin; /* That of `spec`, or from runtime_complete_logs(). May be NULL. */
     struct pod_record record;
     struct pod_store_tail record_tail; /* Only for the `write` of worker jobs. */
     enum pod_stage stage;
@@ -413,7 +412,7 @@ void eviction_begin(struct runtime *runtime);
 /* metrics/usage.c: samples a batch of pods and reschedules itself. */
 void usage_on_timer(void *user);
 
-/* edge.c: sends the ingress proxy settings to the shim. `user` is the runtime. */
+/* ingress_proxy.c: sends the ingress proxy settings to the shim. `user` is the runtime. */
 void ingress_proxy_send_config(void *user);
 
 /* storage/volume_job.c: returns a job that seeds the pod's volumes and applies its fsGroup, or NULL

@@ -97,6 +97,10 @@ void connection_reject(struct connection *connection, enum seal_verdict verdict)
     if (verdict == SEAL_WRONG_PEER)
         (void)error_set(&error, ERROR_UNAVAILABLE, "%s is no longer node %016" PRIx64, text,
                         connection->expected_id);
+    else if (verdict == SEAL_BAD_VERSION)
+        (void)error_set(&error, ERROR_DENIED,
+                        "%s is not Shoal, or runs an incompatible version (%s)", text,
+                        seal_verdict_name(verdict));
     else if (verdict == SEAL_OWN_PACKET)
         (void)error_set(&error, ERROR_INVALID, "%s is this node's own address", text);
     else

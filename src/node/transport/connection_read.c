@@ -147,8 +147,9 @@ static void explain_rejection(const struct connection *connection, const char *a
     if (expires_wall_s == 0) {
         (void)error_set(
             ret_error, ERROR_DENIED,
-            "%s closed the connection: it belongs to another cluster, this node is banned, or the "
-            "cluster key was rotated while this node was offline (rejoin with a new token)",
+            "%s closed the connection: it runs an incompatible version of Shoal, it belongs to "
+            "another cluster, this node is banned, or the cluster key was rotated while this node "
+            "was offline (rejoin with a new token)",
             address);
         return;
     }
@@ -157,7 +158,8 @@ static void explain_rejection(const struct connection *connection, const char *a
     (void)error_set(ret_error, ERROR_DENIED,
                     "%s rejected the token (valid until %s): it is for another cluster, has "
                     "expired by that node's clock, or the cluster key was rotated; run `shoal "
-                    "token` on a cluster node to get a new one",
+                    "token` on a cluster node to get a new one, and check that both run compatible "
+                    "versions of Shoal",
                     address, text);
 }
 

@@ -38,7 +38,7 @@ int volume_vacate(int volumes_fd, const char *name)
 {
     char about[VOLUME_NAME_BYTES_MAX + 64];
     (void)snprintf(about, sizeof(about), "%s/" ABOUT, name);
-    /* Remove a manifest without data, which earlier versions left behind after a move. */
+    /* A manifest without data is not worth keeping. */
     if (!volume_has_data(volumes_fd, name) && errno == ENOENT) {
         (void)unlinkat(volumes_fd, about, 0);
         if (unlinkat(volumes_fd, name, AT_REMOVEDIR) == 0 || errno == ENOENT)

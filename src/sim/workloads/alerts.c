@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "shoal/features.h"
 #include "sim_internal.h"
 
 #define RECEIVER_KEY ALERTS_RECEIVER_PREFIX "hook"
@@ -281,8 +280,7 @@ void check_alerts(struct sim *sim)
     const char *unfinished = NULL;
     prng_seed(&state.prng, hash64_pair(sim->options.seed, 100));
     if (prng_below(&state.prng, 8) != 0 || sim->options.nodes < 2 || sim->options.liar ||
-        !sim_await_quiet(sim, "before alerts are sent") ||
-        !core_all_support(sim->nodes[0].core, CORE_FEATURE_ALERTS))
+        !sim_await_quiet(sim, "before alerts are sent"))
         return;
     request_send(sim, &sim->nodes[0],
                  (struct core_request){.verb = CORE_APPLY,

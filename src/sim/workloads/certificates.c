@@ -11,7 +11,6 @@
 #include "cluster/acme_server.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "shoal/features.h"
 #include "sim_internal.h"
 
 #define ISSUER_KEY  "acmeissuers.shoal.dev//default"
@@ -263,8 +262,7 @@ void check_certificates(struct sim *sim)
     struct sim_certificates state = {.victim = NULL};
     prng_seed(&state.prng, hash64_pair(sim->options.seed, 57));
     if (prng_below(&state.prng, 4) != 0 || sim->options.nodes < 2 || sim->options.liar ||
-        !sim_await_quiet(sim, "before a certificate is ordered") ||
-        !core_all_support(sim->nodes[0].core, CORE_FEATURE_ACME) || !create_objects(sim))
+        !sim_await_quiet(sim, "before a certificate is ordered") || !create_objects(sim))
         return;
     acme_server_init(&state.server);
     state.server.lifetime_ms = LIFETIME_MS;

@@ -43,7 +43,6 @@ static void setup(void)
                                  .members = members,
                                  .members_count = 2,
                                  .may_heal = true,
-                                 .replicates_volumes = true,
                                  .now = {.boot_ms = 1000, .wall_ms = UINT64_C(1748736000000)}};
     output.effects = &world.nodes[0].effects;
     ctx = (struct reconcile_context){

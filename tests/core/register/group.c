@@ -102,7 +102,6 @@ static const struct register_member *take_members(void *context, size_t *ret_cou
     for (uint32_t i = 0; i < group->count; i++)
         group->members[i] =
             (struct register_member){.node = group->nodes[i].id,
-                                     .outdated = group->nodes[i].outdated,
                                      .live = !group->nodes[i].cut || group->nodes[i].seems_live,
                                      .stable = !group->nodes[i].cut && !group->nodes[i].gone,
                                      .gone = group->nodes[i].gone};

@@ -25,7 +25,6 @@ struct group_node {
     bool seems_live; /* Peers consider it live even while partitioned. */
     bool slow_disk;  /* Syncs only in group_sync(). */
     bool gone;
-    bool outdated; /* Peers see it as running an older version. */
     uint64_t persist_sequence;
     struct group_record *disk; /* All records, synced or not. */
     size_t disk_count, disk_capacity;

@@ -152,24 +152,6 @@ START_TEST(abandoned_voters_revive_nothing)
 }
 END_TEST
 
-START_TEST(outdated_agents_block_freeing_and_cannot_vote_after_it)
-{
-    struct group *group = group_new(4, 3);
-    group->nodes[3].outdated = true;
-    ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
-    ck_outcome(group_delete(group, 0, "r/a"), REGISTER_DONE);
-    group_run(group, PASSES_MS);
-    expect_records(group, 3, 1);
-    group->nodes[3].outdated = false;
-    group_run(group, PASSES_MS);
-    expect_records(group, 3, 0);
-    group->nodes[3].outdated = group->nodes[2].gone = true;
-    group_run(group, PASSES_MS);
-    ck_assert(!register_roster_has(registers_roster(group->nodes[0].registers), 0x104));
-    group_free(group);
-}
-END_TEST
-
 START_TEST(a_lease_is_only_obsolete_once_it_has_expired)
 {
     struct group *group = group_new(3, 3);
@@ -227,7 +209,6 @@ int main(void)
     tcase_add_test(tcase, a_voter_that_returns_does_not_revive_what_was_freed_without_it);
     tcase_add_test(tcase, a_voter_that_missed_a_whole_change_drops_its_records);
     tcase_add_test(tcase, abandoned_voters_revive_nothing);
-    tcase_add_test(tcase, outdated_agents_block_freeing_and_cannot_vote_after_it);
     tcase_add_test(tcase, a_lease_is_only_obsolete_once_it_has_expired);
     tcase_add_test(tcase, an_undecided_value_does_not_expire_the_decided_one);
     suite_add_tcase(suite, tcase);

@@ -68,13 +68,12 @@ static enum error_code bind(const char *name, const char *claim, uint64_t sequen
                    .verb = CORE_REGISTER_WRITE, .check_sequence = true, .sequence = sequence});
 }
 
-static struct model_binding_keys keys_of(const char *key)
+static const char *key_of(const char *object_key)
 {
+    static char key[MODEL_BINDING_KEY_CHARS_MAX + 1];
     char name[MODEL_BINDING_REGISTER_BYTES];
-    struct model_binding_keys keys;
-    ck_assert(model_binding_keys(bytes_of(model_binding_register(key, name)), &keys));
-    ck_assert_str_eq(keys.subject, key);
-    return keys;
+    ck_assert(model_binding_register_key(bytes_of(model_binding_register(object_key, name)), key));
+    return key;
 }
 
 static uint64_t used(bool leases)
@@ -86,33 +85,14 @@ static uint64_t used(bool leases)
 
 START_TEST(keys_contain_the_namespace)
 {
-    ck_assert_str_eq(keys_of(DATA).current, "volume/a/data");
-    ck_assert_str_eq(keys_of("persistentvolumes//disk").current, "volume//disk");
-    ck_assert_str_eq(keys_of("persistentvolumeclaims/default/data").legacy,
-                     "volume/5c18e6f9d195a23bfb3b0c5cadb68c88");
-}
-END_TEST
-
-START_TEST(a_binding_from_an_earlier_build_stays_valid)
-{
-    write_object(CORE_CREATE, DATA);
-    ck_assert_int_eq(bind(keys_of(DATA).legacy, DATA, 0), ERROR_NONE);
-    ck_assert_int_eq(bind("volume/a/data", DATA, 0), ERROR_CONFLICT);
-    ck_assert_int_eq(bind("volume/a/data", DATA, 1), ERROR_NONE);
-    ck_assert_uint_eq(used(false), 1);
-    ck_assert_int_eq(bind(keys_of(DATA).legacy, DATA, 2), ERROR_NONE);
-}
-END_TEST
-
-START_TEST(a_claim_whose_hash_collides_leaves_the_other_binding_alone)
-{
-    write_object(CORE_CREATE, DATA);
-    write_object(CORE_CREATE, OTHER);
-    ck_assert_int_eq(bind(keys_of(OTHER).legacy, DATA, 0), ERROR_NONE);
-    ck_assert_int_eq(bind("volume/b/other", OTHER, 0), ERROR_NONE);
-    ck_assert_int_eq(bind("volume/b/other", OTHER, 1), ERROR_NONE);
-    /* The register is unchanged. */
-    ck_assert_int_eq(bind(keys_of(OTHER).legacy, DATA, 1), ERROR_NONE);
+    char long_key[MODEL_KEY_TEXT_BYTES_MAX], first[MODEL_BINDING_KEY_CHARS_MAX + 1];
+    ck_assert_str_eq(key_of(DATA), "volume/a/data");
+    ck_assert_str_eq(key_of("persistentvolumes//disk"), "volume//disk");
+    (void)snprintf(long_key, sizeof(long_key), "persistentvolumeclaims/a/%0253d", 1);
+    (void)snprintf(first, sizeof(first), "%s", key_of(long_key));
+    ck_assert_int_eq(strncmp(first, "volume/a/000", 12), 0);
+    (void)snprintf(long_key, sizeof(long_key), "persistentvolumeclaims/a/%0253d", 2);
+    ck_assert_str_ne(key_of(long_key), first);
 }
 END_TEST
 
@@ -127,7 +107,7 @@ START_TEST(a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence)
     for (size_t i = 0; i < 3; i++)
         write_object(CORE_CREATE, claims[i]);
     ck_assert_int_eq(bind("volume/a/data", DATA, 0), ERROR_NONE);
-    ck_assert_int_eq(bind(keys_of(OTHER).legacy, OTHER, 0), ERROR_NONE);
+    ck_assert_int_eq(bind("volume/b/other", OTHER, 0), ERROR_NONE);
     ck_assert_int_eq(bind(model_binding_register(key, name), key, 0), ERROR_NONE);
     ck_assert(core_object(cluster.peers[0].core, DATA, &object));
     (void)snprintf(body, sizeof(body), "{\"namespace\":\"a\",\"name\":\"data\",\"uid\":\"%s\"}",
@@ -175,8 +155,6 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, keys_contain_the_namespace);
-    tcase_add_test(tcase, a_binding_from_an_earlier_build_stays_valid);
-    tcase_add_test(tcase, a_claim_whose_hash_collides_leaves_the_other_binding_alone);
     tcase_add_test(tcase, a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence);
     tcase_add_test(tcase, expired_leases_of_pods_and_of_deleted_namespaces_are_freed);
     suite_add_tcase(suite, tcase);

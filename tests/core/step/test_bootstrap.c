@@ -84,7 +84,6 @@ static const struct {
 } starts[] = {
     {.synchronized = true},
     {.joins = true},
-    /* Also covers the disk of an older build. */
     {.joins = true, .has_object = true, .synchronized = true},
     {.joins = true, .has_object = true, .has_mark = true},
     {.has_mark = true}, /* Starting without --join does not make it a founder. */

@@ -353,26 +353,6 @@ START_TEST(large_objects_are_coordinated_too)
 }
 END_TEST
 
-START_TEST(nothing_is_coordinated_while_a_member_is_older)
-{
-    struct buf payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = {(const uint8_t *)"old", 3},
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 10};
-    wire_put_member(&payload, &old);
-    cluster_step(&c, a,
-                 &(struct event){.kind = EVENT_DATAGRAM,
-                                 .node = old.node,
-                                 .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                 .payload = {payload.data, payload.size_bytes}});
-    buf_fini(&payload);
-    isolate(a, true);
-    ck_assert_int_eq(await(swap(a, "{}"), 5), ERROR_NONE);
-}
-END_TEST
-
 START_TEST(a_key_that_cannot_be_sent_is_rejected)
 {
     struct core_request request = {
@@ -417,7 +397,6 @@ int main(void)
     tcase_add_test(tcase, both_sides_of_a_partition_accept_writes);
     tcase_add_test(tcase, a_third_node_relays_around_a_broken_link);
     tcase_add_test(tcase, large_objects_are_coordinated_too);
-    tcase_add_test(tcase, nothing_is_coordinated_while_a_member_is_older);
     tcase_add_test(tcase, a_key_that_cannot_be_sent_is_rejected);
     tcase_add_test(tcase, waiting_writes_are_limited);
     suite_add_tcase(suite, tcase);

@@ -722,68 +722,17 @@ START_TEST(objects_that_arrive_before_their_namespace_are_kept)
 }
 END_TEST
 
-static void expect_no_new_fields(const struct effects *effects)
-{
-    struct wire_object object;
-    struct wire_arena arena;
-    wire_arena_init(&arena, 1);
-    for (size_t i = 0; i < effects->count; i++) {
-        const struct effect *effect = &effects->items[i];
-        if (effect->kind != EFFECT_PERSIST || effect->table != EFFECT_TABLE_OBJECT)
-            continue;
-        ck_assert_int_eq(wire_object_decode(effect->payload, &arena, &object), WIRE_OK);
-        ck_assert_int_eq(object.scope, WIRE_TOMBSTONE_SCOPE_NAME);
-        ck_assert_uint_eq(object.namespace_uid.size_bytes, 0);
-    }
-    wire_arena_fini(&arena);
-}
-
-static void add_older_member(void)
-{
-    struct buf payload = BUF_INIT;
-    const struct wire_member old = {.node = 0x77,
-                                    .generation = 1,
-                                    .name = bytes_of_string("old"),
-                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                    .schema = 10};
-    wire_put_member(&payload, &old);
-    cluster_step(&c, 0,
-                 &(struct event){.kind = EVENT_DATAGRAM,
-                                 .node = old.node,
-                                 .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
-                                 .payload = {payload.data, payload.size_bytes}});
-    buf_fini(&payload);
-}
-
-/* An older agent would discard objects that the others keep. */
-START_TEST(nothing_is_scoped_while_a_member_is_older)
-{
-    add_older_member();
-    c.step_begins = do_nothing;
-    c.step_ended = expect_no_new_fields;
-    put(0, NAMESPACE, NAMESPACE_BODY);
-    put(0, CONFIG, RELEASED);
-    cluster_run(&c, 1000);
-    delete (0, NAMESPACE);
-    cluster_run(&c, 10000);
-    ck_assert(!cluster_has(&c, 0, CONFIG));
-}
-END_TEST
-
-/* The previous release left the object in place, and it may have been in use ever since. In the
- * second round the deletion orphans, so a plain one must not take its place. */
-START_TEST(a_lost_mark_stays_lost_if_it_predates_the_upgrade_or_orphans)
+/* The deletion orphans, so a plain one must not take its place. */
+START_TEST(a_lost_mark_stays_lost_if_it_orphans)
 {
     put(0, NAMESPACE, NAMESPACE_BODY);
     put(0, PVC, HELD(FIRST));
     isolate(2, true);
-    if (_i == 0)
-        add_older_member();
     cluster_step(
         &c, 0,
         &(struct event){
             .kind = EVENT_REQUEST,
-            .request = {.id = ++c.requests, .verb = CORE_DELETE, .key = PVC, .orphans = _i == 1}});
+            .request = {.id = ++c.requests, .verb = CORE_DELETE, .key = PVC, .orphans = true}});
     cluster_run(&c, 1000);
     put(2, PVC, HELD(FIRST "," SECOND));
     heal(2);
@@ -1195,8 +1144,7 @@ int main(void)
     tcase_add_loop_test(tcase, objects_that_arrive_before_their_namespace_are_kept, 0, 2);
     tcase_add_loop_test(tcase, a_deletion_covers_the_concurrent_creations_that_its_writer_knows, 0,
                         2);
-    tcase_add_test(tcase, nothing_is_scoped_while_a_member_is_older);
-    tcase_add_loop_test(tcase, a_lost_mark_stays_lost_if_it_predates_the_upgrade_or_orphans, 0, 2);
+    tcase_add_test(tcase, a_lost_mark_stays_lost_if_it_orphans);
     tcase_add_test(tcase, an_expired_job_is_not_replaced_by_its_duplicate);
     tcase_add_test(tcase, the_revisions_of_a_discarded_duplicate_are_collected);
     tcase_add_test(tcase, a_discarded_duplicate_releases_no_volume);

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "cluster.h"
+#include "shoal/features.h"
 #include "shoal/problems.h"
 
 static struct cluster cluster;
@@ -81,6 +83,41 @@ START_TEST(members_announce_their_schema)
 }
 END_TEST
 
+static void announce_schema(uint16_t schema, uint32_t incarnation, enum wire_member_status status)
+{
+    struct buf payload = BUF_INIT;
+    const struct wire_member member = {
+        .node = 0x77,
+        .generation = 1,
+        .incarnation = incarnation,
+        .status = status,
+        .name = bytes_of_string("other"),
+        .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+        .schema = schema};
+    wire_put_member(&payload, &member);
+    cluster_step(&cluster, 0,
+                 &(struct event){.kind = EVENT_DATAGRAM,
+                                 .node = member.node,
+                                 .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                                 .payload = {payload.data, payload.size_bytes}});
+    buf_fini(&payload);
+}
+
+START_TEST(a_feature_is_off_until_an_older_member_is_upgraded_or_leaves)
+{
+    const struct core *core = cluster.peers[0].core;
+    announce_schema(CORE_SCHEMA - 1, 0, WIRE_MEMBER_STATUS_ALIVE);
+    ck_assert(!core_all_support(core, CORE_SCHEMA));
+    ck_assert(core_all_support(core, CORE_SCHEMA - 1));
+    if (_i == 0)
+        announce_schema(CORE_SCHEMA + 1, 1, WIRE_MEMBER_STATUS_ALIVE);
+    else
+        announce_schema(CORE_SCHEMA - 1, 1, WIRE_MEMBER_STATUS_LEFT);
+    ck_assert(core_all_support(core, CORE_SCHEMA));
+    ck_assert(!core_all_support(core, CORE_SCHEMA + 1));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/problems");
@@ -89,6 +126,7 @@ int main(void)
     tcase_add_test(tcase, a_problem_spreads_changes_and_clears);
     tcase_add_test(tcase, errors_are_published_when_there_are_too_many_problems);
     tcase_add_test(tcase, members_announce_their_schema);
+    tcase_add_loop_test(tcase, a_feature_is_off_until_an_older_member_is_upgraded_or_leaves, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "cluster.h"
-#include "shoal/features.h"
 
 #define KEY        "configmaps/default/a"
 #define BODY_BYTES 900
@@ -79,21 +78,6 @@ START_TEST(members_request_a_batch_that_no_relay_received)
         cluster_cut(&c, 0, i, true);
     expect_write_everywhere(70);
     ck_assert_uint_eq(copies_per_member(), 1);
-}
-END_TEST
-
-START_TEST(records_are_gossiped_while_a_member_is_older)
-{
-    struct buf payload = BUF_INIT;
-    struct core_member member;
-    ck_assert(core_member(c.peers[0].core, c.peers[1].node, &member));
-    struct wire_member old = *member.record;
-    old.incarnation++;
-    old.schema = CORE_FEATURE_BATCHES - 1;
-    wire_put_member(&payload, &old);
-    receive(&payload);
-    expect_write_everywhere(150);
-    ck_assert_uint_ge(copies_per_member(), 10);
 }
 END_TEST
 
@@ -178,7 +162,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, begin, end);
     tcase_add_test(tcase, a_write_reaches_every_member_once_in_two_hops);
     tcase_add_test(tcase, members_request_a_batch_that_no_relay_received);
-    tcase_add_test(tcase, records_are_gossiped_while_a_member_is_older);
     tcase_add_test(tcase, a_batch_holds_only_records);
     tcase_add_test(tcase, a_batch_of_an_unknown_generation_stays_missing);
     tcase_add_test(tcase, anti_entropy_backs_off_only_while_batches_are_late);

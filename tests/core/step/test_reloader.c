@@ -99,7 +99,6 @@ static void teardown(void)
     cluster_fini(&c);
 }
 
-/* Earlier releases write the same annotation from the same node, so both can share a cluster. */
 START_TEST(the_node_that_accepts_a_change_restarts_the_pods_once)
 {
     const char *key = _i < PEERS ? SETTINGS : SECRET;

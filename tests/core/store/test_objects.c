@@ -190,7 +190,7 @@ START_TEST(inconsistent_records_are_rejected)
 }
 END_TEST
 
-START_TEST(clocks_ahead_are_reported_then_rejected)
+START_TEST(clocks_ahead_are_reported_and_implausible_ones_rejected)
 {
     struct store *store = make_store(1);
     struct store_change change;
@@ -201,21 +201,19 @@ START_TEST(clocks_ahead_are_reported_then_rejected)
     ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
                      STORE_REPLACED);
     ck_assert_uint_eq(change.ahead_ms, 600);
-    object = make_object(KEY, 26 * HOUR_MS, 2, 1100, 1, "{}");
+    object = make_object(KEY, 1200, 2, 1100, 1, "{}");
+    object.version.hlc = hlc_from_wall_ms(HLC_WALL_PLAUSIBLE_MAX_MS + 1);
     ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
                      STORE_AHEAD);
     ck_assert_uint_eq(store_object(store, KEY)->version.hlc, hlc_at(1100));
     /* The local disk is trusted, because the clock may have been set back while the node was
      * off. */
+    object = make_object(KEY, 26 * HOUR_MS, 2, 1100, 1, "{}");
     ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_DISK, &change),
                      STORE_REPLACED);
     ck_assert_uint_eq(store_hlc(store), hlc_at(26 * HOUR_MS + 2)); /* Generation 1. */
-    /* A write on top of it would never reach nodes that run an older release. */
     struct error error = ERROR_INIT;
     const struct store_request request = {.verb = STORE_DELETE, .key = KEY};
-    ck_assert_int_eq(store_write(store, at_ms(0), &request, &change, &error), -1);
-    ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
-    store_set_clock(store, (struct store_clock){.accepts_future = true});
     object = make_object(KEY, 9000 * HOUR_MS, 2, 26 * HOUR_MS, 1, "{}");
     ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
                      STORE_REPLACED);
@@ -521,7 +519,7 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, merge_rules, 0, sizeof(scenarios) / sizeof(scenarios[0]));
     tcase_add_test(tcase, inconsistent_records_are_rejected);
-    tcase_add_test(tcase, clocks_ahead_are_reported_then_rejected);
+    tcase_add_test(tcase, clocks_ahead_are_reported_and_implausible_ones_rejected);
     tcase_add_test(tcase, history_is_bounded_and_newest_first);
     tcase_add_test(tcase, history_is_bounded_in_bytes);
     tcase_add_test(tcase, conflict_losers_are_kept_and_reported);

@@ -201,7 +201,7 @@ START_TEST(a_genuine_hello_with_a_small_order_point)
 {
     struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
                                               .identity = &pair.identities[1]};
-    uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES] = {1, 1, 0, SEAL_PURPOSE_GOSSIP};
+    uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES] = {SEAL_HANDSHAKE_VERSION, 1, 0, SEAL_PURPOSE_GOSSIP};
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     size_t used_bytes = 0;
     size_t out_bytes = 0;

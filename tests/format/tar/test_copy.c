@@ -162,7 +162,7 @@ static void add(struct tar_writer *writer, enum tar_type type, const char *path,
                      0);
 }
 
-/* Version 0.1.0 rejects a directory whose name ends with a slash. */
+/* The reader rejects a directory whose name ends with a slash. */
 START_TEST(directory_names_have_no_slash)
 {
     struct error error = ERROR_INIT;

@@ -173,7 +173,7 @@ START_TEST(a_newer_or_missing_format)
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
     ck_assert_msg(
-        strstr(fixture_error.message, "newer Shoal (format 3, this version supports 2)") != NULL,
+        strstr(fixture_error.message, "newer Shoal (format 4, this version supports 3)") != NULL,
         "%s", fixture_error.message);
     set_format((const uint8_t[]){0, 0, 0, 0}, 4);
     must_be_corrupt("format 0");

@@ -1,4 +1,4 @@
-/* Tests restoring from backups, and migration from the previous format. */
+/* Tests restoring from backups, and that an earlier format is refused. */
 #include <fcntl.h>
 #include <lmdb.h>
 
@@ -106,11 +106,12 @@ static MDB_env *open_raw(const char *path, MDB_txn **ret_txn, MDB_dbi *ret_root)
     return env;
 }
 
-static void make_format_1(const char *path)
+/* Also drops a table, which must not be mistaken for damage. */
+static void set_format(const char *path, int number)
 {
     MDB_txn *txn = NULL;
     MDB_dbi root, registers;
-    uint8_t format[] = {0, 0, 0, 1};
+    uint8_t format[] = {0, 0, 0, (uint8_t)number};
     char name[] = "shoal.format";
     MDB_val key = {sizeof(name) - 1, name}, value = {sizeof(format), format};
     MDB_env *env = open_raw(path, &txn, &root);
@@ -135,33 +136,29 @@ static uint8_t format_of(const char *path)
     return format;
 }
 
-static void check_migrated(void)
+static void check_refusal(void)
 {
-    struct disk *disk = fixture_open();
-    commit_one(disk, DISK_REGISTERS, "r", "1");
-    ck_assert(has(disk, DISK_REGISTERS, "r", "1"));
-    ck_assert(has(disk, DISK_ASSIGNMENTS, "c", "1"));
-    disk_close(disk);
-    ck_assert_uint_eq(format_of(fixture_path("state.mdb")), DISK_FORMAT);
+    ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "before 0.2.0"));
 }
 
-/* Fails if migrate() is not called or does not write the format. */
-START_TEST(format_1_is_migrated)
+START_TEST(a_state_in_an_earlier_format_is_refused_and_kept)
 {
     make_backup();
-    make_format_1(fixture_path("state.mdb"));
-    check_migrated();
-    check_migrated(); /* The migrated file opens normally. */
+    set_format(fixture_path("state.mdb"), _i);
+    ck_assert_ptr_null(fixture_try_open(0));
+    check_refusal();
+    ck_assert_int_eq(format_of(fixture_path("state.mdb")), _i);
 }
 END_TEST
 
-START_TEST(a_backup_of_format_1_is_migrated)
+START_TEST(a_backup_in_an_earlier_format_is_refused)
 {
     make_backup();
-    make_format_1(fixture_path("backup"));
-    ck_assert_int_eq(restore(true, 0, NULL), 0);
-    check_migrated();
-    ck_assert_uint_eq(format_of(fixture_path("backup")), 1); /* The backup itself is unchanged. */
+    set_format(fixture_path("backup"), _i);
+    ck_assert_int_eq(restore(true, 0, NULL), -1);
+    check_refusal();
+    ck_assert_int_eq(format_of(fixture_path("state.mdb")), DISK_FORMAT);
 }
 END_TEST
 
@@ -171,7 +168,7 @@ int main(void)
     tcase_add_test(cases, a_state_is_replaced_only_by_force_and_kept);
     tcase_add_test(cases, restore_omits_tables_and_applies_changes);
     tcase_add_test(cases, a_damaged_backup_changes_nothing);
-    tcase_add_test(cases, format_1_is_migrated);
-    tcase_add_test(cases, a_backup_of_format_1_is_migrated);
+    tcase_add_loop_test(cases, a_state_in_an_earlier_format_is_refused_and_kept, 1, DISK_FORMAT);
+    tcase_add_loop_test(cases, a_backup_in_an_earlier_format_is_refused, 1, DISK_FORMAT);
     return fixture_run(cases, "node/disk/restore");
 }

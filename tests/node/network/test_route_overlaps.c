@@ -71,17 +71,6 @@ START_TEST(a_host_route_is_never_replaced)
 }
 END_TEST
 
-START_TEST(a_route_of_an_older_version_does_not_hide_the_new_one)
-{
-    enter_node();
-    podnet_close(start());
-    change_route("add", PEER_SUBNET " via 10.77.0.99 protocol 83 src 10.200.1.1");
-    struct podnet *podnet = start();
-    run("ip route get 10.200.2.5 | grep -q 'via 10.77.0.12 '");
-    podnet_close(podnet);
-}
-END_TEST
-
 static const struct {
     const char *route, *text;
 } overlaps[] = {
@@ -149,7 +138,6 @@ int main(void)
     TCase *tcase = tcase_create("route_overlaps");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_host_route_is_never_replaced, 0, 6);
-    tcase_add_test(tcase, a_route_of_an_older_version_does_not_hide_the_new_one);
     tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_exists, 0,
                         (int)(sizeof(overlaps) / sizeof(overlaps[0])));
     tcase_add_loop_test(tcase, pod_subnets_avoid_host_routes, 0,

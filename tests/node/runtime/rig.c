@@ -256,7 +256,7 @@ bool rig_has_processes(struct rig *rig)
     for (size_t i = 0; i < sizeof(hierarchies) / sizeof(hierarchies[0]); i++) {
         char path[512];
         snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/%s", hierarchies[i], rig->cgroup_parent);
-        count += count_processes(path, "keeper");
+        count += count_processes(path, "shim");
     }
     return count > 0;
 }
@@ -298,7 +298,7 @@ static void check_shim_log(struct rig *rig)
     char path[512];
     struct buf text = BUF_INIT;
     struct error error;
-    snprintf(path, sizeof(path), "%s/keeper/keeper.log", rig->run_dir);
+    snprintf(path, sizeof(path), "%s/shim/shim.log", rig->run_dir);
     /* If no pod was started, there was no shim. */
     if (file_read(AT_FDCWD, path, O_NONBLOCK, 1 << 20, &text, &error) < 0)
         ck_assert_int_eq(error.errnum, ENOENT);
@@ -535,13 +535,12 @@ pid_t rig_shim_pid(struct rig *rig)
 {
     char path[512];
     char line[64] = "";
-    snprintf(path, sizeof(path), "/sys/fs/cgroup/unified/%s/keeper/cgroup.procs",
-             rig->cgroup_parent);
+    snprintf(path, sizeof(path), "/sys/fs/cgroup/unified/%s/shim/cgroup.procs", rig->cgroup_parent);
     if (access(path, F_OK) < 0)
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/keeper/cgroup.procs",
+        snprintf(path, sizeof(path), "/sys/fs/cgroup/pids/%s/shim/cgroup.procs",
                  rig->cgroup_parent);
     if (access(path, F_OK) < 0)
-        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/keeper/cgroup.procs", rig->cgroup_parent);
+        snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/shim/cgroup.procs", rig->cgroup_parent);
     ck_assert_int_gt(file_read_string(AT_FDCWD, path, line, sizeof(line)), 0);
     return (pid_t)strtol(line, NULL, 10);
 }

@@ -1,4 +1,4 @@
-/* Tests the generated codecs, above all their compatibility with version 0.1.0. */
+/* Tests the generated codecs, above all their compatibility with recorded bytes. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static struct bytes load_vector(const char *type, int variant)
     return bytes_of(&old);
 }
 
-/* Writes a value as text. Sorts keys and omits empty arrays and maps, because version 0.1.0 ignores
+/* Writes a value as text. Sorts keys and omits empty arrays and maps, because a decoder ignores
  * the order and treats those as absent. */
 static void describe(const msgpack_object *value, struct buf *out)
 {
@@ -97,7 +97,7 @@ static void expect_same(const char *type, const char *step)
     buf_clear(&encoded);
 }
 
-/* Checks that we write what 0.1.0 wrote, and that reading what it wrote loses nothing. */
+/* Checks that we write what was recorded, and that reading it loses nothing. */
 #define EXPECT_COMPATIBLE(type, sample)                                                            \
     do {                                                                                           \
         struct type decoded;                                                                       \

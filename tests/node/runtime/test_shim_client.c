@@ -49,9 +49,9 @@ static void setup(void)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     snprintf(dir, sizeof(dir), "/tmp/shoal-test-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
-    snprintf(address.sun_path, sizeof(address.sun_path), "%s/keeper", dir);
+    snprintf(address.sun_path, sizeof(address.sun_path), "%s/shim", dir);
     ck_assert_int_eq(mkdir(address.sun_path, 0700), 0);
-    snprintf(address.sun_path, sizeof(address.sun_path), "%s/keeper/socket", dir);
+    snprintf(address.sun_path, sizeof(address.sun_path), "%s/shim/socket", dir);
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
     ck_assert_int_eq(listen(listener, 1), 0);

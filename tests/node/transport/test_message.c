@@ -229,7 +229,7 @@ static int half_connect(const struct address *from, const struct address *to)
     ck_assert_int_eq(bind(fd, (struct sockaddr *)&name, sizeof(name)), 0);
     name = raw_name(to);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&name, sizeof(name)), 0);
-    ck_assert_int_eq(write(fd, "\x01", 1), 1);
+    ck_assert_int_eq(write(fd, "\x02", 1), 1);
     return fd;
 }
 
@@ -301,9 +301,10 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
     } cases[] = {
         {"GET / HTTP/1.1\r\n\r\n", 18, SEAL_BAD_VERSION},
         {"\x16\x03\x01", 3, SEAL_BAD_VERSION},
-        {"\x01\x09zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60,
+        {"\x01\x01", 2, SEAL_BAD_VERSION}, /* A build before 0.2.0. */
+        {"\x02\x09zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60,
          SEAL_UNKNOWN_KEY},
-        {"\x01\x01zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60, SEAL_FORGED},
+        {"\x02\x01zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz", 60, SEAL_FORGED},
     };
     open_both(NULL);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -158,7 +158,7 @@ START_TEST(nothing_is_deleted_without_a_proof)
 }
 END_TEST
 
-/* Earlier versions moved the data alone, and left the manifest. */
+/* A crash can leave an entry without its proof. */
 START_TEST(trash_without_a_proof_never_expires_and_is_rescued)
 {
     struct error error = ERROR_INIT;

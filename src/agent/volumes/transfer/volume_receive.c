@@ -7,7 +7,6 @@
 #include "fetch.h"
 #include "jobs.h"
 #include "model/validation/canonical.h"
-#include "shoal/features.h"
 #include "volume/import.h"
 #include "volumes/pvc.h"
 #include "volumes/volumes_internal.h"
@@ -19,7 +18,6 @@
 struct volume_receiver {
     struct fetch fetch;
     bool is_early;
-    bool has_deltas; /* All nodes support them. */
     uint64_t digest;
     struct error error;
     void (*done)(void *user, uint64_t digest, const struct error *error); /* NULL if canceled. */
@@ -108,7 +106,6 @@ static void copy_whole(struct volume_receiver *copy)
     struct error ignored = ERROR_INIT;
     struct bytes end;
     size_t about_bytes = 0;
-    peer_target_query(&target, "format", "1");
     int result = fetch_request(fetch, &target, true, &copy->error);
     peer_target_fini(&target);
     if (result < 0)
@@ -131,8 +128,7 @@ static void run_last(void *context)
 {
     struct volume_receiver *copy = context;
     volume_forget_received(copy->fetch.agent->options->data_dir); /* After a killed agent. */
-    if (copy->has_deltas &&
-        (copy_last_delta(copy) == 0 || !is_only_for_deltas(&copy->fetch, &copy->error)))
+    if (copy_last_delta(copy) == 0 || !is_only_for_deltas(&copy->fetch, &copy->error))
         return;
     copy->error = ERROR_INIT;
     copy_whole(copy);
@@ -151,13 +147,11 @@ static void on_ended(void *context)
 }
 
 /* Streams share a staging directory, so only one move at a time may be in its last phase. */
-static int check(const struct agent *agent, const struct api_volume_copy *wanted, bool has_deltas,
+static int check(const struct agent *agent, const struct api_volume_copy *wanted,
                  struct error *error)
 {
     const struct volumes *volumes = agent->volumes;
     bool is_busy = volumes->copying || (volumes->reviewing && !volumes->cleaned);
-    if (wanted->is_early && !has_deltas)
-        return error_set(error, ERROR_UNSUPPORTED, "a node runs an older version of Shoal");
     if (agent->closing || (is_busy && !wanted->is_early))
         return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
                          volumes->copying ? "is receiving another volume" : "has just started");
@@ -172,12 +166,10 @@ int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
                          void *user, void **ret_copy, struct error *error)
 {
     struct agent *agent = context;
-    bool has_deltas = core_all_support(agent->core, CORE_FEATURE_VOLUME_REPLICAS);
-    if (check(agent, wanted, has_deltas, error) < 0)
+    if (check(agent, wanted, error) < 0)
         return -1;
     struct volume_receiver *copy = MEM_NEW(struct volume_receiver);
-    *copy = (struct volume_receiver){
-        .is_early = wanted->is_early, .has_deltas = has_deltas, .done = done, .user = user};
+    *copy = (struct volume_receiver){.is_early = wanted->is_early, .done = done, .user = user};
     fetch_init(&copy->fetch, agent, wanted->pvc, wanted->binding);
     if (!jobs_start(agent->jobs, wanted->is_early ? run_early : run_last, on_ended, copy)) {
         mem_free(copy);

@@ -18,8 +18,6 @@
 #include "owner_index.h"
 #include "scheduling/scheduling.h"
 
-/* Interval for retrying an adoption that waits for all nodes to be upgraded. */
-#define UPGRADE_POLL_MS 60000
 /* Delay before a pass resumes after it has used up its budget. */
 #define PAUSE_MS 20
 
@@ -57,7 +55,6 @@ struct pass {
     const struct object_writer *writer;
     struct model_key key; /* The object being reconciled. */
     uint8_t uid[16];
-    bool waits; /* An adoption waits for an upgrade. */
 };
 
 static bool may_adopt(const struct pass *pass, const struct store_object *child)
@@ -87,10 +84,6 @@ static void consider(struct pass *pass, const char *parent_key, const char *chil
         model_deletion_of(parent->body).marked || model_deletion_of(child->body).marked ||
         model_is_revision(parent_key, parent->body))
         return;
-    if (!pass->view->cluster->stores_pods) {
-        pass->waits = true;
-        return;
-    }
     struct buf body = BUF_INIT;
     if (is_owned)
         model_remove_owner(child->body, parent->uid, &body);
@@ -162,7 +155,7 @@ static void remove_surplus(const struct pass *pass, const struct model_kind_info
     const struct object_view *view = pass->view;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct keys owned = {.items = NULL};
-    if (view->workload == NULL || !view->workload->adopted.any || !view->cluster->stores_pods)
+    if (view->workload == NULL || !view->workload->adopted.any)
         return;
     object_each_owned(pass->writer, keys_add, &owned);
     if (adopted->standalone)
@@ -218,7 +211,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
             consider_all(&pass, model_kind_info((enum model_kind)other), true);
     if (object_writer_is_spent(writer))
         return view->now.boot_ms + PAUSE_MS;
-    return pass.waits ? view->now.boot_ms + UPGRADE_POLL_MS : BOOT_MS_NEVER;
+    return BOOT_MS_NEVER;
 }
 
 const struct object_controller object_controller_adoption = {.concerns = concerns,

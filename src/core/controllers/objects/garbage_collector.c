@@ -123,8 +123,8 @@ static bool store_pod_owner(const struct object_view *view, const struct object_
         assignment != NULL ? workload_find(view->control, assignment->slot.workload_uid) : NULL;
     struct model_key key, workload_key;
     struct buf body = BUF_INIT;
-    bool found = view->cluster->stores_pods && workload != NULL &&
-                 workload->controller != &controller_pod && model_key_parse(owner->key, &key) &&
+    bool found = workload != NULL && workload->controller != &controller_pod &&
+                 model_key_parse(owner->key, &key) &&
                  model_key_parse(workload->key, &workload_key) &&
                  strcmp(key.namespace_name, workload_key.namespace_name) == 0 &&
                  bytes_equal_string(assignment->pod_name, key.name) &&

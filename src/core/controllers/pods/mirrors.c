@@ -199,7 +199,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
         follow_object(ctx, pod, key, object);
     else if (store_is_deleted(store, key, pod->uid))
         pod_disrupt(ctx, pod, "the pod was deleted");
-    else if (pod->workload->orphans && ctx->view->stores_pods)
+    else if (pod->workload->orphans)
         orphan_unstored(ctx, pod, key);
     else if (object == NULL && pod->needs_object)
         store_admitted(ctx, pod, key, NULL);

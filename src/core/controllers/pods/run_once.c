@@ -98,16 +98,13 @@ bool once_may_start(const struct reconcile_context *ctx, struct control_workload
         return true;
     struct permit permit = permit_read(ctx->view->store, workload);
     bool is_ours = permit.holder == ctx->control->config.node;
-    /* An older agent may have created the Pod. Such agents never hand over a permit, so none is
-     * required. */
-    bool needs_none = !permit.is_recorded && !is_ours && ctx->view->has_old_members;
     if (is_ours && permit.is_recorded && permit.next == 0 && !permit.is_used)
         use_permit(ctx, pod, &permit);
-    else if (!needs_none && member_of(ctx->view, permit.holder) == NULL)
+    else if (member_of(ctx->view, permit.holder) == NULL)
         explain_wait(ctx, pod, permit.holder);
     permit_fini(&permit);
     requeue_after(ctx, workload, RETRY_MS);
-    return needs_none;
+    return false;
 }
 
 /* ---- The holder of the permit */
@@ -133,11 +130,6 @@ static bool note_contender(void *context, const struct store_assignment_brief *a
     return true;
 }
 
-static bool takes_permits(const struct control_member *member)
-{
-    return member != NULL && member->record->schema >= CONTROL_SCHEMA_PERMITS;
-}
-
 /* Returns the node that should get the unused permit, or 0 to keep it. */
 static uint64_t choose_next(const struct reconcile_context *ctx,
                             const struct contenders *contenders)
@@ -146,11 +138,10 @@ static uint64_t choose_next(const struct reconcile_context *ctx,
     const struct control_member *self = member_of(view, contenders->self);
     uint64_t node = contenders->waiting.node;
     if (contenders->waiting.present)
-        return node != contenders->self && takes_permits(member_of(view, node)) ? node : 0;
+        return node != contenders->self && member_of(view, node) != NULL ? node : 0;
     bool is_drained = self != NULL && place_has_no_execute_taint(self->record);
     for (size_t i = 0; i < view->members_count && is_drained; i++)
-        if (!place_has_no_execute_taint(view->members[i].record) &&
-            takes_permits(&view->members[i]))
+        if (!place_has_no_execute_taint(view->members[i].record))
             return view->members[i].node;
     return 0;
 }
@@ -228,7 +219,7 @@ static void reconcile_as_holder(const struct reconcile_context *ctx,
     }
 }
 
-/* Records a pod that started without a permit, because some agent runs an older version. */
+/* Records a local pod that runs although the permit does not show it as used. */
 static void adopt(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct pod_info *started, struct permit *permit)
 {
@@ -264,10 +255,8 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
                          const struct pod_info *started, const struct permit *permit)
 {
     const struct control_view *view = ctx->view;
-    /* Older agents start pods without a permit; treat such a pod's node as the holder. */
+    /* If the permit does not show a started pod, treat that pod's node as the holder. */
     uint64_t holder = started->present && !permit->is_used ? started->node : permit->holder;
-    if (!permit->is_recorded && view->has_old_members)
-        return;
     const struct control_node node = unreachable_find_node(view, holder);
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     bool is_removed = node.presence == CONTROL_NODE_REMOVED;
@@ -295,8 +284,8 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
                  uint64_t node)
 {
     struct permit permit = permit_read(view->store, workload);
-    bool awaits = (permit.holder == node || (!permit.is_recorded && !view->has_old_members)) &&
-                  permit.status == NULL && !has_verdict(view->store, workload);
+    bool awaits = (permit.holder == node || !permit.is_recorded) && permit.status == NULL &&
+                  !has_verdict(view->store, workload);
     permit_fini(&permit);
     return awaits;
 }
@@ -334,8 +323,7 @@ bool once_reconcile(const struct reconcile_context *ctx, struct control_workload
     bool is_ours = permit.holder == contenders.self;
     store_each_assignment_brief_of(store, workload->uid, note_contender, &contenders);
     const struct pod_info *started = &contenders.started;
-    bool adopts = started->present && !permit.is_used &&
-                  (started->node == contenders.self || (is_ours && ctx->view->has_old_members));
+    bool adopts = started->present && !permit.is_used && started->node == contenders.self;
     if (!is_given_up && adopts)
         adopt(ctx, workload, started, &permit);
     else if (!is_given_up && is_ours)

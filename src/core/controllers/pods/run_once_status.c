@@ -82,7 +82,7 @@ void once_fail_lost(struct wire_assignment *assignment)
 
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit)
 {
-    return view->may_heal && (permit->is_recorded || !view->has_old_members) &&
+    return view->may_heal &&
            unreachable_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
 }
 

@@ -215,7 +215,7 @@ bool control_delete_waiting_pod(struct control *control, const struct control_vi
     assignment.node = control->config.node;
     /* A tombstone needs an object. If the second write fails, this node deletes the mirror later.
      */
-    bool deleted = view->stores_pods && control_pod_mirror(control, view, &assignment, &body) &&
+    bool deleted = control_pod_mirror(control, view, &assignment, &body) &&
                    output->write_object(
                        output->context,
                        &(struct control_write){.key = key, .body = {body.data, body.size_bytes}}) &&

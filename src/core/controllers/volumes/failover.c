@@ -247,8 +247,7 @@ static bool advance_failover(const struct reconcile_context *ctx, struct tracked
         promote(ctx, volume);
         return true;
     }
-    if (!volume->exists || is_here || !volume->replica.exists || !view->may_heal ||
-        !view->replicates_volumes || view->leaving ||
+    if (!volume->exists || is_here || !volume->replica.exists || !view->may_heal || view->leaving ||
         member_of(view, ctx->control->config.node) == NULL)
         return false;
     /* After a partition, the voters' ages are high. Give the volume's node time to come back. */

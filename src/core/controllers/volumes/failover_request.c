@@ -142,8 +142,6 @@ static int check_request(const struct control *control, const struct control_vie
         else if (check_claim(control, volume, claim, node_is_off, error) < 0)
             return -1;
     }
-    if (!view->replicates_volumes)
-        return error_set(error, ERROR_CONFLICT, "failover needs all nodes to be upgraded first");
     return has_begun ? 0 : check_nodes(view, group, control->config.node, error);
 }
 

@@ -385,6 +385,6 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
         refresh(ctx, volume, queued_boot_ms);
     else if (may_refresh && replica->exists && ctx->view->may_heal)
         retire(ctx, volume);
-    if (volume->exists && ctx->view->replicates_volumes)
+    if (volume->exists)
         publish(ctx, volume, is_listed);
 }

@@ -287,7 +287,7 @@ void replica_nodes_reconcile(const struct reconcile_context *ctx, struct tracked
     const struct control_view *view = ctx->view;
     publish_idle_period(ctx, volume);
     if (!volume->exists || !volume->is_confirmed || !view->may_heal || view->is_minority ||
-        !view->replicates_volumes || view->now.boot_ms < volume->survey_boot_ms)
+        view->now.boot_ms < volume->survey_boot_ms)
         return;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     volume->survey_boot_ms = view->now.boot_ms + SURVEY_MS;

@@ -221,18 +221,11 @@ void clock_choose(struct core *core)
     const struct clock *clock = &core->clock;
     if (clock->samples_count == 0 || !choose_with_peers(core))
         choose_alone(core);
-    store_set_clock(core->store, (struct store_clock){.unverified = clock->unverified,
-                                                      .accepts_future = clock->accepts_future});
+    store_set_clock(core->store, (struct store_clock){.unverified = clock->unverified});
     report_skew(core);
     problems_set(core, "ClockNotSet", PROBLEM_ERROR,
                  clock->unverified || hlc_is_plausible(core->now.wall_ms)
                      ? NULL
                      : "the system clock is not set, so timestamps, schedules and certificates are "
                        "wrong. Set the clock, or enable NTP");
-    problems_set(core, "FutureVersions", PROBLEM_ERROR,
-                 clock->unverified || !store_is_too_far_ahead(core->store, core->now)
-                     ? NULL
-                     : "this node rejects writes: a wrong clock left versions from the future, "
-                       "which nodes with an older release do not accept. Upgrade all nodes, and "
-                       "ban those that will not return");
 }

@@ -54,7 +54,6 @@ void clocks_start(struct core *core)
         core->clock.trust = CLOCK_TRUST_ASSUMED;
     else
         core->clock.unverified = !core->alone_at_start;
-    core->clock.accepts_future = core_all_support(core, 10);
     doubt(core);
 }
 
@@ -96,8 +95,6 @@ void clocks_tick(struct core *core)
     struct clock *clock = &core->clock;
     bool is_due = is_in_doubt(clock) && (clock->poll_boot_ms <= core->now.boot_ms ||
                                          (clock->unverified && core->members_changed));
-    if (core->members_changed)
-        clock->accepts_future = core_all_support(core, 10);
     if (!is_due && !core->members_changed)
         return;
     drop_samples(core, is_in_doubt(clock) ? SAMPLE_FRESH_MS : SAMPLE_MS);
@@ -232,7 +229,6 @@ void core_clocks(const struct core *core, struct core_clocks *ret_clocks)
     ret_clocks->base_ms = clock->base_ms;
     ret_clocks->is_checked = clock->trust != CLOCK_TRUST_NONE &&
                              (clock->overridden || member_live_count(core->members) > 1);
-    ret_clocks->rejects_writes =
-        clock->unverified || store_is_too_far_ahead(core->store, core->now);
+    ret_clocks->rejects_writes = clock->unverified;
     ret_clocks->peers_count = (uint32_t)clock->samples_count;
 }

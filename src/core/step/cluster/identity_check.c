@@ -142,7 +142,6 @@ void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
     struct wire_identity_query query = {.node = check->config.node,
                                         .address.port = own->port != 0 ? own->port : 1};
     memcpy(query.address.ip, own->ip, sizeof(query.address.ip));
-    /* Agents before schema 10 respond only to the member query. */
     wire_put_member_query(&payload, &(struct wire_member_query){.node = query.node});
     wire_put_identity_query(&payload, &query);
     for (size_t i = 0; i < check->targets_count; i++) {

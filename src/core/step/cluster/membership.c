@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
-#include "shoal/features.h"
 #include "writes/commits.h"
 
 /* The size of a digest without buckets, which has two fields. */
@@ -142,13 +141,8 @@ void swim_refresh_candidates(struct core *core)
 {
     if (!core->candidates_stale && core->candidates_revision == member_revision(core->members))
         return;
-    const uint16_t schema = oldest_schema(core);
     core->candidates_stale = false;
     core->candidates_revision = member_revision(core->members);
-    core->has_old_members = schema < CONTROL_SCHEMA_PERMITS;
-    core->replicates_volumes = schema >= CORE_FEATURE_VOLUME_REPLICAS;
-    core->stores_pods = schema >= CORE_FEATURE_POD_OBJECTS;
-    core->relays_batches = schema >= CORE_FEATURE_BATCHES;
     list_candidates(core);
 }
 

@@ -3,9 +3,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "binding_registers.h"
 #include "core_internal.h"
+#include "model/object/binding_register.h"
 #include "model/object/owner.h"
 #include "shoal/leases.h"
 #include "shoal/volume_moves.h"
@@ -102,7 +105,6 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
         core->voter_candidates[i] = (struct register_member){
             .node = view.node,
             .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
-            .outdated = capacity_is_outdated(core, &view),
             .live = live,
             .stable = is_stable(core, &view),
             .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
@@ -211,8 +213,6 @@ static void reply(void *context, const struct register_result *result)
         leaving_roster_confirmed(core, result->outcome == REGISTER_DONE);
         return;
     }
-    if (bindings_take_response(core, result))
-        return;
     if ((result->id & OWN_REGISTER) != 0) {
         deliver_register_response(core, result);
         return;
@@ -262,8 +262,11 @@ static struct register_output output_of(struct core *core)
 static void submit(struct core *core, const struct register_request *request)
 {
     struct register_output output = output_of(core);
-    if (!bindings_submit(core, request, &output))
-        registers_submit(core->registers, core->now, request, &output);
+    struct register_request keyed = *request;
+    char key[MODEL_BINDING_KEY_CHARS_MAX + 1];
+    if (request->verb != REGISTER_LIST && model_binding_register_key(request->key, key))
+        keyed.key = bytes_of_string(key);
+    registers_submit(core->registers, core->now, &keyed, &output);
 }
 
 void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
@@ -350,7 +353,6 @@ void strong_timer(struct core *core)
     if (core->majority_check_boot_ms <= core->now.boot_ms)
         report_lost_majority(core);
     registers_timer(core->registers, core->now, &output);
-    bindings_continue(core, &output);
 }
 
 /* Timeout of the controllers' register requests. It is shorter than a client's, so that a lost
@@ -406,7 +408,7 @@ void strong_request(struct core *core, const struct core_request *request)
     };
     const struct core_register_request *strong = request->strong;
     struct register_output output = output_of(core);
-    ASSERT(strong != NULL && request->id < BINDINGS_LOOKUP);
+    ASSERT(strong != NULL && request->id < OWN_LEASE);
     if (strong->verb == CORE_ROSTER_RESET) {
         registers_reset(core->registers, core->now, &output);
         reply(core,

@@ -221,8 +221,8 @@ void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id)
 
 /* ---- Finding members whose keys differ */
 
-/* Returns true if the member's keys differ from `summary`. Ignores `other_keys` for older agents,
- * which do not have such keys. */
+/* Returns true if the member's keys differ from `summary`. Ignores `other_keys` if the member has
+ * not persisted any. */
 static bool differs(const struct summary *summary, const struct wire_member *record)
 {
     if (record->other_keys != 0 && record->other_keys != summary->other_keys)

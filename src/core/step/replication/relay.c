@@ -14,12 +14,9 @@
 
 _Static_assert(GOSSIP_SMALL_BYTES_MAX == WIRE_BATCH_RECORDS_BYTES_MAX, "small updates must fit");
 
-bool relay_is_enabled(struct core *core)
+bool relay_is_enabled(const struct core *core)
 {
-    if (member_live_count(core->members) < MEMBERS_MIN)
-        return false;
-    swim_refresh_candidates(core);
-    return core->relays_batches;
+    return member_live_count(core->members) >= MEMBERS_MIN;
 }
 
 static void send_batch(struct core *core, uint64_t node, const struct wire_batch *batch)

@@ -10,17 +10,11 @@ struct capacity {
     size_t objects_max;     /* The lowest limit of any node; 0 if not computed yet. */
     uint64_t smallest_node; /* The node with the lowest limit. */
     bool exceeded;          /* Whether the limit was exceeded at the last report. */
-    bool mixed;             /* Some node's agent predates CAPACITY_SCHEMA. */
-    bool oversized;         /* Some object is too large for outdated nodes. */
-    boot_ms_t size_due_boot_ms;
-    boot_ms_t upgraded_boot_ms; /* When `mixed` last became false; 0 if never. */
 };
 
 size_t capacity_own_objects_max(const struct core_config *config);
 /* Updates the capacity state after each core step. O(1), or O(members) if membership has
  * changed. */
 void capacity_tick(struct core *core);
-/* Returns true if the member still belongs to the cluster and its agent predates schema 10. */
-bool capacity_is_outdated(const struct core *core, const struct member_view *view);
 
 #endif

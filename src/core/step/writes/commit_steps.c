@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/conflict.h"
 #include "commits.h"
-#include "shoal/features.h"
 
 /* How long a fetch waits for the previous coordinator to learn of the new one. Nodes that cannot
  * reach each other may never agree. */
@@ -324,9 +323,7 @@ static void follow_members(struct core *core, struct commit *commit)
     bool same_list = memcmp(before.nodes, commit->list.nodes, sizeof(before.nodes)) == 0;
     if (commit->phase == COMMIT_PROPOSING && !same_coordinator)
         commit->lost_coordinator = true;
-    if (!core_all_support(core, CORE_FEATURE_COMMITS))
-        commit_decide_locally(core, commit);
-    else if (commit->phase == COMMIT_REPLICATING && !same_list)
+    if (commit->phase == COMMIT_REPLICATING && !same_list)
         begin_round(core, commit, COMMIT_REPLICATING, FIRST_TWO);
     else if ((commit->phase == COMMIT_FETCHING && (!same_list || was_absent)) ||
              (commit->phase == COMMIT_PROPOSING && !same_coordinator))

@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "shoal/durability.h"
-#include "shoal/features.h"
 
 /* Limits of the waiting writes. Further ones are rejected before anything is written. */
 #define COMMITS_MAX    1024
@@ -80,8 +79,7 @@ static bool has_peers_to_ask(struct core *core, const char *key)
     size_t key_bytes = strlen(key);
     return key_bytes > 0 && key_bytes <= WIRE_OBJECT_KEY_BYTES_MAX &&
            utf8_valid_bytes(bytes_of_string(key)) == key_bytes &&
-           (member_live_count(core->members) > 1 || awaits_members(core)) &&
-           core_all_support(core, CORE_FEATURE_COMMITS);
+           (member_live_count(core->members) > 1 || awaits_members(core));
 }
 
 bool commits_are_needed(struct core *core, const struct core_request *request)

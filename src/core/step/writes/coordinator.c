@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "commits.h"
 #include "model/object/status_register.h"
-#include "shoal/features.h"
 
 /* How long after a membership change a key is fetched before it is written. This is 15 rounds of
  * anti-entropy, after which a new coordinator has the writes of its predecessor. */
@@ -49,7 +48,7 @@ struct preference_list coordinator_list(const struct core *core, const char *key
 
 bool core_has_coordinators(const struct core *core)
 {
-    return member_live_count(core->members) > 1 && core_all_support(core, CORE_FEATURE_COMMITS);
+    return member_live_count(core->members) > 1;
 }
 
 uint64_t core_coordinator(const struct core *core, const char *key)

@@ -3,7 +3,6 @@
 
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
-#include "shoal/features.h"
 
 static const uint8_t *namespace_uid_of(const struct core *core, const char *object_key,
                                        const char *creator_key)
@@ -24,8 +23,6 @@ void deletion_scope_set(const struct core *core, const struct control_write *con
                         struct store_request *write)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    if (!core_all_support(core, CORE_FEATURE_SCOPED_DELETIONS))
-        return;
     write->scope = WIRE_TOMBSTONE_SCOPE_UID;
     const struct store_object *current = store_raw_object(core->store, write->key);
     if (current != NULL && write->verb == STORE_DELETE)
@@ -45,7 +42,6 @@ void deletion_scope_discard_duplicates(struct core *core, const char *key,
                                        const uint8_t uid[static 16], uint64_t hlc)
 {
     struct store_change change;
-    while (core_all_support(core, CORE_FEATURE_SCOPED_DELETIONS) &&
-           store_discard_duplicate(core->store, core->now, key, uid, hlc, &change))
+    while (store_discard_duplicate(core->store, core->now, key, uid, hlc, &change))
         record_changed(core, &change);
 }

@@ -3,17 +3,13 @@
 #include "base/bytes.h"
 #include "core_internal.h"
 #include "model/object/namespace.h"
-#include "shoal/features.h"
 
-/* Returns true for a Namespace that outlives its contents. Older agents delete one at once, and
- * would not keep it terminating. */
-static bool is_terminating_namespace(const struct core *core, const struct store_object *current,
+/* Returns true for a Namespace that outlives its contents. */
+static bool is_terminating_namespace(const struct store_object *current,
                                      const struct store_request *write, bool marked)
 {
     const struct model_kind_info *kind = model_key_kind(current->key);
-    return kind != NULL && kind->defines_namespace &&
-           (marked || (write->verb == STORE_DELETE &&
-                       core_all_support(core, CORE_FEATURE_TERMINATING_NAMESPACES)));
+    return kind != NULL && kind->defines_namespace && (marked || write->verb == STORE_DELETE);
 }
 
 /* Returns true for a CustomResourceDefinition whose deletion has not started. */
@@ -47,7 +43,7 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
     foreground =
         foreground && (control_owns(core->control, current->key) ||
                        (is_workload(current) && !model_key_kind(current->key)->standalone));
-    bool is_namespace = is_terminating_namespace(core, current, write, deletion.marked);
+    bool is_namespace = is_terminating_namespace(current, write, deletion.marked);
     bool has_objects = defines_objects(current, deletion.marked);
     if (!is_namespace &&
         (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground && !has_objects

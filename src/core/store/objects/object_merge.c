@@ -266,7 +266,7 @@ static bool observe(struct store *store, struct instant now, uint64_t hlc, enum 
     uint64_t ahead_ms = 0;
     /* To accept a version that is far ahead, pass hlc_observe a wall time of 0. */
     bool is_far = hlc_wall_ms(hlc) > now.wall_ms + HLC_AHEAD_MAX_MS;
-    bool follows = is_far && store->clock.accepts_future && hlc_is_plausible(hlc_wall_ms(hlc));
+    bool follows = is_far && hlc_is_plausible(hlc_wall_ms(hlc));
     if (origin == STORE_DISK)
         hlc_resume(&store->hlc, hlc, store->config.generation);
     else if (!hlc_observe(&store->hlc, hlc, follows ? 0 : now.wall_ms, &ahead_ms))

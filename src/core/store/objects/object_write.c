@@ -24,23 +24,17 @@ static int check_request(const struct store_request *request, struct error *erro
     return 0;
 }
 
-static int check_clock(const struct store *store, struct instant now,
-                       const struct store_request *request, struct error *error)
+static int check_clock(const struct store *store, struct error *error)
 {
     if (store->clock.unverified)
         return error_set(error, ERROR_UNAVAILABLE,
                          "this node is still comparing its clock with other nodes; try again");
-    if (!request->no_client && store_is_too_far_ahead(store, now))
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "this node has future-dated versions from a wrong clock, which older "
-                         "releases reject; upgrade all nodes, or use another node");
     return 0;
 }
 
-void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max)
+void store_limit_writes(struct store *store, size_t objects_max)
 {
     store->cluster_objects_max = objects_max;
-    store->cluster_body_bytes_max = body_bytes_max;
 }
 
 size_t store_objects_count(const struct store *store)
@@ -51,11 +45,6 @@ size_t store_objects_count(const struct store *store)
 static int check_peers(const struct store *store, const struct store_request *request,
                        const struct version *current, struct error *error)
 {
-    if (request->body.size_bytes > store->cluster_body_bytes_max)
-        return error_set(error, ERROR_LIMIT,
-                         "%s takes %zu bytes when stored, and nodes that run an older version of "
-                         "Shoal accept at most %zu; upgrade all nodes first",
-                         request->key, request->body.size_bytes, store->cluster_body_bytes_max);
     if (current == NULL && store_objects_count(store) >= store->cluster_objects_max)
         return error_set(error, ERROR_LIMIT,
                          "%s: the cluster's limit of %zu objects is reached; delete objects, or "
@@ -190,7 +179,7 @@ int store_propose(struct store *store, struct instant now, const struct store_re
 {
     struct version *before = persist_primary(store, request->key);
     struct version *current = before != NULL && !before->deleted ? before : NULL;
-    if (check_request(request, error) != 0 || check_clock(store, now, request, error) != 0 ||
+    if (check_request(request, error) != 0 || check_clock(store, error) != 0 ||
         check_preconditions(request, current, error) != 0)
         return -1;
     bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;

@@ -19,7 +19,7 @@ static void start_sequence(struct store *store, uint64_t seed)
                                          .number = hash64_pair(store->config.node, seed) >> 1};
 }
 
-/* Derives a serial for an object that an older agent wrote without one. */
+/* Derives a serial for a record that lacks one, so that such records never share a serial. */
 static struct serial implied_serial(const struct version *version)
 {
     const struct store_object *view = &version->view;
@@ -152,14 +152,11 @@ static uint32_t find_serial(const struct store *store, struct serial serial)
     return find_overlap(store, serial.epoch, serial.number, serial.number);
 }
 
-/* Also looks up the implied serial, because an older agent omits the real one when it deletes an
- * object. */
 uint32_t serials_find(const struct store *store, const struct version *version)
 {
     if (store->deleted.by_end.count == 0)
         return INDEX_NONE;
-    uint32_t id = version->serial.epoch != 0 ? find_serial(store, version->serial) : INDEX_NONE;
-    return id != INDEX_NONE ? id : find_serial(store, implied_serial(version));
+    return find_serial(store, serial_of(version));
 }
 
 static uint64_t hash_of(const struct serial_range *range)

@@ -61,7 +61,7 @@ struct model_issues {
     /* Total errors, including those that were not stored. Excludes warnings. */
     size_t errors_count;
     size_t dropped_count;
-    /* Values that Kubernetes accepts and nodes of release 0.1 reject. Most of them cannot work. */
+    /* Values that Kubernetes accepts although they cannot work. */
     size_t dubious_count;
     size_t capacity;
 };
@@ -116,7 +116,7 @@ enum model_unknown {
 int model_load_json_as(json_t *json, const char *namespace_default, enum model_unknown unknown,
                        struct model_object *ret_object, struct model_issues *ret_issues);
 /* Like `model_load_json`, but drops the values that mean the same as unset, such as `privileged:
- * false`. Shoal 0.1 stored objects in this form, in which a toleration always has an operator. */
+ * false`. In this form, a toleration always has an operator. */
 int model_load_json_minimal(json_t *json, const char *namespace_default,
                             struct model_object *ret_object);
 

@@ -18,8 +18,7 @@ static const struct model_schema_field conditions[] = {
 static const struct model_schema_object schema_conditions = {"EndpointConditions", conditions,
                                                              MODEL_COUNT(conditions), NULL};
 
-/* Only IPv4 slices are used. Nodes of release 0.1 ignore the type, so no other slice may contain
- * anything that they would read as an IPv4 address. */
+/* Only IPv4 slices are used. No other slice may contain anything that reads as an IPv4 address. */
 static void check_address(struct model_checker *checker, const char *type, const char *text,
                           const struct model_path *path)
 {

@@ -182,9 +182,6 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     const json_t *was = json_object_get(before, "spec"), *now = json_object_get(after, "spec");
-    /* Release 0.1 opened all ports of a Compose service with a headless Service. */
-    if (is(was, "clusterIP", "None") && model_service_wants_all_ports(after))
-        return;
     if (!is(was, "type", "ExternalName") && !is(now, "type", "ExternalName") &&
         strcmp(field_text(was, "clusterIP"), field_text(now, "clusterIP")) != 0)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec.clusterIPs[0]"),

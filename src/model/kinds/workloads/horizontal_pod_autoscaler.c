@@ -57,9 +57,7 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
         model_check_report(
             checker, MODEL_PATH_KEY(path, "minReplicas"), MODEL_REASON_NOT_SUPPORTED,
             "must be at least 1, because a custom resource cannot be scaled to zero");
-    else if (least == 0)
-        model_check_needs_upgrade(checker);
-    else if (most < least)
+    else if (least != 0 && most < least)
         model_check_report(checker, MODEL_PATH_KEY(path, "maxReplicas"), MODEL_REASON_INVALID,
                            "must not be less than minReplicas, which is %" JSON_INTEGER_FORMAT,
                            least);
@@ -83,9 +81,6 @@ static void check_metric(struct model_checker *checker, json_t *object,
                                "is %s when type is %s", is_wanted ? "required" : "not allowed",
                                type);
     }
-    if (model_metric_needs_adapter(object) ||
-        strcmp(field_text(object, "object.metric.name"), MODEL_METRIC_CONCURRENCY) == 0)
-        model_check_needs_upgrade(checker);
 }
 
 static void check_pods(struct model_checker *checker, json_t *object, const struct model_path *path)

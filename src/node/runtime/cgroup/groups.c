@@ -42,7 +42,7 @@ void groups_name(const struct groups *groups, const char *pod_id, const char *le
 
 void groups_shim_name(const struct groups *groups, char name[static GROUPS_NAME_BYTES_MAX])
 {
-    int chars = snprintf(name, GROUPS_NAME_BYTES_MAX, "%s/keeper", groups->parent);
+    int chars = snprintf(name, GROUPS_NAME_BYTES_MAX, "%s/shim", groups->parent);
     ASSERT(chars > 0 && chars < GROUPS_NAME_BYTES_MAX);
 }
 

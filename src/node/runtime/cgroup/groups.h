@@ -4,7 +4,7 @@
  * (cgroup.kill, the v2 leaf on hybrid hosts, OOM counters) use the files directly.
  *
  * Layout: PARENT/pods/<pod id>/<container>.<attempt>, PARENT/pods/<pod id>/_pause and
- * PARENT/keeper. Limits on PARENT/pods reserve capacity for the host. `_pause` exists only in v2,
+ * PARENT/shim. Limits on PARENT/pods reserve capacity for the host. `_pause` exists only in v2,
  * which allows no processes in inner cgroups. In v1 the pause process is in the pod's cgroup. */
 #ifndef SHOAL_RUNTIME_CGROUP_GROUPS_H
 #define SHOAL_RUNTIME_CGROUP_GROUPS_H
@@ -57,10 +57,10 @@ int groups_init(struct groups *groups, const char *parent, const struct groups_l
 /* Returns true if a previous agent left PARENT under /sys/fs/cgroup. Does not initialize libcgroup,
  * which would cost almost a megabyte. */
 bool groups_exist(const struct groups *groups);
-/* Discovers the hierarchies and creates PARENT, PARENT/pods with its limits, and PARENT/keeper.
+/* Discovers the hierarchies and creates PARENT, PARENT/pods with its limits, and PARENT/shim.
  * Idempotent. Fails with ERROR_UNSUPPORTED if no cgroups are mounted. */
 int groups_open(struct groups *groups, struct error *error);
-/* Removes PARENT/keeper and PARENT/pods, and then any empty ancestors. Returns 1 if the shim is
+/* Removes PARENT/shim and PARENT/pods, and then any empty ancestors. Returns 1 if the shim is
  * still running. */
 int groups_remove_all(struct groups *groups);
 

@@ -104,8 +104,8 @@ int runtime_purge(const char *cgroup_parent, const char *run_dir, uint32_t grace
     int result = 0, run_fd = open(run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (run_fd < 0)
         return errno == ENOENT ? 0 : error_set_errno(error, errno, "cannot open %s", run_dir);
-    if (dirtree_remove(run_fd, "keeper") < 0)
-        result = error_set_errno(error, errno, "cannot remove %s/keeper", run_dir);
+    if (dirtree_remove(run_fd, "shim") < 0)
+        result = error_set_errno(error, errno, "cannot remove %s/shim", run_dir);
     close(run_fd);
     return result;
 }

@@ -43,8 +43,6 @@ static int mount_image(const struct launch_image *image, int empty_fd, int users
                        struct step_failure *failure)
 {
     struct layers layers;
-    /* Create the mount point here in the shim, not in the agent. With an old shim that lacks image
-     * volumes, the container then fails instead of getting an empty directory. */
     if (mkdir(image->target, 0755) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", image->target);
     int place_fd = open(image->target, O_PATH | O_DIRECTORY | O_CLOEXEC);

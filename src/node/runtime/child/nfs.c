@@ -159,8 +159,6 @@ static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
     if (probe_server(nfs->nfs.address, options.port, own) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
                          nfs->nfs.server, nfs->nfs.address);
-    /* Create the mount point here in the shim, not in the agent. With an old shim that lacks NFS
-     * support, the container then fails instead of getting an empty directory. */
     if (mkdir(nfs->target, 0700) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", nfs->target);
     if (mount_newest(nfs, buf_text(&source), own, &options) < 0)

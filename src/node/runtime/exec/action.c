@@ -90,9 +90,8 @@ static struct action_run *new_run(struct managed_container *container, const cha
     return run;
 }
 
-/* Placeholder argv[0] for file copies. An old shim without copy support tries to run this name and
- * reports "not found". */
-static const char no_program[] = "copy-of-a-newer-shoal";
+/* Placeholder argv[0] for file copies, which run no program. */
+static const char no_program[] = "copy";
 
 struct action_run *action_start_session(struct managed_container *container,
                                         const struct runtime_exec_options *options, int channel_fd,

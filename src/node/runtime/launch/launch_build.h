@@ -23,8 +23,7 @@ void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena
 /* Sets TERM=xterm unless the container defines TERM. */
 void launch_add_term(struct arena *arena, struct runtime_container *container);
 
-/* Removes the Localhost profile from the spec. It is already compiled, and older shims would reject
- * it. */
+/* Removes the Localhost profile from the spec, because it is already compiled. */
 void launch_clear_seccomp(struct runtime_container *container);
 
 /* Maximum size of an encoded launch spec, after the pod IP is substituted. */

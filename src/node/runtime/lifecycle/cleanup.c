@@ -41,10 +41,6 @@ static void read_message(const struct managed_container *container,
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
     (void)snprintf(rest, sizeof(rest), RUNTIME_MESSAGE_FILE, container_spec(container)->name);
     managed_pod_path(container->pod, path, rest);
-    if (access(path, F_OK) < 0) { /* An earlier release started the container. */
-        (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(container)->name);
-        managed_pod_path(container->pod, path, rest);
-    }
     if (file_read_string(AT_FDCWD, path, text, RUNTIME_TERMINATION_BYTES_MAX + 1) < 0)
         text[0] = '\0';
     for (char *c = text; *c != '\0'; c++)

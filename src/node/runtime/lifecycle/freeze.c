@@ -114,7 +114,7 @@ static void report_requested(void *user)
 {
     struct runtime_freeze *freeze = user;
     boot_ms_t now_boot_ms = clock_ms(CLOCK_BOOTTIME);
-    /* The agent enforces the deadline too, in case the shim is too old to. */
+    /* The agent enforces the deadline too, in case the shim dies. */
     deadline_init(&freeze->timer, thaw_all, freeze);
     uv_update_time(freeze->runtime->loop);
     deadline_set(&freeze->runtime->deadlines, &freeze->timer,
@@ -128,8 +128,7 @@ static void on_reply(void *user, const struct shim_message *reply, const struct 
     const struct frozen_pod *pod = user;
     struct runtime_freeze *freeze = pod->freeze;
     (void)reply;
-    /* An upgrade does not replace a shim that has pods, so it may predate SHIM_FREEZE. */
-    if (error != NULL && (error->code != ERROR_UNSUPPORTED || freezer_set(pod->cgroup, true) < 0))
+    if (error != NULL)
         (void)error_set(&freeze->request_error, ERROR_UNAVAILABLE, "cannot freeze pod %s: %s",
                         pod->name, error->message);
     if (--freeze->unanswered_count == 0)

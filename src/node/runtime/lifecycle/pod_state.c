@@ -51,7 +51,6 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
         return NULL;
     }
     managed->runtime = runtime;
-    managed->log_origin = managed->spec.log_origin;
     buf_append(&managed->tag, managed->spec.tag, managed->spec.tag_bytes);
     managed->record.containers_count = managed->spec.containers_count;
     /* Reserve slots for ephemeral containers now, because the arrays must not move. */

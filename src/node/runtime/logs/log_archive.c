@@ -131,7 +131,7 @@ void log_source_of_pod(const struct managed_pod *pod, struct buf *names,
                                       .namespace_name = or_empty(pod->spec.namespace_name),
                                       .pod_name = pod->spec.name,
                                       .pod_uid = or_empty(pod->spec.uid),
-                                      .origin = or_empty(pod->log_origin),
+                                      .origin = or_empty(pod->spec.log_origin),
                                       .containers = buf_text(names),
                                       .other_containers = buf_text(names) + others_at,
                                       .started_wall_ms = pod->record.started_wall_ms};
@@ -305,30 +305,6 @@ static struct log_archive *read_description(int dir_fd, const char *path, bool *
     return archive;
 }
 
-/* Reads the file "pod" of release 0.1: "NAMESPACE/NAME", and on the second line the name of the
- * only main container, if there was only one. */
-static struct log_archive *read_old_description(int dir_fd, const char *path, bool *failed)
-{
-    char text[1024], containers[RUNTIME_NAME_CHARS_MAX + 2] = "";
-    char *rest = text;
-    struct stat status;
-    if (!read_text(dir_fd, "pod", text, sizeof(text), failed) || fstat(dir_fd, &status) < 0)
-        return NULL;
-    struct log_source source = {.pod_uid = "",
-                                .origin = "",
-                                .containers = containers,
-                                .other_containers = "",
-                                .is_removed = true};
-    source.started_wall_ms = source.archived_wall_ms =
-        (wall_ms_t)status.st_mtim.tv_sec * 1000 + (wall_ms_t)status.st_mtim.tv_nsec / 1000000;
-    source.namespace_name = strsep(&rest, "/");
-    source.pod_name = strsep(&rest, "\n");
-    const char *container = strsep(&rest, "\n");
-    if (container != NULL && container[0] != '\0')
-        (void)snprintf(containers, sizeof(containers), "%s ", container);
-    return container != NULL ? archive_measure(&source, path) : NULL;
-}
-
 static struct log_archive *load_archive(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -336,8 +312,6 @@ static struct log_archive *load_archive(const char *path)
         return NULL;
     bool failed = false;
     struct log_archive *archive = read_description(fd, path, &failed);
-    if (archive == NULL)
-        archive = read_old_description(fd, path, &failed);
     close(fd);
     if (archive == NULL && !failed)
         remove_tree(path);

@@ -1,6 +1,6 @@
 /* Log archives on disk. An archive is a directory LOG_DIR/shoal/<id>/ that holds a description and
  * one directory of log files per container. It appears by rename(2), so its logs are never copied.
- * Logs on another file system, and those that earlier releases kept, are in DATA_DIR/ended/<id>/.
+ * Logs on another file system are in DATA_DIR/ended/<id>/.
  * Unless noted otherwise, these functions block. */
 #ifndef SHOAL_RUNTIME_LOGS_LOG_ARCHIVE_H
 #define SHOAL_RUNTIME_LOGS_LOG_ARCHIVE_H

@@ -4,8 +4,8 @@
  *   LOG_DIR/containers/POD_NAMESPACE_CONTAINER-ID.log, a link to that file
  *
  * Everything else reaches the files through DATA_DIR/pods/<id>/logs, a link to the pod's directory
- * in LOG_DIR. The link points the other way for a pod that was started without LOG_DIR, as by an
- * earlier release. These functions block. */
+ * in LOG_DIR. The link points the other way for a pod that was started without LOG_DIR.
+ * These functions block. */
 #ifndef SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
 #define SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
 

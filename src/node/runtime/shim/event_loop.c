@@ -134,7 +134,7 @@ static int shim_init(struct shim *shim, const struct shim_args *args)
         fcntl(SHIM_LISTEN_FD, F_SETFL, O_NONBLOCK) < 0 ||
         prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
         return -1;
-    (void)prctl(PR_SET_NAME, "shoal-keeper", 0, 0, 0);
+    (void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
     raise_limits();
     if (watch_add(shim, &shim->listener, SHIM_LISTEN_FD, serve_accept) < 0 ||
         watch_add(shim, &shim->signals, signal_fd, signals_ready) < 0)

@@ -37,9 +37,6 @@ enum shim_message_type {
      * EXEC_EXITED follows. */
     SHIM_ATTACH,
     SHIM_LIMIT, /* pod_id, until_boot_ms. Sets or extends the pod's kill deadline. */
-    /* Like START_POD, but with a user namespace. It is a separate type so that older shims reject
-     * it. */
-    SHIM_START_USERNS_POD,
     /* pod_id, name (the path of its cgroup), until_boot_ms. Freezes the pod until that time. */
     SHIM_FREEZE,
 

@@ -181,7 +181,6 @@ static void dispatch(struct shim *shim, const struct shim_message *call, struct 
         call_list(shim, id, arena);
         return;
     case SHIM_START_POD:
-    case SHIM_START_USERNS_POD:
         shim_start_pod(shim, id, call->body, arena);
         return;
     case SHIM_START_CONTAINER:

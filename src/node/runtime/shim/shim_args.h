@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#define SHIM_ROLE            "keeper"
+#define SHIM_ROLE            "shim"
 #define SHIM_ARGUMENTS_COUNT 4 /* argv[0], role, build ID and idle timeout in milliseconds. */
 #define SHIM_LISTEN_FD       3 /* A listening Unix socket. */
 

@@ -49,9 +49,7 @@ void call_start_pod(struct managed_pod *pod)
         managed_pod_on_accepted(pod, 0, &error);
         return;
     }
-    const struct shim_message call = {.type = launch.users_base != 0 ? SHIM_START_USERNS_POD
-                                                                     : SHIM_START_POD,
-                                      .body = {body.data, body.size_bytes}};
+    const struct shim_message call = {.type = SHIM_START_POD, .body = {body.data, body.size_bytes}};
     send_call(pod, &call, on_pod_reply, pod);
     buf_fini(&body);
     if (pod->until_boot_ms != 0)

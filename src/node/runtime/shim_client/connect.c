@@ -34,7 +34,7 @@ struct hello {
 static int open_dir(const char *run_dir, struct error *error)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/keeper", run_dir);
+    snprintf(path, sizeof(path), "%s/shim", run_dir);
     if (fs_create_dirs(path, 0755) < 0 || chmod(path, 0700) < 0)
         return error_set_errno(error, errno, "%s", path);
     int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -208,7 +208,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
 bool shim_link_was_used(const char *run_dir)
 {
     char path[FS_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/keeper", run_dir);
+    snprintf(path, sizeof(path), "%s/shim", run_dir);
     return access(path, F_OK) == 0;
 }
 

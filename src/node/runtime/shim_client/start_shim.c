@@ -114,7 +114,7 @@ static int starter_open(struct starter *starter, const struct shim_image *image,
     starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, SHIM_LISTEN_FD + 1);
     starter->null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     starter->log_fd =
-        openat(dir_fd, "keeper.log", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
+        openat(dir_fd, "shim.log", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
     if (starter->listen_fd < 0 || starter->null_fd < 0 || starter->log_fd < 0)
         return error_set_errno(error, errno,
                                "cannot open the shim's socket, its log file or /dev/null");

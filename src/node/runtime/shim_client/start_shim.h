@@ -18,7 +18,7 @@ struct shim_image {
 int shim_image_open(const char *exe, struct shim_image *ret_image, struct error *error);
 void shim_image_close(struct shim_image *image);
 
-/* Starts a shim that listens on `listen_fd` and logs to keeper.log in `dir_fd`. Returns after it
+/* Starts a shim that listens on `listen_fd` and logs to shim.log in `dir_fd`. Returns after it
  * has daemonized. */
 int shim_start(const struct shim_image *image, int listen_fd, int dir_fd,
                const struct launch_cgroups *cgroups, uint32_t idle_ms, struct error *error);

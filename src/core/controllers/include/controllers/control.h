@@ -35,10 +35,6 @@ struct control_member {
     struct wire_resources allocated; /* Allocated resources, without devices; zero until known. */
 };
 
-/* Agents with this schema version or later start a run-once Pod only with a permit
- * (docs/adr/0067). */
-#define CONTROL_SCHEMA_PERMITS 10
-
 /* The membership state of any node, whether or not it is a candidate. */
 enum control_presence {
     CONTROL_NODE_FORGOTTEN, /* Also used for a node that was never known. */
@@ -75,11 +71,6 @@ struct control_view {
     bool repelled;       /* Some member has a NoExecute taint, which may evict pods. */
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool is_minority;    /* Fewer than half of the members are reachable. */
-    /* Some member runs an older agent that starts run-once Pods without a permit
-     * (pods/run_once.c). */
-    bool has_old_members;
-    bool stores_pods; /* All members support mirrors, adoption and orphaning (docs/adr/0077). */
-    bool replicates_volumes; /* All members support replicas of volumes (docs/adr/0084). */
     size_t voters_count;
     /* Sequence numbers of the last write before this call and of the last persisted write. */
     uint64_t disk_requested, disk_reached;

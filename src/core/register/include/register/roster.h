@@ -70,7 +70,6 @@ uint32_t register_quorum_count(uint32_t mask);
 struct register_member {
     uint64_t node;
     uint64_t zone_hash; /* 0 if there is no roster. */
-    bool outdated;      /* Has not left, and its agent is too old to support freeing registers. */
     bool live;          /* Alive in this node's view. */
     bool stable;        /* The member has been alive long enough to vote. */
     bool gone; /* The member is leaving, has left, or has been dead long enough to lose its vote. */

@@ -19,7 +19,7 @@
 #define HLC_WALL_MAX_MS UINT64_C(7258118400000)
 /* A version this far ahead of the local clock is reported as skew. */
 #define HLC_AHEAD_REPORT_MS 500
-/* Agents before schema 10 reject versions that are more than this far ahead of their clock. */
+/* A version that is further ahead of the local clock comes from a wrong clock. */
 #define HLC_AHEAD_MAX_MS ((uint64_t)24 * 3600 * 1000)
 /* 2150-01-01. Later clocks and versions are rejected, which leaves a margin of 50 years to
  * `HLC_WALL_MAX_MS`. */

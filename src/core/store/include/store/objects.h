@@ -59,7 +59,7 @@ bool store_discard_duplicate(struct store *store, struct instant now, const char
                              struct store_change *ret_change);
 /* Makes `store_write` enforce limits that every peer can meet. Until this is called, it enforces
  * this node's own limits. Records from peers are always checked against this node's limits. */
-void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max);
+void store_limit_writes(struct store *store, size_t objects_max);
 /* Returns the number of objects that count toward the object limit. O(1). */
 size_t store_objects_count(const struct store *store);
 /* Like `store_apply`, but for a decoded object. */

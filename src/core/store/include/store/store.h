@@ -69,7 +69,7 @@ enum store_verdict {
     STORE_FOREIGN_OWN,
     STORE_LIMIT,   /* Dropped because a limit was reached. */
     STORE_INVALID, /* Dropped because the record is invalid. */
-    STORE_AHEAD,   /* Dropped because its clock is more than `HLC_AHEAD_MAX_MS` ahead. */
+    STORE_AHEAD,   /* Dropped because its clock is implausibly far ahead. */
 };
 #define STORE_VERDICTS_COUNT (STORE_AHEAD + 1)
 
@@ -130,12 +130,8 @@ boot_ms_t store_deadline(const struct store *store);
  * false. */
 struct store_clock {
     bool unverified; /* The wall clock may be wrong, so versions do not use it. */
-    /* All nodes accept versions that are more than `HLC_AHEAD_MAX_MS` ahead. */
-    bool accepts_future;
 };
 void store_set_clock(struct store *store, struct store_clock clock);
-/* Returns true if new versions would be too far ahead for nodes that run an older release. */
-bool store_is_too_far_ahead(const struct store *store, struct instant now);
 /* Returns the wall time at which version `hlc` was written. Use this instead of hlc_wall_ms for
  * comparisons with the wall clock. While version time is ahead (hlc_time_ms), the result is an
  * estimate that overstates the age of earlier versions. */

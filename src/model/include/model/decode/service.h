@@ -29,8 +29,7 @@
 #define MODEL_API_SERVICE_NAME      "kubernetes"
 #define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
 #define MODEL_API_SERVICE_IP_TEXT   "10.96.0.1"
-/* The built-in Service of the DNS server. A Service that an earlier release stored with this name
- * or address keeps it. */
+/* The built-in Service of the DNS server. */
 #define MODEL_DNS_SERVICE_NAMESPACE "kube-system"
 #define MODEL_DNS_SERVICE_NAME      "kube-dns"
 #define MODEL_DNS_SERVICE_IP        (MODEL_SERVICE_NETWORK + 10)

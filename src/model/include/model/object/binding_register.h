@@ -9,28 +9,20 @@
 
 #define MODEL_BINDING_KEY_CHARS_MAX 253 /* Maximum length of any register key. */
 
-struct model_binding_keys {
-    char subject[MODEL_KEY_TEXT_BYTES_MAX]; /* Store key of the PVC or volume. */
-    bool is_claim;
-    /* The register's key, which is its name. A name that is too long is shortened and gets "#" and
-     * a hash. The whole namespace is always kept, so keys of different namespaces never collide. */
-    char current[MODEL_BINDING_KEY_CHARS_MAX + 1];
-    /* The register's key before schema version 10, which was a non-cryptographic hash. */
-    char legacy[MODEL_BINDING_KEY_CHARS_MAX + 1];
-};
-
-/* Returns false if `name` is not the name of a binding register. */
-bool model_binding_keys(struct bytes name, struct model_binding_keys *ret_keys);
+/* Formats the register's key, which is its name. A name that is too long is shortened and gets "#"
+ * and a hash. The whole namespace is always kept, so keys of different namespaces never collide.
+ * Returns false if `name` is not the name of a binding register. */
+bool model_binding_register_key(struct bytes name,
+                                char ret_key[static MODEL_BINDING_KEY_CHARS_MAX + 1]);
 
 /* The PVC that holds a binding register. */
 struct model_binding_holder {
     uint8_t uid[16];
-    bool in_claim_register; /* True for a PVC's register, false for a PersistentVolume's. */
     /* As much of the PVC's store key as the register reveals. */
     char key_prefix[MODEL_KEY_TEXT_BYTES_MAX];
 };
 
-/* Decodes which PVC holds the binding register with this `key` (current or legacy) and `value`.
+/* Decodes which PVC holds the binding register with this `key` and `value`.
  * Returns false if it is not a binding register or the value is invalid. */
 bool model_binding_holder(struct bytes key, struct bytes value,
                           struct model_binding_holder *ret_holder);

@@ -35,7 +35,7 @@ struct model_volume_policy {
 /* Builds the key of the StorageClass that a canonical PVC names. Returns false if it names none. */
 bool model_claim_class_key(struct bytes claim, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Decodes the settings of a canonical PVC and its StorageClass. `class` is empty if there is none.
- * An invalid value, which only an earlier release can have stored, is skipped. Callers that have a
+ * An invalid value is skipped. Callers that have a
  * core use `core_volume_policy` (shoal/volume_replicas.h). */
 void model_volume_policy_decode(struct bytes claim, struct bytes class,
                                 struct model_volume_policy *ret_policy);

@@ -13,8 +13,9 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Version of the file layout. A newer file is rejected, and an older one is migrated on open. */
-#define DISK_FORMAT 2
+/* Version of the state file and of everything else in the data directory. A file in any other
+ * format is rejected with ERROR_UNSUPPORTED, and left unchanged. */
+#define DISK_FORMAT 3
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
@@ -100,7 +101,7 @@ struct disk_usage {
 };
 void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 
-/* Verifies a backup in this or an older format, and opens its DISK_META and DISK_OBJECTS read-only,
+/* Verifies a backup, and opens its DISK_META and DISK_OBJECTS read-only,
  * without locking. Fails with ERROR_NOT_FOUND, or with ERROR_CORRUPT or ERROR_UNSUPPORTED like
  * `disk_open`. */
 int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error);
@@ -117,7 +118,7 @@ int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edi
                 struct error *error);
 
 struct disk_restore {
-    const char *file; /* A backup in this or an older format. */
+    const char *file; /* The backup. */
     bool force;       /* Keeps an existing state as "state.mdb.before-restore[.N]". */
     struct disk_edit edit;
 };

@@ -61,10 +61,4 @@ struct log_usage runtime_log_usage(const struct runtime *runtime);
  * check. */
 bool runtime_log_disk_is_low(const struct runtime *runtime);
 
-/* Calls `describe` for each adopted pod that has no `log_origin`, because an earlier release
- * started it, and links its logs into the log directory. */
-typedef void runtime_log_origin_fn(void *context, const struct runtime_pod *pod,
-                                   struct buf *origin);
-void runtime_complete_logs(struct runtime *runtime, runtime_log_origin_fn *describe, void *context);
-
 #endif

@@ -51,7 +51,7 @@ struct runtime_cipher {
 struct runtime_config {
     uv_loop_t *loop;
     const char *data_dir;      /* Absolute. Pods are stored in DATA_DIR/pods. */
-    const char *run_dir;       /* Absolute. The shim's socket is in RUN_DIR/keeper. */
+    const char *run_dir;       /* Absolute. The shim's socket is in RUN_DIR/shim. */
     const char *cgroup_parent; /* Relative to each hierarchy's root, such as "shoal/host1". */
     const char *node_name;
     struct address host_address; /* The IP of host-network pods; may be unset. */
@@ -76,7 +76,7 @@ struct runtime_config {
     const char *log_dir;
     /* Limits for the logs of removed pods and earlier attempts. If either is 0, none are kept. */
     uint64_t log_retention_ms, log_budget_bytes;
-    const char *shim_exe; /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
+    const char *shim_exe; /* Run as `<argv0> shim`. NULL means /proc/self/exe. */
     /* Overrides for tests. 0 selects the Kubernetes defaults (10 s, 300 s, 10 min). */
     uint32_t backoff_initial_ms;
     uint32_t backoff_max_ms;

@@ -1,6 +1,6 @@
 /* Entry point of the shim, a small single-threaded process (one per node) that forks and reaps
  * containers, holds their log pipes and outlives the agent. The shim is this executable, run from a
- * sealed memfd as `<argv0> keeper ...`. */
+ * sealed memfd as `<argv0> shim ...`. */
 #ifndef SHOAL_RUNTIME_SHIM_H
 #define SHOAL_RUNTIME_SHIM_H
 

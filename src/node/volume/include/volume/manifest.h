@@ -19,7 +19,7 @@ struct volume_history {
     uint32_t revision, epoch;
 };
 
-/* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
+/* Fields that the file lacks are zero. */
 struct volume_manifest {
     char pvc[VOLUME_PVC_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
     char uid[40];                   /* The PVC's UID. */

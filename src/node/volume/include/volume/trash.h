@@ -36,7 +36,7 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
  * boot clock, never the wall clock. May take minutes. */
 int volume_age_trash(const char *data_dir, uint64_t elapsed_seconds, struct error *error);
 /* Moves volumes that were trashed without a deletion proof back out of the trash, newest first.
- * Earlier versions of Shoal left such entries. A volume is renamed if its name is taken. */
+ * A crash can leave such entries. A volume is renamed if its name is taken. */
 int volume_rescue_trash(const char *data_dir, struct error *error);
 
 #endif
