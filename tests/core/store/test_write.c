@@ -364,11 +364,11 @@ START_TEST(a_dropped_tombstone_is_erased_from_disk)
     struct wire_object later = make_object("c", 25 * HOUR_MS, 3, 0, 1, "{}");
     store_put_object(store, at_ms(25 * HOUR_MS), &later, STORE_REMOTE, &change);
     ck_assert_uint_eq(change.persists_count, 3);
-    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_META); /* Its serial number. */
-    ck_assert_int_eq(change.persists[1].table, EFFECT_TABLE_OBJECT);
-    ck_assert_mem_eq(change.persists[1].key.data, "a", 1);
-    ck_assert_uint_eq(change.persists[1].payload.size_bytes, 0);
-    ck_assert_mem_eq(change.persists[2].key.data, "c", 1);
+    ck_assert_mem_eq(change.persists[0].key.data, "c", 1);
+    ck_assert_int_eq(change.persists[1].table, EFFECT_TABLE_META); /* Its serial number. */
+    ck_assert_int_eq(change.persists[2].table, EFFECT_TABLE_OBJECT);
+    ck_assert_mem_eq(change.persists[2].key.data, "a", 1);
+    ck_assert_uint_eq(change.persists[2].payload.size_bytes, 0);
     store_validate(store);
     store_free(store);
 }

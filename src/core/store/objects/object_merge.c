@@ -298,6 +298,8 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
     enum store_verdict verdict = merge_version(&merge);
     if (!merge.kept)
         object_version_retire(store, version);
+    /* Persist first, because dropping a tombstone of this key must find the disk up to date. */
+    persist_end(store, key, primary, version);
     tombstones_settle(store);
     if (merge.kept && version->deleted && version->retired)
         /* The new tombstone was dropped at once, as the oldest one above the limit. */
@@ -306,7 +308,6 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
         ret_change->spread = !entry_at(store, (uint32_t)ret_change->record)->settled;
     if (origin == STORE_REMOTE)
         serials_observe(store, version);
-    persist_end(store, key, primary, version);
     struct version *after = entry_current(store, key);
     ret_change->key = key;
     ret_change->key_hash = object_key_hash(key, version->view.uid);
