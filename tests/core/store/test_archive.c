@@ -187,7 +187,9 @@ START_TEST(a_dropped_tombstone_spares_a_later_creation_with_its_uid)
     ck_assert_int_eq(store_write(stays, at_ms(now_ms), &generated, &change, &error), 0);
     write_body(stays, generated.key, "");
     converge(stays, away);
-    churn(stays, 3 * TOMBSTONES_MAX);
+    now_ms += _i == 0 ? 0 : 2 * 3600000; /* It is dropped in a burst, or by steady deletions. */
+    churn(stays, _i == 0 ? 3 * TOMBSTONES_MAX : TOMBSTONES_MAX);
+    ck_assert(!store_name_known(stays, generated.key));
     ck_assert_int_eq(store_write(stays, at_ms(now_ms), &generated, &change, &error), 0);
     (void)exchange(stays, away, at_ms(now_ms), NULL);
     copy_archive(away, stays);
@@ -216,6 +218,44 @@ START_TEST(a_burst_of_deletions_takes_bounded_space_and_blocks_nothing)
     ck_assert_uint_eq(store_serial_ranges_count(store), 1);
     churn(peer, 3 * TOMBSTONES_MAX);
     converge(store, peer);
+    finish(store);
+    finish(peer);
+}
+END_TEST
+
+static size_t tombstones_count(const struct store *store)
+{
+    struct store_stats stats;
+    store_validate(store);
+    store_stats(store, &stats);
+    return stats.versions - stats.objects;
+}
+
+/* The peer takes part in every third round, so it offers tombstones that were just dropped. */
+START_TEST(steady_deletions_keep_no_more_tombstones_than_promised)
+{
+    struct store_config config = {.node = 1, .deletions_max = 40, .tombstones_max = 16};
+    struct store *store = make_store_with(config);
+    config.node = 2;
+    struct store *peer = make_store_with(config);
+    for (size_t i = 1; i <= 300; i++) {
+        now_ms += 600000;
+        churn(store, 1);
+        ck_assert_uint_eq(tombstones_count(store), i < 16 ? i : 16);
+        if (i % 3 != 0)
+            continue;
+        converge(peer, store);
+        ck_assert_uint_eq(store_archive_hash(peer), store_archive_hash(store));
+    }
+    ck_assert_uint_eq(store_serial_ranges_count(store), 1);
+
+    /* Garbage collection needs an owner's tombstone until all its dependents are deleted. */
+    churn(store, 100);
+    ck_assert_uint_eq(tombstones_count(store), 40 + 16);
+    now_ms += 3600001;
+    write_body(store, "later", "{}");
+    ck_assert_uint_eq(tombstones_count(store), 16);
+    converge(peer, store);
     finish(store);
     finish(peer);
 }
@@ -335,8 +375,9 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, a_returning_node_sets_aside_what_was_deleted, 0, VARIANTS_COUNT);
     tcase_add_loop_test(tcase, absence_does_not_prove_deletion, 0, 3);
-    tcase_add_test(tcase, a_dropped_tombstone_spares_a_later_creation_with_its_uid);
     tcase_add_test(tcase, a_burst_of_deletions_takes_bounded_space_and_blocks_nothing);
+    tcase_add_test(tcase, steady_deletions_keep_no_more_tombstones_than_promised);
+    tcase_add_loop_test(tcase, a_dropped_tombstone_spares_a_later_creation_with_its_uid, 0, 2);
     tcase_add_test(tcase, a_large_archive_is_copied_in_pages);
     tcase_add_loop_test(tcase, ranges_hold_exactly_the_serials_that_were_added, 0, 10);
     tcase_add_test(tcase, the_set_aside_gauge_counts_bytes);

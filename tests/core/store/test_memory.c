@@ -155,6 +155,38 @@ START_TEST(large_state_fits_the_memory_budget)
 }
 END_TEST
 
+/* Creates and deletes one object per second. */
+static void delete_steadily(struct store *store, uint64_t first_s, uint64_t end_s)
+{
+    for (uint64_t second = first_s; second < end_s; second++) {
+        char key[64];
+        struct store_change change;
+        struct error error = ERROR_INIT;
+        struct store_request request = {.verb = STORE_CREATE, .key = key, .body = text("{}")};
+        (void)snprintf(key, sizeof(key), "jobs.batch/default/report-%08u", (unsigned)second);
+        memcpy(request.new_uid, &second, sizeof(second));
+        ck_assert_int_eq(store_write(store, at_ms(second * 1000), &request, &change, &error), 0);
+        request = (struct store_request){.verb = STORE_DELETE, .key = key};
+        ck_assert_int_eq(store_write(store, at_ms(second * 1000), &request, &change, &error), 0);
+    }
+}
+
+/* tests/nightly/soak relies on these figures. */
+START_TEST(tombstones_level_off_at_300_bytes_each)
+{
+    const size_t kept_count = 65536, before = heap_bytes();
+    struct store *store = make_store(1);
+    struct store_stats stats;
+    delete_steadily(store, 1, 2 * kept_count);
+    store_stats(store, &stats);
+    printf("tombstones: %zu bytes each\n", (heap_bytes() - before) / kept_count);
+    ck_assert_uint_eq(stats.versions, kept_count);
+    if (!SANITIZED)
+        ck_assert_uint_le(heap_bytes() - before, kept_count * 300);
+    store_free(store);
+}
+END_TEST
+
 /* Disables malloc's thread cache, which would count as used memory. glibc reads the setting at
  * startup, so the program executes itself again. */
 static void without_thread_cache(char **argv)
@@ -178,6 +210,11 @@ int main(int argc, char **argv)
     tcase_set_timeout(tcase, 120);
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, large_state_fits_the_memory_budget);
+    TCase *large = tcase_create("large");
+    tcase_set_tags(large, "large");
+    tcase_set_timeout(large, 120);
+    suite_add_tcase(suite, large);
+    tcase_add_test(large, tombstones_level_off_at_300_bytes_each);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -6,6 +6,10 @@
 #include "base/assert.h"
 #include "serials.h"
 
+/* How long a burst of deletions may exceed `tombstones_max`. The garbage collector needs an owner's
+ * tombstone until it has deleted the last dependent, and there can be 100,000 of them. */
+#define TOMBSTONE_BURST_MS ((uint64_t)3600 * 1000)
+
 static uint64_t item_of(const struct entry *entry)
 {
     return store_digest_item(entry->key_hash, entry_high(entry->head),
@@ -40,12 +44,34 @@ bool tombstone_is_among_settled(const struct store *store, const struct entry_pr
     return next != INDEX_NONE && entry_at(store, next)->settled;
 }
 
+/* Returns true if the store's newest version is more than `age_ms` newer than `tombstone`. */
+static bool tombstone_is_older(const struct store *store, const struct version *tombstone,
+                               uint64_t age_ms)
+{
+    const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
+    return hlc_wall_ms(tombstone->view.version.hlc) + age_ms <
+           hlc_wall_ms(newest->head->view.version.hlc);
+}
+
+/* Returns true if the node need not keep a tombstone that has `newer_count` newer ones. */
+static bool tombstone_is_surplus(const struct store *store, const struct version *tombstone,
+                                 size_t newer_count)
+{
+    return newer_count >= store->config.tombstones_max &&
+           tombstone_is_older(store, tombstone, TOMBSTONE_BURST_MS);
+}
+
+static const struct version *oldest_tombstone(const struct store *store)
+{
+    return entry_at(store, index_get(&store->tombstones, index_first()))->head;
+}
+
 bool tombstone_was_dropped(const struct store *store, const struct version *tombstone)
 {
-    if (store->settled_count < store->config.tombstones_max)
+    if (store->settled_count < store->config.tombstones_max &&
+        !tombstone_is_surplus(store, tombstone, store->tombstones.count))
         return false;
-    const struct entry *oldest = entry_at(store, index_get(&store->tombstones, index_first()));
-    return object_version_compare(tombstone, oldest->head) < 0 &&
+    return object_version_compare(tombstone, oldest_tombstone(store)) < 0 &&
            serials_find(store, tombstone) != INDEX_NONE;
 }
 
@@ -60,10 +86,10 @@ static void set_settled(struct store *store, uint32_t id, bool settled)
 /* Returns true if tombstone `id` counts as old. `newer_count` is the number of newer tombstones. */
 static bool is_old(const struct store *store, uint32_t id, size_t newer_count)
 {
-    const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
+    const struct version *tombstone = entry_at(store, id)->head;
     return newer_count >= store->config.deletions_max ||
-           hlc_wall_ms(entry_at(store, id)->head->view.version.hlc) + TOMBSTONE_YOUNG_MS <
-               hlc_wall_ms(newest->head->view.version.hlc);
+           tombstone_is_older(store, tombstone, TOMBSTONE_YOUNG_MS) ||
+           tombstone_is_surplus(store, tombstone, newer_count);
 }
 
 /* Moves the boundary between old and young tombstones by one entry, or returns false if it is
@@ -99,7 +125,9 @@ void tombstones_settle(struct store *store)
 {
     while (move_boundary(store))
         continue;
-    while (store->settled_count > store->config.tombstones_max)
+    while (store->settled_count > store->config.tombstones_max ||
+           (store->settled_count > 0 &&
+            tombstone_is_surplus(store, oldest_tombstone(store), store->tombstones.count - 1)))
         drop_oldest(store);
 }
 
@@ -113,6 +141,7 @@ void tombstones_validate(const struct store *store)
         const struct entry *entry = entry_at(store, id);
         newer_count--;
         ASSERT(entry->settled == is_old(store, id, newer_count));
+        ASSERT(!tombstone_is_surplus(store, entry->head, newer_count));
         hash += entry->settled ? item_of(entry) : 0;
     }
     ASSERT(hash == store->settled_hash);
