@@ -19,7 +19,6 @@
 
 /* A member's death is reported by this many live nodes: the next ones after it in ID order. */
 #define WITNESSES_COUNT 3
-#define SWEEP_COUNT_MIN 64
 
 /* After a workload is written through this node, it checks whether the pods are scheduled, with
  * backoff in this range. Scheduling normally takes about 100 ms. */
@@ -41,9 +40,8 @@ struct observed {
 RB_HEAD(observed_pods, observed);
 
 struct recorder {
-    struct observed_pods pods; /* Local pods, including some deleted ones. */
-    size_t count, sweep_at;
-    uint64_t *dead; /* Members whose death this node reported. */
+    struct observed_pods pods; /* Local pods. */
+    uint64_t *dead;            /* Members whose death this node reported. */
     size_t dead_count, dead_capacity;
     /* Workloads whose scheduling is being checked, oldest first. */
     struct followed followed[FOLLOWED_MAX];
@@ -61,14 +59,12 @@ struct recorder *recorder_new(void)
 {
     struct recorder *recorder = MEM_NEW(struct recorder);
     RB_INIT(&recorder->pods);
-    recorder->sweep_at = SWEEP_COUNT_MIN;
     return recorder;
 }
 
 static void forget(struct recorder *recorder, struct observed *pod)
 {
     RB_REMOVE(observed_pods, &recorder->pods, pod);
-    recorder->count--;
     mem_free(pod);
 }
 
@@ -100,21 +96,6 @@ static const struct wire_assignment *own_assignment(struct api *api, const uint8
     return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
 }
 
-/* Forgets deleted pods, because their deletion is not reported here. Runs whenever the pod count
- * has doubled. */
-static void sweep(struct api *api)
-{
-    struct recorder *recorder = api->recorder;
-    struct observed *pod = NULL, *next = NULL;
-    if (recorder->count < recorder->sweep_at)
-        return;
-    RB_FOREACH_SAFE (pod, observed_pods, &recorder->pods, next) {
-        if (own_assignment(api, pod->uid) == NULL)
-            forget(recorder, pod);
-    }
-    recorder->sweep_at = 2 * recorder->count + SWEEP_COUNT_MIN;
-}
-
 static struct observed *observe(struct recorder *recorder, const uint8_t uid[static 16])
 {
     struct observed key;
@@ -125,7 +106,6 @@ static struct observed *observe(struct recorder *recorder, const uint8_t uid[sta
     pod = MEM_NEW(struct observed);
     memcpy(pod->uid, uid, sizeof(pod->uid));
     RB_INSERT(observed_pods, &recorder->pods, pod);
-    recorder->count++;
     return pod;
 }
 
@@ -143,12 +123,14 @@ static void discard_event(void *context, const struct api_object_event *event)
 
 void record_assignment(struct api *api, struct bytes pod_uid)
 {
-    const struct wire_assignment *assignment =
-        pod_uid.size_bytes == 16 ? own_assignment(api, pod_uid.data) : NULL;
-    if (assignment == NULL)
+    if (pod_uid.size_bytes != 16)
         return;
-    sweep(api);
+    const struct wire_assignment *assignment = own_assignment(api, pod_uid.data);
     struct observed *pod = observe(api->recorder, pod_uid.data);
+    if (assignment == NULL) {
+        forget(api->recorder, pod);
+        return;
+    }
     json_t *spec = pods_spec(api, assignment);
     bool known = pod->facts.count > 0 || !assignment->adopted;
     facts_of_assignment(&pod->facts, assignment, api->host.node_name, spec,
