@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -546,7 +547,12 @@ static struct usage usage_node(void *context)
 
 /* ---- lifecycle */
 
-static struct core *new_core(const struct rig *rig, bool safe_mode, bool joining)
+struct rig_options {
+    bool safe_mode, joining;
+    size_t tombstones_max;
+};
+
+static struct core *new_core(const struct rig *rig, struct rig_options options)
 {
     const struct core_config config = {
         .self = {.node = RIG_NODE,
@@ -559,8 +565,9 @@ static struct core *new_core(const struct rig *rig, bool safe_mode, bool joining
                               .ephemeral_bytes = (uint64_t)8 << 30,
                               .pods = 100}},
         .seed = 7,
-        .safe_mode = safe_mode,
-        .joining = joining,
+        .safe_mode = options.safe_mode,
+        .joining = options.joining,
+        .tombstones_max = options.tombstones_max,
     };
     return core_new(&config, rig->now);
 }
@@ -635,13 +642,13 @@ static const struct rig_host fakes = {
                 .each_certificate = certificates_each},
 };
 
-static void init(struct rig *rig, bool safe_mode, bool joining)
+static void init(struct rig *rig, struct rig_options options)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
                         .log_stop_at = RIG_LINES,
                         .data_key = 1};
     effects_init(&rig->effects);
-    rig->core = new_core(rig, safe_mode, joining);
+    rig->core = new_core(rig, options);
     give_key(rig);
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
@@ -681,17 +688,22 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
 
 void rig_init(struct rig *rig)
 {
-    init(rig, false, false);
+    init(rig, (struct rig_options){.safe_mode = false});
 }
 
 void rig_init_in_safe_mode(struct rig *rig)
 {
-    init(rig, true, false);
+    init(rig, (struct rig_options){.safe_mode = true});
 }
 
 void rig_init_joining(struct rig *rig)
 {
-    init(rig, false, true);
+    init(rig, (struct rig_options){.joining = true});
+}
+
+void rig_init_with_tombstones(struct rig *rig, size_t tombstones_max)
+{
+    init(rig, (struct rig_options){.tombstones_max = tombstones_max});
 }
 
 static void tell_load(struct rig *rig)
@@ -740,6 +752,23 @@ void rig_turn(struct rig *rig, uint64_t ms)
             rig->now.boot_ms++;
             rig->now.wall_ms++;
         }
+    }
+}
+
+void rig_skip(struct rig *rig, uint64_t ms)
+{
+    const boot_ms_t end_boot_ms = rig->now.boot_ms + ms;
+    while (rig->now.boot_ms < end_boot_ms) {
+        uint64_t sequence = 0;
+        do {
+            sequence = rig->sequence;
+            rig_turn(rig, 0);
+        } while (sequence != rig->sequence);
+        boot_ms_t next_boot_ms =
+            MIN(end_boot_ms, MIN(core_deadline(rig->core), api_deadline(rig->api)));
+        uint64_t step_ms = next_boot_ms > rig->now.boot_ms ? next_boot_ms - rig->now.boot_ms : 1;
+        rig->now.boot_ms += step_ms;
+        rig->now.wall_ms += step_ms;
     }
 }
 

@@ -116,9 +116,13 @@ void rig_init(struct rig *rig);
 void rig_init_in_safe_mode(struct rig *rig);
 /* Initializes a node that has joined a cluster but never hears from a peer. */
 void rig_init_joining(struct rig *rig);
+/* Initializes a node with this `core_config.tombstones_max`. */
+void rig_init_with_tombstones(struct rig *rig, size_t tombstones_max);
 void rig_fini(struct rig *rig);
 /* Advances the clock by `ms` and runs all work that is due. */
 void rig_turn(struct rig *rig, uint64_t ms);
+/* Like `rig_turn`, but jumps from one deadline to the next, so that hours pass quickly. */
+void rig_skip(struct rig *rig, uint64_t ms);
 
 /* Reports a runtime status for the most recently started pod. */
 void rig_report(struct rig *rig, const struct core_pod *pod);

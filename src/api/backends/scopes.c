@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "cache.h"
+#include "watch/change_log.h"
 
 #define SCOPES_MAX 1024
 /* The pause between two polls of a scope is POLL_MS plus POLL_FACTOR times the duration of the
@@ -205,8 +206,11 @@ static void sweep(struct cache *cache)
     for (struct text_entry *entry = TAILQ_FIRST(&cache->objects.by_arrival); entry != NULL;
          entry = next) {
         next = TAILQ_NEXT(entry, by_arrival);
-        if (!is_needed(cache, entry, crowded ? CROWDED_KEEP_MS : CACHE_KEEP_MS))
-            text_table_remove(&cache->objects, entry);
+        if (is_needed(cache, entry, crowded ? CROWDED_KEEP_MS : CACHE_KEEP_MS))
+            continue;
+        /* Only a cached object is reported when it expires or another node deletes it. */
+        change_log_untrack(cache->api->change_log, cache->kind->kind, entry->object.key);
+        text_table_remove(&cache->objects, entry);
     }
     cache->swept_boot_ms = now_of(cache);
 }

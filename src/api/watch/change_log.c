@@ -123,6 +123,7 @@ static void object_set(struct change_log *log, struct logged_object *object, boo
                        const struct object_state *state)
 {
     object->exists = exists;
+    object->is_untracked = false;
     object->revision = state->revision;
     object->uid_hash = state->uid_hash;
     object->digest = state->digest;
@@ -150,6 +151,15 @@ void change_log_forget_attributes(struct change_log *log, struct logged_object *
     set_attributes(log, object, (struct bytes){.data = NULL});
 }
 
+void change_log_untrack(struct change_log *log, enum model_kind kind, const char *key)
+{
+    struct logged_object *object = change_log_object(log, kind, key);
+    if (object != NULL && object->latest != NULL)
+        object->is_untracked = true;
+    else if (object != NULL)
+        object_remove(log, &log->kinds[kind], object);
+}
+
 /* ---- Changes */
 
 static size_t change_bytes(const struct change *change)
@@ -164,7 +174,8 @@ static void drop_oldest(struct change_log *log, struct kind_log *of)
     struct logged_object *object = change->object;
     if (change->newer != NULL)
         change->newer->older = NULL;
-    else if (object->exists && log->objects_bytes < CHANGE_LOG_OBJECTS_BYTES_MAX)
+    else if (object->exists && !object->is_untracked &&
+             log->objects_bytes < CHANGE_LOG_OBJECTS_BYTES_MAX)
         object->latest = NULL;
     else
         object_remove(log, of, object);
@@ -393,7 +404,7 @@ void change_log_validate(const struct change_log *log)
         struct logged_object *object = NULL;
         changes_bytes += validate_changes(log, (enum model_kind)kind);
         RB_FOREACH (object, logged_objects, &objects) {
-            ASSERT(object->exists || object->latest != NULL);
+            ASSERT((object->exists && !object->is_untracked) || object->latest != NULL);
             objects_bytes += object_bytes(object);
         }
     }

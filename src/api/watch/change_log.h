@@ -43,6 +43,7 @@ struct logged_object {
     RB_ENTRY(logged_object) by_key;
     struct change *latest; /* NULL if the log has no change of this object. */
     bool exists;
+    bool is_untracked; /* Its deletion may never be reported. */
     uint64_t revision, uid_hash, digest;
     struct bytes attributes; /* Owned. Empty if unknown. */
     char key[];              /* "pods/default/web-1" */
@@ -77,6 +78,9 @@ void change_log_remember(struct change_log *log, enum model_kind kind, const cha
                          const struct object_state *state);
 /* Makes the previous attributes of the object's next change unknown. */
 void change_log_forget_attributes(struct change_log *log, struct logged_object *object);
+/* Forgets an object whose deletion may never be reported, as soon as the log has no change of it.
+ * Another change of the object cancels this. */
+void change_log_untrack(struct change_log *log, enum model_kind kind, const char *key);
 /* Frees everything about a kind. No watch can resume from before its newest change. */
 void change_log_clear(struct change_log *log, enum model_kind kind);
 /* Records that a kind had a change that is not logged. Clears the kind. */
