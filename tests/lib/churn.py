@@ -46,9 +46,10 @@ def call(method, path, body=None):
 
 
 def watch(path_of_socket, path):
+    url = f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds=60"
     while True:
         try:
-            with send(path_of_socket, "GET", f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds=60") as response:
+            with send(path_of_socket, "GET", url) as response:
                 for _ in response:
                     counters["watch events"] += 1
         except (OSError, http.client.HTTPException):
@@ -141,8 +142,8 @@ def repeat(action, period):
 
 
 # Each action, and the seconds between its turns.
-ACTIONS = {update_config_map: 0.5, fresh_config_map: 1, reused_secret: 2, renew_lease: 5, fresh_service: 30, fresh_job: 15,
-           report_event: 0.4, roll_out: 45, read: 10}
+ACTIONS = {update_config_map: 0.5, fresh_config_map: 1, reused_secret: 2, renew_lease: 5, fresh_service: 30,
+           fresh_job: 15, report_event: 0.4, roll_out: 45, read: 10}
 
 for watched, path_of_socket in zip(WATCHED + WATCHED[:1] * 2, itertools.cycle(sockets)):
     threading.Thread(target=watch, args=(path_of_socket, watched), daemon=True).start()
