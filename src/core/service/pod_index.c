@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/decode/workload.h"
 #include "store/assignments.h"
 #include "store/objects.h"
 
