@@ -487,7 +487,7 @@ int agent_run(const struct agent_options *options, struct error *error)
         result = open_all(agent, error);
     if (result == 0 && !agent->closing) {
         log_startup(agent);
-        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        crashes_run_loop(&loop);
         if (agent->fatal.code != ERROR_NONE) {
             *error = agent->fatal;
             result = -1;

@@ -13,11 +13,14 @@
 #include "network/policies.h"
 #include "problems.h"
 #include "runtime/log.h"
+#include "state/crashes.h"
 #include "transport/net.h"
 
 #define CHECK_MS 2000
 /* How long the count of open files is cached. Counting reads up to 16,384 directory entries. */
 #define FILES_COUNT_MS 30000
+/* How long a stall of an earlier agent is reported: long enough for an alert to be noticed. */
+#define STALL_REPORTED_S 3600
 
 struct health {
     uv_timer_t timer;
@@ -80,6 +83,16 @@ static void check_limits(struct agent *agent)
     buf_fini(&message);
 }
 
+static void check_stalls(struct agent *agent)
+{
+    const int64_t age_s = (int64_t)(agent_now().wall_ms / 1000) - crashes_last_stall_wall_s();
+    agent_problem(agent, "AgentStalled", PROBLEM_WARNING,
+                  crashes_last_stall_wall_s() != 0 && age_s >= 0 && age_s < STALL_REPORTED_S
+                      ? "the agent was aborted in the last hour because its event loop stalled; "
+                        "report this as a bug, with the agent's log"
+                      : NULL);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -98,6 +111,7 @@ static void on_timer(uv_timer_t *timer)
                       ? "the disk for container logs is almost full, so output may be lost; free "
                         "some space, or change --log-dir or --log-file-size"
                       : NULL);
+    check_stalls(agent);
     check_limits(agent);
     peer_file_update(agent);
 }

@@ -1,12 +1,14 @@
 /* Tests which process failures are attributed to the object that was being processed. */
 #include <check.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -16,7 +18,7 @@
 #define INNER "configmaps/default/inner"
 
 static const struct crashes_limits limits = {
-    .check_every_ms = 10, .busy_checks = 5, .blocked_checks = 5};
+    .check_every_ms = 10, .busy_checks = 5, .iteration_busy_checks = 20, .blocked_checks = 5};
 static char directory[64];
 static struct trail trail;
 
@@ -218,6 +220,139 @@ START_TEST(a_damaged_file_counts_as_empty)
 }
 END_TEST
 
+/* ---- Iterations of the event loop */
+
+/* Several times the limits. */
+#define LONG_MS 600
+
+static void spins_outside_objects(void)
+{
+    for (volatile bool spinning = true; spinning;)
+        continue;
+}
+
+static void spins_over_many_objects(void)
+{
+    for (uint64_t hlc = 1; hlc != 0; hlc++) {
+        trail_enter(&trail, INNER, hlc, 1);
+        trail_leave(&trail);
+    }
+}
+
+static void use_cpu(clock_t duration_ms)
+{
+    for (clock_t end = clock() + duration_ms * (CLOCKS_PER_SEC / 1000); clock() < end;)
+        continue;
+}
+
+static void is_idle(void)
+{
+}
+
+static void is_busy(void)
+{
+    use_cpu(2);
+}
+
+/* Stops in the middle of an iteration. The test resumes it. */
+static void is_paused(void)
+{
+    (void)raise(SIGSTOP);
+}
+
+static int sleep_in_child(void *unused)
+{
+    (void)unused;
+    return usleep(LONG_MS * 1000);
+}
+
+/* The parent of a vfork is in the same state as a thread that waits for a disk. */
+static void *wait_uninterruptibly(void *unused)
+{
+    static _Alignas(16) char stack[256 << 10];
+    (void)clone(sleep_in_child, stack + sizeof(stack), CLONE_VFORK | SIGCHLD, NULL);
+    return unused;
+}
+
+static void waits_for_a_disk(void)
+{
+    (void)wait_uninterruptibly(NULL);
+}
+
+static void waits_for_a_thread_that_waits_for_a_disk(void)
+{
+    pthread_t thread;
+    ASSERT(pthread_create(&thread, NULL, wait_uninterruptibly, NULL) == 0);
+    (void)pthread_join(thread, NULL);
+}
+
+static const struct {
+    void (*run)(void);
+    uint64_t delay_ms;
+    int iterations_count;
+    bool stalls;
+} iterations[] = {
+    {spins_outside_objects, 0, 1, true},
+    {spins_over_many_objects, 0, 1, true},
+    {blocks, 0, 1, true},
+    {is_idle, LONG_MS, 1, false},
+    {is_busy, 0, LONG_MS / 2, false},
+    {is_paused, 0, 1, false},
+    {waits_for_a_disk, 0, 1, false},
+    {waits_for_a_thread_that_waits_for_a_disk, 0, 1, false},
+};
+static int iteration_index, iterations_left;
+
+static void on_timer(uv_timer_t *timer)
+{
+    iterations[iteration_index].run();
+    if (--iterations_left > 0)
+        (void)uv_timer_start(timer, on_timer, 1, 0);
+}
+
+/* Returns the wait status of a fake agent that runs a row of `iterations`. */
+static int run_loop(int index)
+{
+    int status = 0;
+    pid_t pid = fork();
+    if (pid == 0) {
+        struct crashes_limits patient = limits;
+        uv_loop_t loop;
+        uv_timer_t timer;
+        patient.blocked_checks = 20; /* Creating a process or a thread also sleeps. */
+        (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        (void)!freopen("/dev/null", "w", stderr);
+        iteration_index = index;
+        iterations_left = iterations[index].iterations_count;
+        ASSERT(uv_loop_init(&loop) == 0 && uv_timer_init(&loop, &timer) == 0);
+        ASSERT(uv_timer_start(&timer, on_timer, iterations[index].delay_ms, 0) == 0);
+        ASSERT(crashes_open(directory, &trail, patient, &ERROR_INIT) == 0);
+        crashes_run_loop(&loop);
+        _exit(0);
+    }
+    ck_assert_int_eq(waitpid(pid, &status, WUNTRACED), pid);
+    if (WIFSTOPPED(status)) {
+        (void)usleep(LONG_MS * 1000);
+        ck_assert_int_eq(kill(pid, SIGCONT), 0);
+        ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+    }
+    return status;
+}
+
+START_TEST(only_a_stalled_iteration_aborts_the_agent)
+{
+    const bool stalls = iterations[_i].stalls;
+    for (int round = 0; round < (stalls ? CRASHES_PER_CULPRIT : 1); round++) {
+        const int status = run_loop(_i);
+        ck_assert_int_eq(WIFSIGNALED(status) ? WTERMSIG(status) : status, stalls ? SIGABRT : 0);
+    }
+    expect_culprit("", false);
+    ck_assert_int_eq(crashes_open(directory, &trail, limits, &ERROR_INIT), 0);
+    ck_assert_int_eq(crashes_last_stall_wall_s() != 0, stalls);
+    crashes_close();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/crashes");
@@ -229,6 +364,8 @@ int main(void)
     tcase_add_test(tcase, a_crash_in_a_request_is_limited_to_its_namespace);
     tcase_add_test(tcase, a_crash_of_an_earlier_version_counts);
     tcase_add_test(tcase, a_damaged_file_counts_as_empty);
+    tcase_add_loop_test(tcase, only_a_stalled_iteration_aborts_the_agent, 0,
+                        sizeof(iterations) / sizeof(iterations[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -1,5 +1,6 @@
 #include "crashes.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -8,15 +9,15 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 
 #define FILE_NAME "crashes"
 /* Must be changed whenever `struct table` changes. */
-#define FILE_MAGIC UINT64_C(0x3168736172637368)
+#define FILE_MAGIC UINT64_C(0x3268736172637368)
 /* Number of suspect object versions to remember. A new one replaces the oldest. */
 #define SUSPECTS_MAX 16
 /* The handler needs a stack of its own to record a stack overflow. */
@@ -28,7 +29,8 @@ static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SI
 /* The file format, in host byte order. */
 struct table {
     uint64_t magic;
-    uint64_t next; /* Index for the next new suspect, modulo SUSPECTS_MAX. */
+    int64_t stall_wall_s; /* See `crashes_last_stall_wall_s`. */
+    uint64_t next;        /* Index for the next new suspect, modulo SUSPECTS_MAX. */
     struct suspect {
         uint64_t crashes_count;
         struct trail_subject subject;
@@ -50,6 +52,10 @@ static struct {
     uv_mutex_t lock;
     uv_cond_t woken;
     bool closing; /* Guarded by `lock`. */
+    /* The watchdog signals `ping` at each check, and a loop that makes progress counts it. */
+    uv_async_t ping;
+    bool is_pinging; /* Guarded by `lock`. */
+    atomic_uint_fast64_t pongs_count;
 } crashes = {.recorded = ATOMIC_FLAG_INIT};
 
 static _Thread_local const struct trail_subject *worker_subject;
@@ -113,6 +119,16 @@ static void record(const struct trail_subject *object, const struct trail_subjec
     print("\n");
 }
 
+/* Blames no object, because the one in the trail is only the latest of many. */
+static void record_stall(void)
+{
+    if (atomic_flag_test_and_set(&crashes.recorded))
+        return;
+    crashes.table.stall_wall_s = time(NULL);
+    (void)save();
+    print("shoal: the agent's event loop stalled; aborting so that the agent is restarted\n");
+}
+
 /* Passes the signal to its previous handler, so that core dumps and sanitizers still work. */
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
@@ -143,49 +159,91 @@ static uint64_t loop_cpu_ms(void)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
 }
 
-/* Returns true if the event loop's thread is in interruptible sleep (state S in proc(5)). */
-static bool loop_sleeps(void)
+/* Returns the state of a thread as in proc(5), or '?'. */
+static char thread_state(const char *tid)
 {
     char text[256];
-    (void)snprintf(text, sizeof(text), "/proc/self/task/%d/stat", (int)crashes.loop_tid);
+    (void)snprintf(text, sizeof(text), "/proc/self/task/%.20s/stat", tid);
     int fd = open(text, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return false;
+        return '?';
     ssize_t size_bytes = read(fd, text, sizeof(text) - 1);
     (void)close(fd);
     text[size_bytes > 0 ? size_bytes : 0] = '\0';
     const char *name_end = strrchr(text, ')');
-    return name_end != NULL && strncmp(name_end, ") S", 3) == 0;
+    return name_end != NULL && name_end[1] == ' ' ? name_end[2] : (char)'?';
 }
 
-/* The watchdog's observations while the event loop processes one object. */
-struct visit {
-    uint64_t number;
-    uint64_t began_cpu_ms;
+/* Returns true if a thread other than the caller is runnable or waits for a disk. Avoids
+ * opendir(3), because the event loop's thread may hold the allocator's lock. */
+static bool other_thread_works(void)
+{
+    _Alignas(struct dirent64) char entries[2048];
+    char self[24];
+    bool works = false;
+    (void)snprintf(self, sizeof(self), "%d", (int)gettid());
+    int fd = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    for (ssize_t size_bytes; !works && (size_bytes = getdents64(fd, entries, sizeof(entries))) > 0;)
+        for (ssize_t at = 0; at < size_bytes && !works;) {
+            unsigned short entry_bytes;
+            const char *name = entries + at + offsetof(struct dirent64, d_name);
+            memcpy(&entry_bytes, entries + at + offsetof(struct dirent64, d_reclen),
+                   sizeof(entry_bytes));
+            works = name[0] != '.' && strcmp(name, self) != 0 &&
+                    strchr("RD", thread_state(name)) != NULL;
+            at += entry_bytes;
+        }
+    (void)close(fd);
+    return works;
+}
+
+/* Returns true if the event loop's thread is in interruptible sleep. That does not count while it
+ * may be waiting for a thread that a slow disk or a busy host holds up. */
+static bool loop_is_blocked(void)
+{
+    char tid[24];
+    (void)snprintf(tid, sizeof(tid), "%d", (int)crashes.loop_tid);
+    return thread_state(tid) == 'S' && !other_thread_works();
+}
+
+/* The watchdog's observations while the event loop processes one object, or one iteration. */
+struct watched_span {
+    uint64_t number; /* 0 if there is none. */
+    uint64_t cpu_ms, busy_ms;
     uint32_t blocked_checks;
 };
 
-static bool loop_hangs(struct visit *visit)
+/* One check counts at most one interval, because the CPU clock of a virtual machine can jump when
+ * the machine resumes. */
+static bool span_hangs(struct watched_span *span, uint64_t number, uint32_t busy_checks)
 {
-    const struct crashes_limits *limits = &crashes.limits;
-    uint64_t number = __atomic_load_n(&crashes.trail->visits_count, __ATOMIC_RELAXED);
-    if (__atomic_load_n(&crashes.trail->depth, __ATOMIC_RELAXED) == 0)
-        return false;
-    if (number != visit->number) {
-        *visit = (struct visit){.number = number, .began_cpu_ms = loop_cpu_ms()};
+    const uint64_t interval_ms = crashes.limits.check_every_ms, cpu_ms = loop_cpu_ms();
+    if (number == 0 || number != span->number) {
+        *span = (struct watched_span){.number = number, .cpu_ms = cpu_ms};
         return false;
     }
-    visit->blocked_checks = loop_sleeps() ? visit->blocked_checks + 1 : 0;
-    return visit->blocked_checks >= limits->blocked_checks ||
-           loop_cpu_ms() - visit->began_cpu_ms >=
-               (uint64_t)limits->busy_checks * limits->check_every_ms;
+    span->busy_ms += cpu_ms - span->cpu_ms < interval_ms ? cpu_ms - span->cpu_ms : interval_ms;
+    span->cpu_ms = cpu_ms;
+    span->blocked_checks = loop_is_blocked() ? span->blocked_checks + 1 : 0;
+    return span->blocked_checks >= crashes.limits.blocked_checks ||
+           span->busy_ms >= busy_checks * interval_ms;
+}
+
+static uint64_t current_visit(void)
+{
+    return __atomic_load_n(&crashes.trail->depth, __ATOMIC_RELAXED) > 0
+               ? __atomic_load_n(&crashes.trail->visits_count, __ATOMIC_RELAXED)
+               : 0;
 }
 
 /* The watchdog thread. Blames a hang on the outermost object being processed, because an infinite
  * loop may keep entering and leaving inner ones. */
 static void watch(void *unused)
 {
-    struct visit visit = {.number = 0};
+    const struct crashes_limits *limits = &crashes.limits;
+    struct watched_span visit = {.number = 0}, iteration = {.number = 0};
     sigset_t all;
     (void)unused;
     (void)sigfillset(&all);
@@ -193,14 +251,55 @@ static void watch(void *unused)
     uv_mutex_lock(&crashes.lock);
     while (!crashes.closing) {
         (void)uv_cond_timedwait(&crashes.woken, &crashes.lock,
-                                crashes.limits.check_every_ms * UINT64_C(1000000));
-        if (!loop_hangs(&visit))
+                                limits->check_every_ms * UINT64_C(1000000));
+        const bool visit_hangs = span_hangs(&visit, current_visit(), limits->busy_checks);
+        const bool iteration_hangs =
+            span_hangs(&iteration, crashes.is_pinging ? crashes.pongs_count + 1 : 0,
+                       limits->iteration_busy_checks);
+        if (crashes.is_pinging)
+            (void)uv_async_send(&crashes.ping);
+        if (!visit_hangs && !iteration_hangs)
             continue;
-        record(trail_outermost(crashes.trail), trail_request(crashes.trail),
-               "shoal: the agent hung while processing ");
+        /* A sleep within an object is that object's, even if the iteration began earlier. */
+        if (visit_hangs || visit.blocked_checks > 0)
+            record(trail_outermost(crashes.trail), trail_request(crashes.trail),
+                   "shoal: the agent hung while processing ");
+        record_stall();
         (void)pthread_kill(crashes.loop_thread, SIGABRT);
     }
     uv_mutex_unlock(&crashes.lock);
+}
+
+static void on_watchdog_ping(uv_async_t *ping)
+{
+    (void)ping;
+    crashes.pongs_count++;
+}
+
+static void set_pinging(bool is_pinging)
+{
+    uv_mutex_lock(&crashes.lock);
+    crashes.is_pinging = is_pinging;
+    uv_mutex_unlock(&crashes.lock);
+}
+
+void crashes_run_loop(uv_loop_t *loop)
+{
+    if (crashes.trail == NULL) {
+        (void)uv_run(loop, UV_RUN_DEFAULT);
+        return;
+    }
+    ASSERT(uv_async_init(loop, &crashes.ping, on_watchdog_ping) == 0);
+    uv_unref((uv_handle_t *)&crashes.ping);
+    set_pinging(true);
+    (void)uv_run(loop, UV_RUN_DEFAULT);
+    set_pinging(false);
+    uv_close((uv_handle_t *)&crashes.ping, NULL);
+}
+
+int64_t crashes_last_stall_wall_s(void)
+{
+    return crashes.trail != NULL ? crashes.table.stall_wall_s : 0;
 }
 
 /* ---- Opening and closing */

@@ -1,11 +1,13 @@
 /* Attributes the agent's crashes and hangs to versions of objects, and counts them in a file that
  * the next agent reads (docs/adr/0051). SIGKILL, power loss and signals sent by other processes do
- * not count.
+ * not count. A watchdog also aborts an agent whose event loop stalls outside of any object.
  *
  * The state is global, because signal handlers are. Call everything except `crashes_run` from the
  * event loop's thread. */
 #ifndef SHOAL_AGENT_STATE_CRASHES_H
 #define SHOAL_AGENT_STATE_CRASHES_H
+
+#include <uv.h>
 
 #include "base/error.h"
 #include "base/trail.h"
@@ -14,16 +16,21 @@
  * coincidence. */
 #define CRASHES_PER_CULPRIT 2
 
-/* Limits on how long the event loop may spend on one object before the agent aborts. They are
- * counted in watchdog intervals of `check_every_ms`. */
+/* Limits on how long the event loop may spend on one object, or in one iteration, before the agent
+ * aborts. They are counted in watchdog intervals of `check_every_ms`. */
 struct crashes_limits {
     uint32_t check_every_ms;
-    /* Limit on CPU time, so that a slow or paused node does not trigger it. */
-    uint32_t busy_checks;
-    uint32_t blocked_checks; /* Limit on time asleep in a system call, excluding disk waits. */
+    /* Limits on CPU time, so that a slow or paused node does not trigger them. An iteration may
+     * process many objects. */
+    uint32_t busy_checks, iteration_busy_checks;
+    /* Limit on time asleep in a system call, while no other thread runs or waits for a disk. */
+    uint32_t blocked_checks;
 };
 #define CRASHES_LIMITS_DEFAULT                                                                     \
-    ((struct crashes_limits){.check_every_ms = 1000, .busy_checks = 3, .blocked_checks = 30})
+    ((struct crashes_limits){.check_every_ms = 1000,                                               \
+                             .busy_checks = 3,                                                     \
+                             .iteration_busy_checks = 10,                                          \
+                             .blocked_checks = 30})
 
 /* Reads or creates the file `crashes` in `data_dir`, installs handlers for fatal signals, and
  * starts the watchdog thread. `trail` must live until crashes_close. A damaged file counts as
@@ -32,6 +39,13 @@ int crashes_open(const char *data_dir, const struct trail *trail, struct crashes
                  struct error *error);
 /* Does nothing unless open. */
 void crashes_close(void);
+
+/* Runs the loop like uv_run(UV_RUN_DEFAULT), while the watchdog covers each iteration. The loop
+ * must run once more before it is closed. */
+void crashes_run_loop(uv_loop_t *loop);
+/* Returns when the watchdog last aborted an agent for a stall that no object explains, in seconds
+ * since the epoch, or 0. */
+int64_t crashes_last_stall_wall_s(void);
 
 /* Visits the object versions that crashed or hung the agent at least CRASHES_PER_CULPRIT times, and
  * the requests that did so once. */
