@@ -88,7 +88,8 @@ struct api {
     struct works work;
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;
-    json_t *rights; /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
+    json_t *rights;          /* Parsed ClusterRoles (auth/cluster_roles.c); NULL until needed. */
+    struct rbac_index *rbac; /* See auth/rbac_index.h. */
     struct deleted_pod *deleted_pods; /* See pods/deleted_pods.h. */
     struct early_pod *early_pods;     /* See pods/early_pods.h. */
 };

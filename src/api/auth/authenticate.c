@@ -23,6 +23,7 @@
 #include "seal/digest.h"
 #include "server/route.h"
 #include "sessions.h"
+#include "shoal/quarantine.h"
 
 /* ---- The credential table */
 
@@ -124,7 +125,7 @@ void credentials_on_change(struct api *api, struct bytes key)
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
     if (is_credential)
         api->credentials.known = false;
-    if (rbac_note(api, key) || is_credential || is_account ||
+    if (rbac_index_note(api, key) || is_credential || is_account ||
         bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
@@ -150,6 +151,8 @@ uint8_t credentials_sealing_key(const struct api *api)
 void credentials_on_step(struct api *api)
 {
     uint8_t key_id = credentials_sealing_key(api);
+    if (!core_is_in_safe_mode(api->host.core))
+        rbac_index_refresh(api); /* So that no request has to catch up with many changes. */
     if (key_id != api->credentials.sealing_key_id && api->credentials.sealing_key_id != 0)
         api->credentials.changed = true;
     api->credentials.sealing_key_id = key_id;
@@ -314,12 +317,20 @@ static bool has_name(const struct access_user *user, const char *name)
 
 void access_find_name(struct api *api, const char *name, struct access_user *user)
 {
-    const struct credentials *credentials = load_credentials(api);
+    const char *colon = strrchr(name, ':'); /* A credential's own name has none. */
+    struct credentials tokens = {.count = 0};
+    struct core_object object;
+    char key[sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX];
     *user = (struct access_user){.role = ACCESS_NONE};
     (void)strncat(user->name, name, sizeof(user->name) - 1);
-    for (size_t i = 0; i < credentials->count; i++)
-        if (has_name(&credentials->users[i], name))
-            *user = credentials->users[i];
+    if (!string_has_prefix(name, TOKEN_ACCOUNT) &&
+        (size_t)snprintf(key, sizeof(key), ACCESS_PREFIX "%s", colon != NULL ? colon + 1 : name) <
+            sizeof(key) &&
+        core_object(api->host.core, key, &object))
+        (void)add_users(&tokens, &object);
+    if (tokens.count > 0 && has_name(&tokens.users[0], name))
+        *user = tokens.users[0];
+    credential_table_fini(&tokens);
     access_promote(api, user);
 }
 

@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
+#include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "rbac.h"
+#include "model/encoding/json_parser.h"
 
 #define GROUP        "rbac.authorization.k8s.io"
 #define PREFIX       "clusterroles." GROUP "//"
@@ -108,6 +110,23 @@ static json_t *builtin_new(size_t index)
 
 /* ---- Aggregation */
 
+static json_t *rights_of(struct api *api)
+{
+    if (api->rights == NULL)
+        api->rights = json_object();
+    return api->rights;
+}
+
+/* Returns the cached JSON of a ClusterRole, which is valid until the object changes. */
+static json_t *clusterrole_parsed(struct api *api, const struct core_object *object)
+{
+    if (json_object_get(rights_of(api), object->key) == NULL) {
+        json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+        (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
+    }
+    return json_object_get(api->rights, object->key);
+}
+
 static bool expression_holds(const json_t *expression, const json_t *labels)
 {
     const char *operator= field_text(expression, "operator");
@@ -152,7 +171,7 @@ struct collection {
 static bool collect(void *context, const struct core_object *object)
 {
     const struct collection *collection = context;
-    (void)json_array_append(collection->roles, rbac_parsed(collection->api, object));
+    (void)json_array_append(collection->roles, clusterrole_parsed(collection->api, object));
     return true;
 }
 
@@ -215,15 +234,14 @@ static json_t *aggregate(struct api *api, json_t *role)
 
 static json_t *computed_rules(struct api *api)
 {
-    if (api->rights == NULL)
-        api->rights = json_object();
-    if (json_object_get(api->rights, COMPUTED) == NULL)
+    if (json_object_get(rights_of(api), COMPUTED) == NULL)
         (void)json_object_set_new(api->rights, COMPUTED, json_object());
     return json_object_get(api->rights, COMPUTED);
 }
 
-void clusterroles_forget(struct api *api)
+void clusterroles_forget(struct api *api, const char *key)
 {
+    (void)json_object_del(api->rights, key);
     (void)json_object_del(api->rights, COMPUTED);
 }
 
@@ -244,7 +262,7 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
     json_t *computed = computed_rules(api);
     if (json_object_get(computed, name) == NULL) {
         json_t *role = builtin < BUILTINS_COUNT ? builtin_new(builtin)
-                                                : json_incref(rbac_parsed(api, &object));
+                                                : json_incref(clusterrole_parsed(api, &object));
         (void)json_object_set_new(computed, name,
                                   json_object_get(role, "aggregationRule") != NULL
                                       ? aggregate(api, role)
@@ -254,6 +272,34 @@ bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_ro
     *ret_role =
         (struct role){.level = builtin < BUILTINS_COUNT ? builtins[builtin].level : ACCESS_NOBODY,
                       .rules = json_object_get(computed, name)};
+    return true;
+}
+
+bool rbac_role_key(const json_t *binding, const char *namespace_name,
+                   char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const bool is_local = strcmp(field_text(binding, "roleRef.kind"), "ClusterRole") != 0;
+    struct model_key key;
+    if (!model_key_set(&key, is_local ? MODEL_KIND_ROLE : MODEL_KIND_CLUSTERROLE,
+                       is_local ? namespace_name : "", field_text(binding, "roleRef.name")))
+        return false;
+    (void)model_key_format(&key, ret_key);
+    return true;
+}
+
+bool roles_find_computed(struct api *api, const char *key, struct role *ret_role)
+{
+    struct model_key parsed;
+    if (string_has_prefix(key, PREFIX))
+        return clusterroles_resolve(api, key + strlen(PREFIX), ret_role);
+    if (!model_key_parse(key, &parsed))
+        return false;
+    const struct resource_path path = {&model_kind_role, parsed.namespace_name, parsed.name, NULL};
+    if (!implicit_exists(api, &path))
+        return false;
+    if (json_object_get(rights_of(api), key) == NULL)
+        (void)json_object_set_new(api->rights, key, implicit_present(api, &path));
+    *ret_role = (struct role){.rules = json_object_get(json_object_get(api->rights, key), "rules")};
     return true;
 }
 
@@ -310,7 +356,7 @@ json_t *clusterroles_find(struct api *api, const char *namespace_name, const cha
 
 static bool note_if_aggregated(void *context, const struct core_object *object)
 {
-    if (json_object_get(rbac_parsed(context, object), "aggregationRule") != NULL)
+    if (json_object_get(clusterrole_parsed(context, object), "aggregationRule") != NULL)
         change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
     return true;
 }

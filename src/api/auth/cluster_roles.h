@@ -13,8 +13,15 @@ struct role {
 
 /* Returns false if there is no such ClusterRole. */
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role);
-/* Discards the computed rules. Call it when any ClusterRole changes. */
-void clusterroles_forget(struct api *api);
+/* Discards the computed rules. Call it when the ClusterRole `key` changes. */
+void clusterroles_forget(struct api *api, const char *key);
+
+/* Gets the key of the role that a binding of `namespace_name` refers to. Returns false if the name
+ * is invalid. */
+bool rbac_role_key(const json_t *binding, const char *namespace_name,
+                   char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Finds a ClusterRole or an implicit Role by its key. Returns false for any other key. */
+bool roles_find_computed(struct api *api, const char *key, struct role *ret_role);
 
 /* Hooks for `struct api_kind`. */
 bool clusterroles_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,

@@ -8,10 +8,11 @@
 #include "model/encoding/json_parser.h"
 #include "rbac.h"
 #include "server/route.h"
+#include "subjects.h"
 #include "write/write.h"
 
-/* Maximum string comparisons for one write, which block the event loop for about 50 ms. */
-#define WORK_MAX ((size_t)4 << 20)
+/* The work of checking an action against the user's own role. */
+#define ACTION_WORK 32
 /* A name that no rule can list, because it is not UTF-8. Only a wildcard or a level matches it. */
 #define UNLISTED "\xff"
 /* No namespace has this name, so only permissions in all namespaces apply to it. */
@@ -20,15 +21,21 @@
 /* ---- Comparing permissions */
 
 struct comparison {
-    struct grants grants;
+    struct api_connection *connection;
+    uint64_t work_max;
     const char *namespace_name; /* Where the permissions would apply; "" for the whole cluster. */
     struct buf missing;         /* Describes the first permission that the user does not hold. */
 };
 
 static bool holds(struct comparison *comparison, const struct access_attrs *attrs)
 {
-    if (comparison->grants.work_count <= WORK_MAX)
-        return grants_permit(&comparison->grants, attrs);
+    struct api_connection *connection = comparison->connection;
+    const size_t size_bytes = strlen(attrs->verb) + strlen(attrs->group) + strlen(attrs->name) +
+                              strlen(attrs->subresource) +
+                              strlen(attrs->path != NULL ? attrs->path : attrs->resource);
+    if (rbac_index_charge(connection->api, ACTION_WORK + size_bytes / 4) <= comparison->work_max)
+        return rbac_may_grant(connection->api, &connection->user, comparison->namespace_name,
+                              attrs);
     buf_append_text(&comparison->missing, "the rules are too many to compare; stopped at ");
     return false;
 }
@@ -75,7 +82,8 @@ static bool holds_path(struct comparison *comparison, const char *verb, const ch
                                        .subresource = "",
                                        .namespace_name = "",
                                        .name = ""};
-    comparison->grants.work_count += 8 * strlen(path) + 256; /* For finding the route. */
+    /* For finding the route. */
+    (void)rbac_index_charge(comparison->connection->api, 8 * strlen(path) + 256);
     bool held = holds(comparison, &attrs);
     if (!held)
         buf_printf(&comparison->missing, "{NonResourceURLs:[\"%.100s\"], Verbs:[\"%.100s\"]}", path,
@@ -165,8 +173,10 @@ static bool holds_role(struct api_connection *connection, const struct model_key
                        const struct role *role, const char *need)
 {
     const struct model_kind_info *kind = model_kind_info(key->kind);
-    struct comparison comparison = {.namespace_name = key->namespace_name};
-    grants_init(&comparison.grants, connection->api, &connection->user, key->namespace_name);
+    struct comparison comparison = {.connection = connection,
+                                    .work_max =
+                                        rbac_index_charge(connection->api, 0) + RBAC_WORK_MAX,
+                                    .namespace_name = key->namespace_name};
     bool held = holds_level(&comparison, role->level) && holds_rules(&comparison, role->rules);
     if (!held)
         respond_failure(connection, 403, "Forbidden", NULL,
@@ -174,7 +184,6 @@ static bool holds_role(struct api_connection *connection, const struct model_key
                         "permissions not currently held: %s; this requires %s",
                         kind->plural, kind->group, key->name, connection->user.name,
                         buf_text(&comparison.missing), need);
-    grants_fini(&comparison.grants);
     buf_fini(&comparison.missing);
     return held;
 }
@@ -255,44 +264,59 @@ static bool may(struct api_connection *connection, const char *verb,
     return access_may(connection->api, &connection->user, &attrs);
 }
 
-/* Warns if the namespace of a binding's subject has credentials that are confined to it. Only
- * cluster administrators may see this warning. */
-static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
-                            const char *namespace_name)
+static bool exceeds(size_t used, size_t before, size_t after, size_t max)
 {
-    const json_t *subjects = json_object_get(binding, "subjects");
-    struct buf text = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(subjects) && text.size_bytes == 0; i++) {
-        const json_t *subject = json_array_get(subjects, i);
-        const char *own = field_text(subject, "namespace");
-        if (strcmp(own, namespace_name) != 0 && access_has_tenants(connection->api, own))
-            buf_printf(&text,
-                       "namespace %s has its own users, who can gain these permissions through "
-                       "pods that use service account %s; see `shoal access list`",
-                       own, field_text(subject, "name"));
-    }
-    if (text.size_bytes > 0 && access_is_owner(&connection->user))
-        respond_warning(connection, buf_text(&text));
-    buf_fini(&text);
+    return after > before && used + (after - before) > max;
 }
 
+/* Rejects a write that grows the objects of its kind and namespace beyond their limit. The limit of
+ * the cluster scope does not apply to cluster administrators. */
+static bool fits_rbac_limit(struct api_connection *connection, const struct model_object *object)
+{
+    const struct model_key *key = &object->key;
+    const struct model_kind_info *kind = model_kind_info(key->kind);
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!kind->namespaced && access_is_owner(&connection->user))
+        return true;
+    struct core_object stored;
+    const struct rbac_usage max = rbac_usage_max(kind);
+    const struct rbac_usage used = rbac_index_usage(connection->api, kind, key->namespace_name);
+    const struct rbac_usage before =
+        core_object(connection->api->host.core, model_key_format(key, text), &stored)
+            ? rbac_usage_of(stored.body)
+            : (struct rbac_usage){.size_bytes = 0};
+    const struct rbac_usage after =
+        rbac_usage_of((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
+    if (!exceeds(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
+        !exceeds(used.items_count, before.items_count, after.items_count, max.items_count))
+        return true;
+    respond_failure(connection, 403, "Forbidden", NULL,
+                    "%s.%s \"%s\" is forbidden: the %s of a %s are limited to %zu MiB and %zu "
+                    "%s in total; delete unused ones",
+                    kind->plural, kind->group, key->name, kind->plural,
+                    kind->namespaced ? "namespace" : "cluster", max.size_bytes >> 20,
+                    max.items_count,
+                    strstr(kind->plural, "bindings") != NULL ? "objects" : "rules");
+    return false;
+}
+
+/* `role` is NULL if it does not exist. */
 static bool may_bind(struct api_connection *connection, const struct model_key *key,
-                     const json_t *binding)
+                     const json_t *binding, const struct role *role)
 {
     const char *namespace_name = key->namespace_name, *name = field_text(binding, "roleRef.name");
     const struct model_kind_info *kind =
         model_kind_find_api(model_kind_role.api_version, field_text(binding, "roleRef.kind"));
-    struct role role;
-    bool exists = rbac_find_role(connection->api, binding, &role);
+    const bool exists = role != NULL;
     /* Apart from those rules, a RoleBinding grants at most what a namespace administrator has. A
      * user who can write and bind any Role in the namespace can already grant those permissions. */
     if (may(connection, "bind", kind, namespace_name, name) ||
         (namespace_name[0] != '\0' && (exists || kind->namespaced) &&
          may(connection, "escalate", &model_kind_role, namespace_name, "") &&
          may(connection, "bind", &model_kind_role, namespace_name, "")))
-        return !exists || holds_reserved_rules(connection, key, &role);
+        return !exists || holds_reserved_rules(connection, key, role);
     if (exists)
-        return holds_role(connection, key, &role, "the verb \"bind\"");
+        return holds_role(connection, key, role, "the verb \"bind\"");
     respond_not_found(connection, kind, name);
     return false;
 }
@@ -300,9 +324,22 @@ static bool may_bind(struct api_connection *connection, const struct model_key *
 bool escalation_allows_binding(struct api_connection *connection, const struct model_object *object)
 {
     json_t *binding = model_stored_parse(object->canonical, object->size_bytes);
-    bool allowed = may_bind(connection, &object->key, binding);
+    json_t *stored = NULL;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct role role;
+    bool exists = rbac_role_key(binding, object->key.namespace_name, key);
+    if (exists && !roles_find_computed(connection->api, key, &role)) {
+        struct core_object found;
+        if (core_object(connection->api->host.core, key, &found))
+            stored = model_stored_parse(found.body.data, found.body.size_bytes);
+        role = (struct role){.rules = json_object_get(stored, "rules")};
+        exists = stored != NULL;
+    }
+    bool allowed = may_bind(connection, &object->key, binding, exists ? &role : NULL) &&
+                   fits_rbac_limit(connection, object);
     if (allowed)
-        warn_of_tenants(connection, binding, object->key.namespace_name);
+        subjects_warn(connection, binding, object->key.namespace_name);
+    json_decref(stored);
     json_decref(binding);
     return allowed;
 }
@@ -320,5 +357,5 @@ bool escalation_allows_role(struct api_connection *connection, const struct mode
             ? holds_reserved_rules(connection, key, &role)
             : holds_role(connection, key, &role, "the verb \"escalate\"");
     json_decref(json);
-    return allowed;
+    return allowed && fits_rbac_limit(connection, object);
 }

@@ -45,7 +45,6 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
 {
     const struct access_user *user = &connection->user;
     struct access_user account;
-    struct buf binding = BUF_INIT;
     if (access_is_owner(user))
         return true;
     find_account(connection->api, namespace_name, name, &account);
@@ -55,16 +54,15 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
                         name, user->name);
         return false;
     }
-    bool wider = !is_cluster_wide(connection) &&
-                 rbac_find_outside(connection->api, &account, namespace_name, user, &binding);
-    if (wider)
+    const char *binding =
+        is_cluster_wide(connection) ? NULL : rbac_find_outside(connection->api, &account, user);
+    if (binding != NULL)
         respond_failure(
             connection, 403, "Forbidden", NULL,
             "service account \"%s\" has permissions outside namespace %s (%s) that User \"%s\" "
             "does not have: use another service account, or ask a cluster administrator",
-            name, namespace_name, buf_text(&binding), user->name);
-    buf_fini(&binding);
-    return !wider;
+            name, namespace_name, binding, user->name);
+    return binding == NULL;
 }
 
 /* Decides whether to confine the token. Checking the account's current permissions is not enough,
@@ -125,13 +123,9 @@ bool escalation_allows_pods(struct api_connection *connection, const struct mode
 bool api_protects_account(struct api *api, const char *namespace_name, const char *account)
 {
     struct access_user user, tenant = {.role = ACCESS_ADMIN};
-    struct buf binding = BUF_INIT;
     (void)snprintf(tenant.namespace_name, sizeof(tenant.namespace_name), "%s", namespace_name);
     find_account(api, namespace_name, account, &user);
-    bool protects =
-        access_is_owner(&user) || rbac_find_outside(api, &user, namespace_name, &tenant, &binding);
-    buf_fini(&binding);
-    return protects;
+    return access_is_owner(&user) || rbac_find_outside(api, &user, &tenant) != NULL;
 }
 
 bool api_excludes_tenants(struct api *api, const char *namespace_name, const char *account,

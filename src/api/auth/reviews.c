@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "rbac.h"
 #include "server/failures.h"
 #include "server/route.h"
 #include "write/managers.h"
@@ -200,7 +201,10 @@ void rules_review_handle(struct api_connection *connection)
     (void)json_object_set_new(review, "spec", json_object()); /* Kubernetes does not echo it. */
     json_t *rules = json_array();
     const struct model_kind_info *kind = NULL;
-    for (size_t i = 0; (kind = kinds_served(connection->api, i)) != NULL; i++) {
+    const uint64_t work_max = rbac_index_charge(connection->api, 0) + RBAC_WORK_MAX;
+    for (size_t i = 0; (kind = kinds_served(connection->api, i)) != NULL &&
+                       rbac_index_charge(connection->api, 0) <= work_max;
+         i++) {
         json_t *verbs =
             verbs_of(connection->api, &connection->user, kind, field_text(spec, "namespace"));
         if (json_array_size(verbs) > 0)
@@ -210,9 +214,10 @@ void rules_review_handle(struct api_connection *connection)
         json_decref(verbs);
     }
     (void)json_object_set_new(review, "status",
-                              json_pack("{s:b, s:o, s:[{s:[s], s:[s, s, s, s]}]}", "incomplete", 0,
-                                        "resourceRules", rules, "nonResourceRules", "verbs", "get",
-                                        "nonResourceURLs", "/api", "/api/*", "/apis", "/apis/*"));
+                              json_pack("{s:b, s:o, s:[{s:[s], s:[s, s, s, s]}]}", "incomplete",
+                                        (int)(kind != NULL), "resourceRules", rules,
+                                        "nonResourceRules", "verbs", "get", "nonResourceURLs",
+                                        "/api", "/api/*", "/apis", "/apis/*"));
     json_decref(document);
     respond_json(connection, 201, review);
 }

@@ -4,7 +4,8 @@
 #include "admission/policies.h"
 #include "aggregation/aggregation.h"
 #include "auth/authorize.h"
-#include "auth/rbac.h"
+#include "auth/cluster_roles.h"
+#include "auth/subjects.h"
 #include "certificate_requests.h"
 #include "custom/custom.h"
 #include "custom/rescaler.h"
@@ -138,7 +139,7 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                 .record_change = clusterroles_note_change,
                                 .admit = escalation_allows_role},
     [MODEL_KIND_ROLE] = {.implicit = &implicit_extension_reader, .admit = escalation_allows_role},
-    [MODEL_KIND_ROLEBINDING] = {.admit = escalation_allows_binding},
+    [MODEL_KIND_ROLEBINDING] = {.choose = subjects_choose, .admit = escalation_allows_binding},
     [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
     [MODEL_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
                                   .find = priorityclasses_find,

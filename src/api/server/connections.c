@@ -8,6 +8,7 @@
 #include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
+#include "auth/rbac_index.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -348,6 +349,7 @@ struct api *api_new(const struct api_host *host)
     api->webhooks = webhooks_new();
     api->volumes_review = volumes_review_new(api);
     api->alerter = alerter_new(api);
+    rbac_index_open(api);
     return api;
 }
 
@@ -378,7 +380,7 @@ void api_free(struct api *api)
     wire_arena_fini(&api->arena);
     mem_free(api->absent);
     mem_free(api->evicted);
-    json_decref(api->rights);
+    rbac_index_close(api);
     deleted_pods_free(api);
     early_pods_free(api);
     mem_free(api);
