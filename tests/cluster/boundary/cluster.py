@@ -5,10 +5,46 @@ import os
 import pathlib
 import re
 import socket
+import ssl
 import sys
+import time
+
+TENANT_URL = re.compile(r"/apis?/(?:([^/]+)/)?v[^/]+/namespaces/default/([^/?]+)")
+RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+REVIEWS = "/apis/authorization.k8s.io/v1"
 
 
-class Agent(http.client.HTTPConnection):
+class Client:
+    headers = {}
+
+    def call(self, method, path, body=None, headers=None):
+        if body is not None and not isinstance(body, bytes):
+            body = json.dumps(body, separators=(",", ":")).encode()
+        self.request(method, path, body, {"Content-Type": "application/json", **self.headers, **(headers or {})})
+        response = self.getresponse()
+        return response.status, response.read().decode(errors="replace")
+
+
+class User(Client, http.client.HTTPSConnection):
+    """A client of the API port."""
+
+    def __init__(self, address, token):
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        super().__init__(address, 6443, timeout=120, context=context)
+        self.headers, self.used_s = {"Authorization": f"Bearer {token}"}, 0
+
+    def call(self, *arguments):
+        if time.monotonic() > self.used_s + 2:  # the server closes idle connections
+            self.close()
+        result = super().call(*arguments)
+        self.used_s = time.monotonic()
+        return result
+
+
+class Agent(Client, http.client.HTTPConnection):
+    """Root on a node."""
+
     def __init__(self, name):
         super().__init__("shoal", timeout=120)
         pid = pathlib.Path(os.environ["MACHINES_DIR"], "machines", name, "pid").read_text().strip()
@@ -19,24 +55,30 @@ class Agent(http.client.HTTPConnection):
         self.sock.settimeout(self.timeout)
         self.sock.connect(self.path)
 
-    def call(self, method, path, body=None, headers=None):
-        if body is not None and not isinstance(body, bytes):
-            body = json.dumps(body, separators=(",", ":")).encode()
-        self.request(method, path, body, {"Content-Type": "application/json", **(headers or {})})
-        response = self.getresponse()
-        return response.status, response.read().decode(errors="replace")
-
     def longest_iteration_ms(self):
         """Returns the most CPU time that an iteration of the event loop took in the last 30 to 60 seconds."""
         return int(re.search(r"^shoal_net_event_loop_longest_cpu_us (\d+)", self.call("GET", "/metrics")[1], re.M)[1]) // 1000
 
 
 class Cluster:
-    def __init__(self, names, iteration_ms_max):
+    def __init__(self, names, address, iteration_ms_max):
         self.iteration_ms_max = iteration_ms_max
         self.agents = [Agent(name) for name in names]
         self.last_ms = {}
         self.doing, self.failures, self.longest_ms = "starting", 0, 0
+        self.address, self.writable, self.tenant_requests = address, set(), 0
+        self.tenant = self.new_user("tenant")
+        self.call("POST", RBAC + "/rolebindings", {
+            "metadata": {"name": "tenant"}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
+            "subjects": [{"kind": "User", "name": "tenant"}]})
+        review = self.send(self.tenant, "POST", REVIEWS + "/selfsubjectrulesreviews", {"spec": {"namespace": "default"}})[1]
+        self.writable = {(rule["apiGroups"][0], rule["resources"][0])
+                         for rule in json.loads(review)["status"]["resourceRules"] if "create" in rule["verbs"]}
+
+    def new_user(self, name):
+        """Returns a user of the default namespace who has only what bindings grant, and so pays for RBAC."""
+        text = self.call("POST", "/shoal/v1/access", {"name": name, "role": "none", "namespace": "default"})[1]
+        return User(self.address, json.loads(text)["token"])
 
     def fail(self, message):
         self.failures += 1
@@ -49,8 +91,18 @@ class Cluster:
             sys.exit(f"FAILED: {self.doing}: the agent of {agent.name} does not respond: {error!r}")
 
     def call(self, method, path, body=None, headers=None):
-        """Sends a request to the first agent. Returns the status and the body of the response."""
-        status, text = self.guarded(self.agents[0], lambda: self.agents[0].call(method, path, body, headers))
+        """Sends a request to the first agent: as the tenant, or as root if the tenant may not make it."""
+        url = TENANT_URL.match(path)
+        if url and (url[1] or "", url[2]) in self.writable:
+            status, text = self.send(self.tenant, method, path, body, headers)
+            if status != 403:
+                self.tenant_requests += 1
+                return status, text
+        return self.send(self.agents[0], method, path, body, headers)
+
+    def send(self, client, method, path, body=None, headers=None):
+        """Returns the status and the body of the response."""
+        status, text = self.guarded(self.agents[0], lambda: client.call(method, path, body, headers))
         if status >= 500 or not text:
             self.fail(f"{method} returned {status}: {text[:300]}")
         if len(text) > 20000:

@@ -1,9 +1,11 @@
-"""The boundary test: main.py short|full NODE... [--only PATTERN] [--verbose]
+"""The boundary test: main.py short|full ADDRESS NODE... [--only PATTERN] [--verbose]
 
 Every field of every kind is written with the wrong type, empty, at its limit and beyond it. What is accepted is stored,
 updated, listed and deleted, so that controllers, builders and pod starts see it. The test fails if an agent crashes, or
 if one iteration of its event loop takes too much CPU time. The short form visits each field of a type only
 in the first kind that has it. There the full form also tries more wrong types, and waits longer for pods to start.
+
+A namespace's administrator sends the requests to ADDRESS, the first node. Root sends only those that the tenant may not.
 """
 import argparse
 import base64
@@ -15,6 +17,7 @@ import time
 import amplifiers
 import custom
 import objects
+import rbac
 from cluster import Cluster
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -178,11 +181,12 @@ def path_of(site):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("form", choices=["short", "full"])
+    parser.add_argument("address")
     parser.add_argument("nodes", nargs="+")
-    parser.add_argument("--only", default="", help="a pattern for Kind.path.to.field, or 'amplifiers'")
+    parser.add_argument("--only", default="", help="a pattern for Kind.path.to.field, or 'amplifiers', 'rbac' or 'custom'")
     parser.add_argument("--verbose", action="store_true", help="say why objects were not stored")
     options = parser.parse_args()
-    cluster = Cluster(options.nodes, ITERATION_MS_MAX[options.form])
+    cluster = Cluster(options.nodes, options.address, ITERATION_MS_MAX[options.form])
     full = options.form == "full"
     test, seen = Test(cluster, full, options.verbose), set()
     for kind in objects.read_kinds(cluster.get):
@@ -205,14 +209,19 @@ def main():
         visit_data(cluster)
     if re.search(options.only, "amplifiers"):
         amplifiers.run(cluster, pause_s=3 if full else 0.2, crowd_size=80 if full else 3)
+    if re.search(options.only, "rbac"):
+        rbac.run(cluster, full)
     if re.search(options.only, "custom"):
         custom.run(cluster)
     cluster.doing = "at the end"
     cluster.check()
+    if not options.only and cluster.tenant_requests < test.written / 2:
+        cluster.fail(f"the tenant was allowed only {cluster.tenant_requests} requests")
     if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):
         cluster.fail(f"too many lists and maps were never stored: {test.never_stored}")
     print(f"{test.written} objects written, {test.stored} stored; {test.collections - len(test.never_stored)} of "
-          f"{test.collections} lists and maps stored at their limit; longest iteration {cluster.longest_ms} ms")
+          f"{test.collections} lists and maps stored at their limit; {cluster.tenant_requests} requests as a tenant; "
+          f"longest iteration {cluster.longest_ms} ms")
     sys.exit(cluster.failures > 0)
 
 
