@@ -95,7 +95,7 @@ class Cluster:
         url = TENANT_URL.match(path)
         if url and (url[1] or "", url[2]) in self.writable:
             status, text = self.send(self.tenant, method, path, body, headers)
-            if status != 403:
+            if status not in (403, 404):  # only root may bind a ClusterRole that does not exist
                 self.tenant_requests += 1
                 return status, text
         return self.send(self.agents[0], method, path, body, headers)
