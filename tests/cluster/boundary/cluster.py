@@ -29,7 +29,7 @@ class User(Client, http.client.HTTPSConnection):
     """A client of the API port."""
 
     def __init__(self, address, token):
-        context = ssl.create_default_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         super().__init__(address, 6443, timeout=120, context=context)
         self.headers, self.used_s = {"Authorization": f"Bearer {token}"}, 0
