@@ -26,7 +26,7 @@
 
 static struct rig rig;
 static struct response response;
-static char root[65], keeper[65], teller[65], probe[65];
+static char root[65], manager[65], teller[65], probe[65];
 
 /* Returns a static copy of `text` with double quotes for single quotes. */
 static const char *quoted(const char *text)
@@ -64,7 +64,7 @@ static void setup(void)
     add_user("{'name':'boss','role':'admin'}", root);
     expect(root, "POST", "/api/v1/namespaces", "{'metadata':{'name':'shop'}}", 201);
     expect(root, "POST", "/api/v1/namespaces", "{'metadata':{'name':'bank'}}", 201);
-    add_user("{'name':'keeper','role':'admin','namespace':'shop'}", keeper);
+    add_user("{'name':'manager','role':'admin','namespace':'shop'}", manager);
     add_user("{'name':'probe','role':'none','namespace':'shop'}", probe);
     add_user("{'name':'teller','role':'none','namespace':'bank'}", teller);
     expect(root, "POST", RBAC "/namespaces/bank/rolebindings",
@@ -140,10 +140,10 @@ START_TEST(a_binding_does_not_affect_the_namespace_that_it_names)
     char *before = observe_bank(), body[400];
     (void)snprintf(body, sizeof(body), "{'metadata':{'name':'guest'},'subjects':[%s],%s}",
                    subjects[_i / 2], role_refs[_i % 2]);
-    expect(keeper, "POST", BINDINGS, body, 201);
+    expect(manager, "POST", BINDINGS, body, 201);
     expect_unchanged(before, "a creation");
-    expect(keeper, "PUT", BINDINGS "/guest", body, 200);
-    expect(keeper, "PATCH", BINDINGS "/guest", "{'metadata':{'annotations':null}}", 200);
+    expect(manager, "PUT", BINDINGS "/guest", body, 200);
+    expect(manager, "PATCH", BINDINGS "/guest", "{'metadata':{'annotations':null}}", 200);
     expect_unchanged(before, "an attempt to remove the annotation");
     expect(root, "PATCH", BINDINGS "/guest", "{'metadata':{'labels':{'a':'b'}}}", 200);
     expect_unchanged(before, "an administrator's change");
@@ -151,19 +151,19 @@ START_TEST(a_binding_does_not_affect_the_namespace_that_it_names)
     expect(root, "GET", BINDINGS "/guest", NULL, 200);
     (void)json_object_del(json_object_get(response.json, "metadata"), "resourceVersion");
     char *backup = json_dumps(response.json, 0);
-    expect(keeper, "DELETE", BINDINGS "/guest", NULL, 200);
+    expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
     expect(root, "POST", BINDINGS, backup, 201);
     expect_unchanged(before, "a restore");
 
-    expect(keeper, "DELETE", BINDINGS "/guest", NULL, 200);
-    ck_assert_int_eq(send_with(keeper, APPLY, "PATCH", BINDINGS "/guest?fieldManager=m", body),
+    expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
+    ck_assert_int_eq(send_with(manager, APPLY, "PATCH", BINDINGS "/guest?fieldManager=m", body),
                      201);
     expect_unchanged(before, "an apply");
 
-    expect(keeper, "DELETE", BINDINGS "/guest", NULL, 200);
+    expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
     expect(root, "POST", BINDINGS, GUEST(PROBE), 201);
     (void)snprintf(body, sizeof(body), "{'subjects':[%s]}", subjects[_i / 2]);
-    expect(keeper, "PATCH", BINDINGS "/guest", body, 200);
+    expect(manager, "PATCH", BINDINGS "/guest", body, 200);
     expect_unchanged(before, "a change of an administrator's binding");
     free(backup);
     free(before);
@@ -186,7 +186,7 @@ START_TEST(no_kind_affects_another_namespace)
         (void)fclose(file);
         (void)snprintf(path, sizeof(path), "/%s/%s/namespaces/shop/%s",
                        info->group[0] != '\0' ? "apis" : "api", info->api_version, info->plural);
-        created_count += ask_as(&rig, keeper, "Content-Type: application/yaml\r\n", "POST", path,
+        created_count += ask_as(&rig, manager, "Content-Type: application/yaml\r\n", "POST", path,
                                 sample, &response) == 201;
         expect_unchanged(before, info->plural);
     }
@@ -198,7 +198,7 @@ END_TEST
 START_TEST(a_grant_to_a_neighbor_works_and_warns)
 {
     char token[4096];
-    expect(keeper, "POST", BINDINGS,
+    expect(manager, "POST", BINDINGS,
            _i == 0 ? GUEST(ACCOUNT)
                    : GUEST("{'kind':'Group','name':'system:serviceaccounts:bank'}"),
            201);
@@ -217,14 +217,14 @@ START_TEST(a_tenant_does_not_lift_a_protection_with_an_annotation)
 {
     expect(root, "POST", BINDINGS, GUEST(ACCOUNT), 201);
     ck_assert(api_protects_account(rig.api, "bank", "default"));
-    expect(keeper, "PATCH", BINDINGS "/guest",
+    expect(manager, "PATCH", BINDINGS "/guest",
            "{'metadata':{'annotations':{'shoal.dev/granted-by-tenant':'true'}},"
            "'subjects':[" PROBE "," ACCOUNT "]}",
            200);
-    expect(keeper, "POST", BINDINGS, "{'metadata':{'name':'a'},'subjects':[" ACCOUNT "]," VIEW "}",
+    expect(manager, "POST", BINDINGS, "{'metadata':{'name':'a'},'subjects':[" ACCOUNT "]," VIEW "}",
            201);
     expect(teller, "POST", BANK "/serviceaccounts/default/token", "{}", 403);
-    expect(keeper, "DELETE", BINDINGS "/guest", NULL, 200);
+    expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
     ck_assert(!api_protects_account(rig.api, "bank", "default"));
 }
 END_TEST
@@ -253,7 +253,7 @@ static void bind_probe(const char *name, const char *role)
                    "{'metadata':{'name':'%s'},'subjects':[" PROBE "," PROBE
                    "],'roleRef':{'kind':'Role','name':'%s'}}",
                    name, role);
-    expect(keeper, "POST", BINDINGS, body, 201);
+    expect(manager, "POST", BINDINGS, body, 201);
 }
 
 static uint64_t work_of_denial(void)
@@ -267,7 +267,7 @@ static uint64_t work_of_denial(void)
 START_TEST(more_bindings_do_not_multiply_the_rules)
 {
     char *bank = observe_bank(), name[16];
-    expect(keeper, "POST", ROLES, role_of("big", 1000), 201);
+    expect(manager, "POST", ROLES, role_of("big", 1000), 201);
     bind_probe("first", "big");
     const uint64_t with_one = work_of_denial(), before = work();
     for (int i = 0; i < 50; i++) {
@@ -283,7 +283,7 @@ END_TEST
 
 START_TEST(a_rules_review_stops_at_its_budget)
 {
-    expect(keeper, "POST", ROLES, role_of("a", 1000), 201);
+    expect(manager, "POST", ROLES, role_of("a", 1000), 201);
     bind_probe("a", "a");
     expect(probe, "POST", RULES_REVIEW, "{'spec':{'namespace':'shop'}}", 201);
     ck_assert(json_is_false(field_at(response.json, "status.incomplete")));
@@ -295,7 +295,7 @@ START_TEST(a_rules_review_stops_at_its_budget)
                        "{'metadata':{'name':'%s'},'subjects':[" PROBE
                        "],'roleRef':{'kind':'ClusterRole','name':'%s'}}",
                        *name, *name);
-        expect(keeper, "POST", BINDINGS, body, 201);
+        expect(manager, "POST", BINDINGS, body, 201);
     }
     const uint64_t before = work();
     expect(probe, "POST", RULES_REVIEW, "{'spec':{'namespace':'shop'}}", 201);
@@ -306,14 +306,14 @@ END_TEST
 
 START_TEST(the_rules_of_a_namespace_are_limited)
 {
-    expect(keeper, "POST", ROLES, role_of("a", 1000), 201);
-    expect(keeper, "POST", ROLES, role_of("b", 1000), 201);
-    expect(keeper, "POST", ROLES, role_of("c", 0), 403);
+    expect(manager, "POST", ROLES, role_of("a", 1000), 201);
+    expect(manager, "POST", ROLES, role_of("b", 1000), 201);
+    expect(manager, "POST", ROLES, role_of("c", 0), 403);
     ck_assert_ptr_nonnull(strstr(response.text, "2000 rules"));
     expect(root, "POST", ROLES, role_of("c", 1), 403);
     expect(root, "POST", RBAC "/namespaces/bank/roles", "{'metadata':{'name':'c'}}", 201);
-    expect(keeper, "PUT", ROLES "/a", role_of("a", 999), 200);
-    expect(keeper, "POST", ROLES, role_of("c", 1), 201);
+    expect(manager, "PUT", ROLES "/a", role_of("a", 999), 200);
+    expect(manager, "POST", ROLES, role_of("c", 1), 201);
 }
 END_TEST
 
@@ -324,7 +324,7 @@ START_TEST(the_bytes_of_a_namespace_are_limited)
         buf_clear(&body);
         buf_printf(&body, "{'metadata':{'name':'b%d','annotations':{'a':'%0250000d'}}," VIEW "}", i,
                    0);
-        expect(keeper, "POST", BINDINGS, buf_text(&body), i < 8 ? 201 : 403);
+        expect(manager, "POST", BINDINGS, buf_text(&body), i < 8 ? 201 : 403);
     }
     buf_fini(&body);
 }
@@ -340,21 +340,21 @@ START_TEST(objects_beyond_the_limit_have_no_effect)
     rig_store(&rig, "roles.rbac.authorization.k8s.io/shop/a", quoted(role_of("a", 1000)));
     expect(probe, "GET", SHOP_PODS "/c", NULL, 403);
     ck_assert_ptr_nonnull(strstr(rig.logged, "shop/c and those after it have no effect"));
-    expect(keeper, "DELETE", ROLES "/a", NULL, 200);
+    expect(manager, "DELETE", ROLES "/a", NULL, 200);
     expect(probe, "GET", SHOP_PODS "/c", NULL, 404);
 }
 END_TEST
 
 START_TEST(a_new_index_finds_the_stored_objects)
 {
-    expect(keeper, "POST", ROLES, role_of("a", 1), 201);
+    expect(manager, "POST", ROLES, role_of("a", 1), 201);
     bind_probe("a", "a");
     expect(root, "POST", BINDINGS, GUEST(ACCOUNT), 201);
     rbac_index_close(rig.api);
     rbac_index_open(rig.api);
     expect(probe, "GET", SHOP_PODS "/a", NULL, 404);
     ck_assert(api_protects_account(rig.api, "bank", "default"));
-    expect(keeper, "DELETE", ROLES "/a", NULL, 200);
+    expect(manager, "DELETE", ROLES "/a", NULL, 200);
     expect(probe, "GET", SHOP_PODS "/a", NULL, 403);
 }
 END_TEST

@@ -20,7 +20,7 @@ boundary_test() {
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
     boundary_bystanders | machine_exec m1 shoal apply -f -
     await_ready m1 2
-    MACHINES_DIR=$MACHINES_DIR nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n \
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n env "MACHINES_DIR=$MACHINES_DIR" \
         python3 -B "$SHOAL_ROOT/tests/cluster/boundary/main.py" "$1" "$(machine_address m1)" m1 m2 "${@:2}"
     await 60 boundary_bystanders_ready || fail "the pods that were running are not Ready: $(pods_table m1)"
     machines_unmake
