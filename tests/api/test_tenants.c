@@ -203,6 +203,7 @@ START_TEST(a_grant_to_a_neighbor_works_and_warns)
                    : GUEST("{'kind':'Group','name':'system:serviceaccounts:bank'}"),
            201);
     ck_assert_ptr_nonnull(strstr(response.head, "can create pods in namespace bank"));
+    ck_assert_ptr_null(strstr(response.head, "unknown annotation"));
     /* An administrator's request yields what a pod gets. A tenant's token stays confined. */
     expect(root, "POST", BANK "/serviceaccounts/default/token", "{}", 201);
     (void)snprintf(token, sizeof(token), "%s", at(&response, "status.token"));

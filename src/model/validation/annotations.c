@@ -234,6 +234,7 @@ static const struct known table[] = {
     {PREFIX "idle-replicas", NUMBER},
     {PREFIX "adopted", FLAG},
     {PREFIX "written-by-tenant", FLAG},
+    {PREFIX "granted-by-tenant", FLAG},
     {.name = PREFIX "pending-owners"},
     {PREFIX "compose-bind", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
