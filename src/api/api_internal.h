@@ -36,9 +36,11 @@ struct evicted {
 struct credentials {
     struct access_user *users;
     size_t count, capacity;
-    bool known;             /* False if the table must be reloaded on the next lookup. */
-    bool changed;           /* Requests in progress must be authorized again. */
-    uint8_t sealing_key_id; /* As of the core's last step. */
+    bool known;                /* False if the table must be reloaded on the next lookup. */
+    bool changed;              /* Requests in progress must be authorized again. */
+    uint8_t sealing_key_id;    /* As of the core's last step. */
+    bool is_rechecking;        /* Open requests are being checked after a change. */
+    boot_ms_t recheck_boot_ms; /* The earliest time for the next such pass. */
 };
 
 struct api {

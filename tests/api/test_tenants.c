@@ -257,11 +257,11 @@ static void bind_probe(const char *name, const char *role)
     expect(manager, "POST", BINDINGS, body, 201);
 }
 
-static uint64_t work_of_denial(void)
+static uint64_t work_of_request(const char *url, int status)
 {
-    expect(probe, "GET", SHOP_PODS "/x", NULL, 403);
+    expect(probe, "GET", url, NULL, status);
     const uint64_t before = work();
-    expect(probe, "GET", SHOP_PODS "/x", NULL, 403);
+    expect(probe, "GET", url, NULL, status);
     return work() - before;
 }
 
@@ -270,13 +270,13 @@ START_TEST(more_bindings_do_not_multiply_the_rules)
     char *bank = observe_bank(), name[16];
     expect(manager, "POST", ROLES, role_of("big", 1000), 201);
     bind_probe("first", "big");
-    const uint64_t with_one = work_of_denial(), before = work();
+    const uint64_t with_one = work_of_request(SHOP_PODS "/x", 403), before = work();
     for (int i = 0; i < 50; i++) {
         (void)snprintf(name, sizeof(name), "b%d", i);
         bind_probe(name, "big");
     }
     ck_assert_uint_lt(work() - before, 50 * 5000); /* A write parses only its own object. */
-    ck_assert_uint_lt(work_of_denial(), with_one + with_one / 10);
+    ck_assert_uint_lt(work_of_request(SHOP_PODS "/x", 403), with_one + with_one / 10);
     expect_unchanged(bank, "large roles");
     free(bank);
 }
@@ -302,6 +302,36 @@ START_TEST(a_rules_review_stops_at_its_budget)
     expect(probe, "POST", RULES_REVIEW, "{'spec':{'namespace':'shop'}}", 201);
     ck_assert(json_is_true(field_at(response.json, "status.incomplete")));
     ck_assert_uint_lt(work() - before, RBAC_WORK_MAX + RBAC_WORK_MAX / 10);
+}
+END_TEST
+
+START_TEST(small_writes_do_not_each_recheck_expensive_watches)
+{
+    static struct rig_connection watches[80];
+    const size_t count = sizeof(watches) / sizeof(watches[0]);
+    char text[200];
+    expect(manager, "POST", ROLES, role_of("big", 1000), 201);
+    bind_probe("big", "big");
+    expect(manager, "POST", BINDINGS, GUEST(PROBE), 201);
+    (void)snprintf(text, sizeof(text), "Authorization: Bearer %s\r\n", probe);
+    for (size_t i = 0; i < count; i++) {
+        rig_connect_as(&rig, &watches[i], RIG_GUARDED);
+        put_request(&watches[i], "GET", SHOP_PODS "?watch=true", text, "");
+    }
+    const uint64_t pass = count * work_of_request(SHOP_PODS, 200), before = work();
+    for (int i = 0; i < 10; i++) {
+        (void)snprintf(text, sizeof(text), "{'metadata':{'labels':{'a':'%d'}}}", i);
+        expect(manager, "PATCH", BINDINGS "/guest", text, 200);
+        rig_turn(&rig, 1);
+    }
+    ck_assert_uint_lt(work() - before, 3 * pass);
+    ck_assert(!watches[0].aborted);
+    expect(manager, "DELETE", BINDINGS "/guest", NULL, 200);
+    rig_turn(&rig, 500);
+    for (size_t i = 0; i < count; i++) {
+        ck_assert(watches[i].aborted);
+        rig_hang_up(&watches[i]);
+    }
 }
 END_TEST
 
@@ -373,6 +403,7 @@ int main(void)
     tcase_add_test(tcase, a_tenant_does_not_lift_a_protection_with_an_annotation);
     tcase_add_test(tcase, more_bindings_do_not_multiply_the_rules);
     tcase_add_test(tcase, a_rules_review_stops_at_its_budget);
+    tcase_add_test(tcase, small_writes_do_not_each_recheck_expensive_watches);
     tcase_add_test(tcase, the_rules_of_a_namespace_are_limited);
     tcase_add_test(tcase, the_bytes_of_a_namespace_are_limited);
     tcase_add_test(tcase, objects_beyond_the_limit_have_no_effect);

@@ -215,8 +215,8 @@ struct watched_span {
     uint32_t blocked_checks;
 };
 
-/* One check counts at most one interval, because the CPU clock of a virtual machine can jump when
- * the machine resumes. */
+/* One check counts at most one interval, because the CPU clock can jump when a paused
+ * virtual machine resumes. */
 static bool span_hangs(struct watched_span *span, uint64_t number, uint32_t busy_checks)
 {
     const uint64_t interval_ms = crashes.limits.check_every_ms, cpu_ms = loop_cpu_ms();

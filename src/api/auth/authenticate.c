@@ -433,6 +433,11 @@ void access_authenticate(struct api_connection *connection)
 
 /* ---- Credentials that are revoked or expire during a request */
 
+/* Checking all open requests is cheap up to about 5 ms. */
+#define RECHECK_CHEAP_WORK_MAX (RBAC_WORK_MAX / 10)
+/* The longest delay of a revocation. It is several times what the most expensive pass takes. */
+#define RECHECK_PAUSE_MS 500
+
 /* Logging out and using a login link end the request's own token, and still need a response. */
 static bool is_revocable(const struct api_connection *connection)
 {
@@ -448,9 +453,35 @@ boot_ms_t access_due(const struct api_connection *connection)
     struct instant now = api->host.now(api->host.context);
     if (!is_revocable(connection))
         return BOOT_MS_NEVER;
-    if (api->credentials.changed || (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms))
+    if (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms)
         return now.boot_ms;
-    return ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
+    const boot_ms_t ends_boot_ms =
+        ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
+    const boot_ms_t recheck_boot_ms = api->credentials.recheck_boot_ms > now.boot_ms
+                                          ? api->credentials.recheck_boot_ms
+                                          : now.boot_ms;
+    return api->credentials.changed && recheck_boot_ms < ends_boot_ms ? recheck_boot_ms
+                                                                      : ends_boot_ms;
+}
+
+uint64_t access_begin_recheck(struct api *api)
+{
+    struct credentials *credentials = &api->credentials;
+    credentials->is_rechecking = credentials->changed && api->host.now(api->host.context).boot_ms >=
+                                                             credentials->recheck_boot_ms;
+    credentials->changed = credentials->changed && !credentials->is_rechecking;
+    return rbac_index_charge(api, 0);
+}
+
+/* Pauses after an expensive pass. A tenant with large roles and many watches could otherwise cause
+ * one pass with each small write. */
+void access_end_recheck(struct api *api, uint64_t began_work_count)
+{
+    struct credentials *credentials = &api->credentials;
+    if (credentials->is_rechecking &&
+        rbac_index_charge(api, 0) - began_work_count > RECHECK_CHEAP_WORK_MAX)
+        credentials->recheck_boot_ms = api->host.now(api->host.context).boot_ms + RECHECK_PAUSE_MS;
+    credentials->is_rechecking = false;
 }
 
 /* Checks a request in progress, including a watch, for a revoked or expired credential. */
@@ -459,7 +490,7 @@ bool access_lost(struct api_connection *connection)
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
     const struct api *api = connection->api;
     bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
-    if (!is_revocable(connection) || (!api->credentials.changed && !ended))
+    if (!is_revocable(connection) || (!api->credentials.is_rechecking && !ended))
         return false;
     access_authenticate(connection);
     return !access_is_allowed(connection);

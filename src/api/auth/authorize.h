@@ -109,6 +109,10 @@ void credentials_on_step(struct api *api);
 void credential_table_fini(struct credentials *credentials);
 /* Returns when the credential of a request in progress must be checked again. */
 boot_ms_t access_due(const struct api_connection *connection);
+/* Call these before and after `access_lost` is applied to all connections. Pass the result of the
+ * first to the second. */
+uint64_t access_begin_recheck(struct api *api);
+void access_end_recheck(struct api *api, uint64_t began_work_count);
 /* Returns true if the request's credential was revoked or has expired. */
 bool access_lost(struct api_connection *connection);
 

@@ -264,7 +264,7 @@ static bool may(struct api_connection *connection, const char *verb,
     return access_may(connection->api, &connection->user, &attrs);
 }
 
-static bool exceeds(size_t used, size_t before, size_t after, size_t max)
+static bool outgrows_limit(size_t used, size_t before, size_t after, size_t max)
 {
     return after > before && used + (after - before) > max;
 }
@@ -287,8 +287,8 @@ static bool fits_rbac_limit(struct api_connection *connection, const struct mode
             : (struct rbac_usage){.size_bytes = 0};
     const struct rbac_usage after =
         rbac_usage_of((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
-    if (!exceeds(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
-        !exceeds(used.items_count, before.items_count, after.items_count, max.items_count))
+    if (!outgrows_limit(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
+        !outgrows_limit(used.items_count, before.items_count, after.items_count, max.items_count))
         return true;
     respond_failure(connection, 403, "Forbidden", NULL,
                     "%s.%s \"%s\" is forbidden: the %s of a %s are limited to %zu MiB and %zu "

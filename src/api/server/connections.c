@@ -446,6 +446,7 @@ static void run_work(struct api *api)
 void api_tick(struct api *api)
 {
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const uint64_t began_work_count = access_begin_recheck(api);
     struct api_connection *next = NULL;
     for (struct api_connection *connection = api->connections; connection != NULL;
          connection = next) {
@@ -463,7 +464,7 @@ void api_tick(struct api *api)
         else if (limits_expired(connection))
             time_out(connection);
     }
-    api->credentials.changed = false;
+    access_end_recheck(api, began_work_count);
     traces_tick(api);
     events_tick(api);
     backends_tick(api);

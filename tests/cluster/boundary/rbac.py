@@ -60,8 +60,9 @@ def run(cluster, full):
             if watch.response.status != 200:
                 cluster.fail("a watch was rejected")
         cluster.patch(RBAC + "/roles/watcher", "merge-patch+json", {"metadata": {"labels": {"a": "b"}}})
+        for watch in watches:
+            watch.response.close()
+            watch.close()
         for plural in ("rolebindings", "roles"):
             cluster.call("DELETE", f"{RBAC}/{plural}?labelSelector=app%3Damplifier")
-        for watch in watches:
-            watch.close()
         cluster.check()
