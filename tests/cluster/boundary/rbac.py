@@ -1,4 +1,4 @@
-"""Roles and bindings that make authorization expensive. Each may be accepted or rejected; no agent may crash or stall."""
+"""Roles and bindings that make authorization expensive. They may reach a limit, but no agent may crash or stall."""
 import itertools
 
 from amplifiers import template
@@ -13,17 +13,17 @@ def words(prefix, count):
 
 
 def role(name, rules):
-    return "roles", {"metadata": {"name": name, "labels": {"app": "amplifier"}}, "rules": rules}
+    return "roles", {"metadata": {"name": name}, "rules": rules}
 
 
 def binding(name, role_name, subjects):
-    return "rolebindings", {"metadata": {"name": name, "labels": {"app": "amplifier"}}, "subjects": subjects,
+    return "rolebindings", {"metadata": {"name": name}, "subjects": subjects,
                             "roleRef": {"kind": "Role", "name": role_name}}
 
 
 def cases(count):
     """Yields a description and objects. Every rule matches the probe's requests in all but its last list."""
-    near_miss = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "resourceNames": words("n", 25)}
+    near_miss = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "resourceNames": words("n", 20)}
     watcher = role("watcher", [{"verbs": ["watch"], "apiGroups": [""], "resources": ["limitranges"]}])
     last = [watcher, binding("zz", "watcher", PROBE[:1])]
     accounts = [{"kind": "ServiceAccount", "name": name, "namespace": "kube-system"} for name in words("a", 998)]
@@ -50,8 +50,13 @@ def probe(cluster, user):
 def run(cluster, full):
     user = cluster.new_user("probe")
     for cluster.doing, objects in cases(2100 if full else 60):
+        stored = []
         for plural, body in objects:
-            cluster.send(cluster.tenant, "POST", f"{RBAC}/{plural}", body)
+            status, text = cluster.send(cluster.tenant, "POST", f"{RBAC}/{plural}", body)
+            if status == 201:
+                stored.append(f"{RBAC}/{plural}/{body['metadata']['name']}")
+            elif "are limited to" not in text:
+                cluster.fail(f"{status}: {text[:300]}")
         probe(cluster, user)
         watches = [User(cluster.address, "") for _ in range(350 if full else 10)]  # each change checks them again
         for watch in watches:
@@ -63,6 +68,6 @@ def run(cluster, full):
         for watch in watches:
             watch.response.close()
             watch.close()
-        for plural in ("rolebindings", "roles"):
-            cluster.call("DELETE", f"{RBAC}/{plural}?labelSelector=app%3Damplifier")
+        for url in reversed(stored):
+            cluster.call("DELETE", url)
         cluster.check()
