@@ -11,8 +11,8 @@
 #include "shoal/quarantine.h"
 #include "subjects.h"
 
-/* The limits for a namespace keep a check below about 0.2 ms. One change can make the agent check
- * several hundred open requests again. */
+/* The limits for a namespace. They must keep a check well below a millisecond, because one change
+ * can make the agent check several hundred open requests again. */
 #define RBAC_ITEMS_MAX 2000
 #define RBAC_BYTES_MAX ((size_t)2 << 20)
 /* The limits for the cluster scope are this many times higher. */
@@ -351,14 +351,21 @@ static struct rbac_link *rbac_link_if_of(struct rbac_link *link, struct rbac_sub
                : NULL;
 }
 
-/* Returns the subject's first link at or after a namespace and a binding's key, or NULL. */
-static struct rbac_link *rbac_link_seek(struct rbac_index *index, struct rbac_subject subject,
-                                        const char *namespace_name, const char *key)
+/* Returns the first link at or after a subject, a namespace and a binding's key, or NULL. */
+static struct rbac_link *rbac_link_bound(struct rbac_index *index, struct rbac_subject subject,
+                                         const char *namespace_name, const char *key)
 {
     struct rbac_entry binding = {.key = key, .namespace_name = namespace_name};
     struct rbac_link probe = {.subject = subject, .binding = &binding};
     index->work_count += RBAC_SEEK_WORK;
-    return rbac_link_if_of(RB_NFIND(rbac_links, &index->links, &probe), subject);
+    return RB_NFIND(rbac_links, &index->links, &probe);
+}
+
+/* Like `rbac_link_bound`, but only among the links of that subject. */
+static struct rbac_link *rbac_link_seek(struct rbac_index *index, struct rbac_subject subject,
+                                        const char *namespace_name, const char *key)
+{
+    return rbac_link_if_of(rbac_link_bound(index, subject, namespace_name, key), subject);
 }
 
 static struct rbac_link *rbac_link_next(struct rbac_index *index, struct rbac_link *link)
@@ -381,10 +388,12 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
     struct rbac_index *index = api->rbac;
     rbac_index_refresh(api);
     index->searches_count++;
-    for (size_t i = 0; i < subjects.count; i++)
-        for (struct rbac_link *link = rbac_link_seek(index, subjects.items[i], namespace_name, "");
-             link != NULL && strcmp(link->binding->namespace_name, namespace_name) == 0;
-             link = rbac_link_next(index, link)) {
+    for (size_t i = 0; i < subjects.count; i++) {
+        const struct rbac_link *end =
+            rbac_link_bound(index, subjects.items[i], namespace_name, "\xff");
+        for (struct rbac_link *link = rbac_link_bound(index, subjects.items[i], namespace_name, "");
+             link != end; link = RB_NEXT(rbac_links, &index->links, link)) {
+            index->work_count += RBAC_STEP_WORK;
             struct rbac_entry *role = rbac_bound_role(api, link->binding);
             if (role == NULL || role->searches_count == index->searches_count)
                 continue;
@@ -392,6 +401,7 @@ bool rbac_index_any_role(struct api *api, struct rbac_subjects subjects, const c
             if (visit(context, &role->role))
                 return true;
         }
+    }
     return false;
 }
 
