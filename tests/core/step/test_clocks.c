@@ -129,6 +129,40 @@ START_TEST(clocks_that_jump_one_after_the_other_are_followed)
 }
 END_TEST
 
+/* The clocks were wrong together, and are then corrected by hand, so that no two of them agree. */
+START_TEST(clocks_that_are_corrected_imprecisely_are_followed)
+{
+    const bool was_behind = _i % 2 == 0;
+    start(2 + (size_t)_i / 2, 1000);
+    join_all();
+    for (size_t i = 0; i < c.peers_count; i++)
+        c.peers[i].wall_ahead_ms = was_behind ? -300000 : 300000;
+    cluster_run(&c, 10000);
+    for (size_t i = 0; i < c.peers_count; i++)
+        c.peers[i].wall_ahead_ms = 2000 * (int64_t)i;
+    cluster_run(&c, 15000);
+    for (size_t i = 0; i < c.peers_count; i++) {
+        ck_assert_int_ge(error_ms(i), -10);
+        ck_assert_int_le(error_ms(i), c.peers[c.peers_count - 1].wall_ahead_ms + 10);
+        expect_time(i, error_ms(0));
+    }
+}
+END_TEST
+
+START_TEST(one_correct_clock_keeps_the_time_if_the_others_disagree)
+{
+    start((size_t)_i, 1000);
+    join_all();
+    for (size_t i = 1; i < c.peers_count; i++)
+        c.peers[i].wall_ahead_ms = (int64_t)i * DAY_MS;
+    for (int step = 0; step < 1500; step++) {
+        cluster_run(&c, 10);
+        for (size_t i = 0; i < c.peers_count; i++)
+            expect_time(i, 0);
+    }
+}
+END_TEST
+
 START_TEST(a_jump_of_days_is_followed_when_the_only_peer_is_off)
 {
     start(2, 1000);
@@ -276,6 +310,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_wrong_clock_is_overridden_and_reported_until_corrected, 0,
                         2 * sizeof(errors) / sizeof(errors[0]));
     tcase_add_loop_test(tcase, clocks_that_jump_one_after_the_other_are_followed, 1, 6);
+    tcase_add_loop_test(tcase, clocks_that_are_corrected_imprecisely_are_followed, 0, 8);
+    tcase_add_loop_test(tcase, one_correct_clock_keeps_the_time_if_the_others_disagree, 3, 6);
     tcase_add_test(tcase, a_jump_of_days_is_followed_when_the_only_peer_is_off);
     tcase_add_test(tcase, a_lone_node_accepts_a_jump_of_years_only_if_it_persists);
     tcase_add_test(tcase, a_refuted_clock_is_not_trusted_when_the_peers_are_gone);

@@ -75,15 +75,31 @@ static int64_t median(const struct votes *votes)
     return votes->bases_ms[(votes->count - 1) / 2];
 }
 
+/* Returns the number of clocks that have a vote, including this node's. */
+static size_t clock_voters_count(const struct core *core)
+{
+    size_t live_count = member_live_count(core->members);
+    size_t wanted_count = live_count <= CLOCK_PEERS_WANTED ? live_count : CLOCK_PEERS_WANTED + 1;
+    return wanted_count > core->clock.samples_count ? wanted_count : core->clock.samples_count + 1;
+}
+
 static bool is_majority(const struct core *core, const struct votes *votes)
 {
-    size_t live_count = member_live_count(core->members), agree_count = 0;
-    size_t voters_count = live_count <= CLOCK_PEERS_WANTED ? live_count : CLOCK_PEERS_WANTED + 1;
-    if (voters_count < core->clock.samples_count + 1)
-        voters_count = core->clock.samples_count + 1;
+    size_t agree_count = 0;
     for (size_t i = 0; i < votes->count; i++)
         agree_count += llabs(votes->bases_ms[i] - median(votes)) <= CLOCK_TOLERANCE_MS;
-    return agree_count * 2 > voters_count;
+    return agree_count * 2 > clock_voters_count(core);
+}
+
+/* Limits a time to the range of the system clocks, if all of them are known. Otherwise nodes whose
+ * clocks do not agree would forever hand each other the time of a clock that has been corrected. */
+static int64_t limit_to_system_clocks(const struct core *core, const struct votes *systems,
+                                      int64_t base_ms)
+{
+    if (systems->count < clock_voters_count(core))
+        return base_ms;
+    int64_t earliest_ms = systems->bases_ms[0], latest_ms = systems->bases_ms[systems->count - 1];
+    return base_ms < earliest_ms ? earliest_ms : base_ms > latest_ms ? latest_ms : base_ms;
 }
 
 static bool reschedule(void *context, const struct store_object *object)
@@ -129,8 +145,9 @@ static bool choose_with_peers(struct core *core)
         votes = systems;
     if (votes.count == 0)
         return false;
-    use(core, median(&votes), trust);
-    clock->ahead_ms = clock->system_base_ms - median(&votes);
+    int64_t base_ms = limit_to_system_clocks(core, &systems, median(&votes));
+    use(core, base_ms, trust);
+    clock->ahead_ms = clock->system_base_ms - base_ms;
     clock->refuted = clock->overridden;
     clock->doubt_boot_ms = core->now.boot_ms;
     return true;
