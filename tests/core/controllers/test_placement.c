@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "control_internal.h"
 #include "world.h"
 
@@ -121,6 +122,40 @@ START_TEST(two_concurrent_failures_do_not_colocate_replicas)
     world_run(&world, 3000);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 50);
     ck_assert_uint_eq(most_together(10), 1);
+}
+END_TEST
+
+/* Delays one assignment until its receiver has acted on the next one. */
+static bool delays_one_assignment(const struct world *in, size_t to,
+                                  const struct wire_message *message)
+{
+    struct world_packet late = {.due_ms = in->now_ms + 7, .to = to};
+    if (message->type != WIRE_MESSAGE_ASSIGNMENT)
+        return false;
+    wire_put_assignment(&late.payload, &message->as.assignment);
+    MEM_GROW(world.packets, world.packets_count, world.packets_capacity);
+    world.packets[world.packets_count++] = late;
+    world.is_lost = NULL;
+    return true;
+}
+
+/* A late message makes both survivors take one slot. If the pod that is about to yield counted as a
+ * replica, the winner would take a further slot as well. The iterations vary the victim, the winner
+ * and the workload's UID, which decides ties. */
+START_TEST(a_slot_that_is_taken_twice_does_not_skew_the_spread)
+{
+    const size_t victim = (size_t)_i % 3;
+    world_fini(&world);
+    world_init(&world, 3);
+    world_apply_other(&world, 0, 1 + (uint32_t)_i / 6,
+                      &(struct world_spec){.replicas = 8, .image = 1});
+    world_run(&world, 200);
+    world.nodes[(victim + 1 + (size_t)_i / 3 % 2) % 3].behind_ms = 50;
+    world.is_lost = delays_one_assignment;
+    world_kill(&world, victim);
+    world_run(&world, 500);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 8);
+    ck_assert_uint_eq(most_together(1), 4);
 }
 END_TEST
 
@@ -685,6 +720,7 @@ int main(void)
     tcase_add_test(tcase, a_second_reconcile_starts_nothing);
     tcase_add_loop_test(tcase, replicas_are_spread_when_placed_and_rescheduled, 0, 4);
     tcase_add_test(tcase, two_concurrent_failures_do_not_colocate_replicas);
+    tcase_add_loop_test(tcase, a_slot_that_is_taken_twice_does_not_skew_the_spread, 0, 30);
     tcase_add_test(tcase, pods_beyond_capacity_stay_pending);
     tcase_add_test(tcase, declining_nodes_are_retried_despite_frequent_reconciles);
     tcase_add_test(tcase, a_node_failure_moves_only_its_own_slots);

@@ -68,28 +68,44 @@ static void add_members(const struct control_view *view, const struct model_work
 
 struct replicas {
     struct candidates *candidates;
-    uint64_t node; /* The node and ordinal of the last counted assignment. */
-    uint32_t ordinal;
+    bool is_per_node;     /* Every node has its own slot 0. */
+    uint64_t node;        /* The node of the last visited assignment. */
+    struct pod_info held; /* Not counted yet, because a duplicate may follow. */
+    uint32_t ordinal;     /* The slot of `held`. */
 };
 
-/* Counts a replica. An old and a new pod of the same slot on the same node count once; they are
- * visited consecutively. */
+static void count_held_replica(const struct replicas *replicas)
+{
+    if (replicas->held.present)
+        candidates_add_replica(replicas->candidates, replicas->held.node);
+}
+
+/* Counts a replica. An old and a new pod of the same slot on the same node count once. If two nodes
+ * took a slot at once, only the pod that stays counts: the other node is about to have a replica
+ * fewer, and must get the next vacant slot. A slot's pods are visited consecutively, by node. */
 static bool count_replica(void *context, const struct store_assignment_brief *assignment)
 {
     struct replicas *replicas = context;
-    bool again = assignment->node == replicas->node && assignment->ordinal == replicas->ordinal;
-    if (again || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+    const struct pod_info pod = pod_info_of(assignment), *held = &replicas->held;
+    bool same_slot = held->present && assignment->ordinal == replicas->ordinal;
+    if ((same_slot && pod.node == replicas->node) || pod.state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return true;
-    replicas->node = assignment->node;
+    bool is_duplicate = same_slot && !replicas->is_per_node && !pod.moves && !held->moves &&
+                        pod.template_hash == held->template_hash;
+    if (!is_duplicate)
+        count_held_replica(replicas);
+    if (!is_duplicate || pod_info_is_better(&pod, held, pod.template_hash))
+        replicas->held = pod;
+    replicas->node = pod.node;
     replicas->ordinal = assignment->ordinal;
-    candidates_add_replica(replicas->candidates, assignment->node);
     return true;
 }
 
 void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct model_workload *spec, struct candidates *candidates)
 {
-    struct replicas replicas = {.candidates = candidates};
+    struct replicas replicas = {.candidates = candidates,
+                                .is_per_node = workload->controller->per_node};
     if (candidates->found)
         return;
     candidates->found = true;
@@ -101,6 +117,7 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     candidates->preferred_count = candidates->count;
     add_members(ctx->view, spec, true, candidates);
     store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
+    count_held_replica(&replicas);
     affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
 }
 
