@@ -10,6 +10,14 @@ test('sim/admission', sim_run, args: ['--admission', '--nodes', '4', '--duration
 test('sim/replicas', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '200', '--no-faults', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
+# Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
+foreach name, options : {
+  'stale-cluster-time': '--nodes 2 --seed 105 --duration 60',
+  'stale-cluster-time-after-restart': '--nodes 2 --seed 7700012 --duration 60',
+  'slot-taken-twice': '--nodes 3 --seed 140 --duration 3 --faults reorder --writes 0',
+}
+  test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
+endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)

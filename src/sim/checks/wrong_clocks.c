@@ -2,7 +2,8 @@
  * isolated node, or all nodes. Every acknowledged write must reach all nodes. If peers can correct
  * a node's time, the node must be reported and must not use its own clock for versions. After the
  * clocks are fixed, creation times must be correct, the later of two concurrent writes must win,
- * and the CronJob must run (workloads/jobs.c). */
+ * and the CronJob must run (workloads/jobs.c). In every seed, the time that each node uses must lie
+ * within the range of the system clocks after the faults. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,9 @@
 #define WRONG_MS 20000
 /* The tolerance for comparing times, since simulated clocks drift. */
 #define NEAR_MS 60000
+/* How far a node's time may be outside the range of the system clocks. Nodes ignore differences of
+ * 500 ms, and their samples are inexact. */
+#define OUTSIDE_MS_MAX 1000
 
 /* Clock offsets to test. The last two set the year to 1970 and 2090. */
 static const int64_t errors_ms[] = {
@@ -144,9 +148,31 @@ static void write_concurrently(struct sim *sim, struct sim_node *first, struct s
     fault_heal(sim);
 }
 
+/* Checks that no node still uses the time of a clock that was corrected when the faults ended. */
+static void expect_times_in_range(struct sim *sim)
+{
+    wall_ms_t earliest_ms = UINT64_MAX, latest_ms = 0;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        wall_ms_t system_ms = node_now(sim, &sim->nodes[i]).wall_ms;
+        earliest_ms = system_ms < earliest_ms ? system_ms : earliest_ms;
+        latest_ms = system_ms > latest_ms ? system_ms : latest_ms;
+    }
+    for (uint32_t i = 0; i < sim->options.nodes && !sim->result->broken; i++) {
+        struct core_clocks clocks;
+        if (sim->nodes[i].core == NULL)
+            continue;
+        core_clocks(sim->nodes[i].core, &clocks);
+        wall_ms_t used_ms = node_now(sim, &sim->nodes[i]).boot_ms + (uint64_t)clocks.base_ms;
+        if (used_ms + OUTSIDE_MS_MAX < earliest_ms || used_ms > latest_ms + OUTSIDE_MS_MAX)
+            sim_break(sim, "invariant 36: m%u uses a time that is %s all system clocks", i,
+                      used_ms < earliest_ms ? "behind" : "ahead of");
+    }
+}
+
 void check_clocks(struct sim *sim)
 {
     struct prng prng;
+    expect_times_in_range(sim);
     prng_seed(&prng, hash64_pair(sim->options.seed, 36));
     uint32_t nodes = sim->options.nodes, index = (uint32_t)prng_below(&prng, nodes);
     struct sim_node *node = &sim->nodes[index];
