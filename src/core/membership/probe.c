@@ -32,7 +32,7 @@ enum probe_step {
 
 uint32_t entry_flaps(const struct member_table *table, const struct entry *entry)
 {
-    protocol_ms_t quiet_ms = table->now_ms - entry->settled_ms;
+    protocol_ms_t quiet_ms = table->now_ms - entry_peer_known(entry).flapped_ms;
     uint64_t forgotten = quiet_ms / FLAP_MEMORY_MS;
     uint32_t flaps = entry->flaps < FLAPS_MAX ? entry->flaps : FLAPS_MAX;
     return forgotten >= flaps ? 0 : flaps - (uint32_t)forgotten;

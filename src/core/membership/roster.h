@@ -26,7 +26,8 @@ struct peer {
     /* When this node last contacted the member or told it that it is marked dead, in protocol time.
      * For rate limiting. */
     boot_ms_t contacted_ms;
-    uint32_t srtt_us; /* Smoothed round-trip time; 0 before the first sample. */
+    boot_ms_t flapped_ms; /* Protocol time at which the entry's `flaps` was last raised. */
+    uint32_t srtt_us;     /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
     uint32_t samples_us[2]; /* The last two RTT samples, for a median filter. */
     /* The member's last reported coordinate; `error` is 0 if unknown. */

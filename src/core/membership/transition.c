@@ -71,6 +71,7 @@ void change_alive(struct member_table *table, uint32_t slot, enum member_change 
     if (status_old == MEMBER_SUSPECT) {
         uint32_t flaps = entry_flaps(table, entry);
         entry->flaps = (uint8_t)(flaps + 1);
+        entry_peer(entry)->flapped_ms = table->now_ms;
     }
     if (status_old == MEMBER_DEAD)
         guard_return(table, entry->settled_ms);

@@ -214,6 +214,31 @@ START_TEST(test_a_member_that_cannot_receive_is_detected_and_does_not_flap)
 }
 END_TEST
 
+/* Fails if a change of status restarts the time after which refutations are forgotten. */
+START_TEST(test_old_refutations_do_not_delay_detection_after_a_reboot)
+{
+    struct cluster *cluster = cluster_of_joined(2, 7);
+    for (int i = 0; i < 3; i++) {
+        cluster_stop(cluster, 1);
+        ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 1, MEMBER_SUSPECT, 30000),
+                          NEVER_MS);
+        cluster_resume(cluster, 1);
+        ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
+    }
+    cluster_run(cluster, 120000);
+    for (int i = 0; i < 2; i++) {
+        cluster_kill_host(cluster, 1);
+        ck_assert_uint_le(cluster_wait_status_everywhere(cluster, 1, MEMBER_SUSPECT, 30000), 1500);
+        ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 1, MEMBER_DEAD, 30000), NEVER_MS);
+        cluster_host_up(cluster, 1);
+        cluster_start(cluster, 1);
+        ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
+        cluster_run(cluster, 10000);
+    }
+    cluster_free(cluster);
+}
+END_TEST
+
 /* Fails without the stream ping in probe_step() and verify_step(). */
 START_TEST(test_tcp_works_but_udp_does_not)
 {
@@ -559,6 +584,7 @@ int main(void)
     tcase_add_test(tcase, test_one_way_loss_between_two_members);
     tcase_add_test(tcase, test_link_between_two_members_is_down);
     tcase_add_test(tcase, test_a_member_that_cannot_receive_is_detected_and_does_not_flap);
+    tcase_add_test(tcase, test_old_refutations_do_not_delay_detection_after_a_reboot);
     tcase_add_test(tcase, test_tcp_works_but_udp_does_not);
     tcase_add_test(tcase, test_half_isolated_accuser_evicts_no_member);
     tcase_add_test(tcase, test_lying_observer_evicts_no_member);
