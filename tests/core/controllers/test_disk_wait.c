@@ -132,6 +132,31 @@ START_TEST(scaling_down_and_stopping_need_no_disk)
 }
 END_TEST
 
+/* Node 0 has one slot of a gang on disk and another waiting for its stuck disk, when node 1 takes
+ * the last slot. Node 0 releases the waiting slot, so it must not start the other. */
+START_TEST(a_gang_does_not_start_while_a_slot_is_released_for_the_disk)
+{
+    size_t holder = 0;
+    world_fini(&world);
+    world_init(&world, 2);
+    world_cordon(&world, 1, true);
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "2"});
+    world_run(&world, 200);
+    world_apply_gang(&world, 0, 2, 3);
+    world_run(&world, 1500);
+    world.disk_stuck[0] = true;
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 0, .image = 1});
+    world_run(&world, 1500);
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 1, &holder));
+    world_cordon(&world, 1, false);
+    for (int ms = 0; ms < 5000 && world_count(&world, 2, 0).pods == 0; ms++)
+        world_run(&world, 1);
+    ck_assert_uint_eq(world_count(&world, 2, 0).pods, 1);
+    for (uint32_t i = 0; i < 3; i++)
+        ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, i, &holder));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/disk_wait");
@@ -143,6 +168,7 @@ int main(void)
     tcase_add_test(tcase, slots_declined_for_the_disk_are_accepted_when_it_recovers);
     tcase_add_test(tcase, slots_declined_for_the_disk_are_rescheduled_when_it_recovers);
     tcase_add_test(tcase, scaling_down_and_stopping_need_no_disk);
+    tcase_add_test(tcase, a_gang_does_not_start_while_a_slot_is_released_for_the_disk);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -523,6 +523,20 @@ void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t
     buf_fini(&text);
 }
 
+void world_apply_gang(struct world *world, size_t at, int image, uint32_t size)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text,
+               "{apiVersion: batch/v1, kind: Job, metadata: {name: g, annotations: "
+               "{shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
+               "completionMode: Indexed, template: {spec: {restartPolicy: Never, containers: "
+               "[{name: c, image: 'i:%d', resources: {requests: {cpu: 2}}}]}}}}",
+               size, size, image);
+    world->workload_key = "jobs.batch/default/g";
+    write_object(world, at, world->workload_key, 97, &text, world->workload_uid);
+    buf_fini(&text);
+}
+
 void world_apply(struct world *world, size_t at, const struct world_spec *spec)
 {
     apply(world, at, workload_key, 0, spec, world->workload_uid);

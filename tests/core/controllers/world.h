@@ -127,6 +127,8 @@ void world_label(struct world *world, size_t per_zone);
 /* Writes the StatefulSet "s". `members` holds spec fields, each followed by a comma. */
 void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t replicas,
                              const char *members);
+/* Writes the Job "g", a gang of `size` pods that request 2 CPUs each. */
+void world_apply_gang(struct world *world, size_t at, int image, uint32_t size);
 /* Makes the node announce to all peers that its pods should move away. */
 void world_repel(struct world *world, size_t index);
 /* Cordons or uncordons the node. */

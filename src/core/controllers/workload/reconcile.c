@@ -69,29 +69,73 @@ static void yield_surplus(const struct reconcile_context *ctx,
         pod_stop(ctx, pod, "another pod holds the slot", false);
 }
 
-static void start_if_due(const struct reconcile_context *ctx, struct control_workload *workload,
-                         const struct workload_view *view, const struct slot_assignments *slot,
-                         size_t run_bytes_before)
+/* Returns true if this node has released an unstarted pod since the view was built. */
+static bool released_own_pod(const struct reconcile_context *ctx, const struct workload_view *view)
+{
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        const struct pod_info *own = &view->slots[i].own;
+        if (own->present && own->state == WIRE_ASSIGNMENT_STATE_INTENT &&
+            store_assignment(ctx->view->store, own->node, own->pod_uid) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the slot's local pod if it has not started and its time to start has come. */
+static struct control_pod *pod_due_to_start(const struct reconcile_context *ctx,
+                                            struct control_workload *workload,
+                                            const struct workload_view *view,
+                                            const struct slot_assignments *slot)
 {
     if (!slot->own.present || slot->own.state != WIRE_ASSIGNMENT_STATE_INTENT)
-        return;
+        return NULL;
     struct control_pod *pod = pod_find(ctx->control, slot->own.pod_uid);
     if (pod == NULL || pod->stopping || pod->intent_until_boot_ms == BOOT_MS_NEVER)
-        return;
+        return NULL;
     if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
-        return; /* The controller schedules the next attempt. */
-    if (ctx->view->now.boot_ms < pod->intent_until_boot_ms) {
-        workload_schedule(ctx->control, workload, pod->intent_until_boot_ms);
-    } else if (pod->sequence == 0) {
-        if (!workload_must_pause(ctx, workload, run_bytes_before) && quota_allows_start(ctx, pod) &&
-            preempt_victims(ctx, workload, pod) && lease_allows(ctx, pod))
-            pod_start(ctx, workload, pod);
-    } else if (!disk_is_stuck(ctx)) {
+        return NULL; /* The controller schedules the next attempt. */
+    if (ctx->view->now.boot_ms >= pod->intent_until_boot_ms)
+        return pod;
+    workload_schedule(ctx->control, workload, pod->intent_until_boot_ms);
+    return NULL;
+}
+
+/* Waits for the pod's assignment to reach the disk, or releases the slot if the disk is stuck. */
+static void await_assignment_write(const struct reconcile_context *ctx,
+                                   struct control_workload *workload, struct control_pod *pod)
+{
+    const uint32_t ordinal = pod->ordinal;
+    if (!disk_is_stuck(ctx)) {
         workload_schedule(ctx->control, workload, ctx->view->disk_late_boot_ms);
-    } else { /* The disk is stuck, so release the slot to other nodes. */
-        uint32_t ordinal = pod->ordinal;
-        pod_stop(ctx, pod, "cannot write the pod's assignment to disk", false);
-        decline_slot(ctx, workload, ordinal, DISK_STUCK_REASON, DECLINE_HOLD_MS);
+        return;
+    }
+    pod_stop(ctx, pod, "cannot write the pod's assignment to disk", false);
+    decline_slot(ctx, workload, ordinal, DISK_STUCK_REASON, DECLINE_HOLD_MS);
+}
+
+/* Releases the slots that this node cannot keep, and then starts the pods that are due. */
+static void start_due_pods(const struct reconcile_context *ctx, struct control_workload *workload,
+                           const struct workload_view *view)
+{
+    const struct slot_assignments *slots = view->slots + view->first;
+    const size_t run_bytes = ctx->control->run_bytes;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        yield_surplus(ctx, workload, &slots[i], &slots[i].own_other);
+        yield_surplus(ctx, workload, &slots[i], &slots[i].own);
+        struct control_pod *pod = pod_due_to_start(ctx, workload, view, &slots[i]);
+        if (pod != NULL && pod->sequence != 0)
+            await_assignment_write(ctx, workload, pod);
+    }
+    /* A gang must not start on the strength of an assignment that no longer exists. The release has
+     * scheduled another reconciliation. */
+    if (workload->controller->may_start != NULL && released_own_pod(ctx, view))
+        return;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        struct control_pod *pod = pod_due_to_start(ctx, workload, view, &slots[i]);
+        if (pod != NULL && pod->sequence == 0 && !workload_must_pause(ctx, workload, run_bytes) &&
+            quota_allows_start(ctx, pod) && preempt_victims(ctx, workload, pod) &&
+            lease_allows(ctx, pod))
+            pod_start(ctx, workload, pod);
     }
 }
 
@@ -367,12 +411,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     const struct slot_assignments *slots = view.slots + view.first;
     struct candidates candidates = {.found = false};
     pods_check_affinity(ctx, workload, &view, &candidates);
-    size_t run_bytes = ctx->control->run_bytes;
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        yield_surplus(ctx, workload, &slots[i], &slots[i].own_other);
-        yield_surplus(ctx, workload, &slots[i], &slots[i].own);
-        start_if_due(ctx, workload, &view, &slots[i], run_bytes);
-    }
+    start_due_pods(ctx, workload, &view);
     schedule_progress_update(ctx, workload, &view);
     struct slot_action *all_actions = decide(ctx, workload, &view);
     if (workload->once.applies)
