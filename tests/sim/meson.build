@@ -15,6 +15,8 @@ foreach name, options : {
   'stale-cluster-time': '--nodes 2 --seed 105 --duration 60',
   'stale-cluster-time-after-restart': '--nodes 2 --seed 7700012 --duration 60',
   'slot-taken-twice': '--nodes 3 --seed 140 --duration 3 --faults reorder --writes 0',
+  'old-refutations': '--nodes 2 --seed 8000393 --duration 60 --faults all',
+  'gang-slot-released': '--nodes 7 --seed 8000515 --duration 15 --admission --liar',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach
