@@ -17,6 +17,7 @@ foreach name, options : {
   'slot-taken-twice': '--nodes 3 --seed 140 --duration 3 --faults reorder --writes 0',
   'old-refutations': '--nodes 2 --seed 8000393 --duration 60 --faults all',
   'gang-slot-released': '--nodes 7 --seed 8000515 --duration 15 --admission --liar',
+  'pod-failed-after-partition': '--nodes 4 --seed 8000971 --duration 150 --run-once',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

@@ -240,6 +240,30 @@ START_TEST(a_pending_pod_outlives_the_node_that_accepted_it)
 }
 END_TEST
 
+/* A bystander is isolated for longer than the Pod tolerates, and regains a majority before it
+ * reaches the Pod's node. The iterations vary the bystander, because only the coordinator decides.
+ */
+START_TEST(a_node_that_returns_from_a_partition_fails_no_pod)
+{
+    start(3, false);
+    apply(0, POD,
+          "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {restartPolicy: Never, "
+          "tolerations: [{operator: Exists, tolerationSeconds: $, effect: NoExecute}], " CONTAINERS
+          "}}",
+          "5");
+    const size_t holder = runner(), bystander = (holder + 1 + (size_t)_i) % 3;
+    const size_t other = 3 - holder - bystander;
+    cluster_cut(&c, bystander, holder, true);
+    cluster_cut(&c, bystander, other, true);
+    cluster_run(&c, 30000);
+    cluster_cut(&c, bystander, other, false);
+    cluster_run(&c, 8000);
+    cluster_cut(&c, bystander, holder, false);
+    cluster_run(&c, 20000);
+    expect_status(holder, "", ""); /* The Pod has no final status. */
+}
+END_TEST
+
 START_TEST(a_pod_needs_no_majority)
 {
     start(3, false);
@@ -333,6 +357,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
+    tcase_add_loop_test(tcase, a_node_that_returns_from_a_partition_fails_no_pod, 0, 2);
     tcase_add_test(tcase, a_pod_needs_no_majority);
     tcase_add_loop_test(tcase, an_edit_replaces_only_a_pod_that_never_ran, 0, 2);
     tcase_add_test(tcase, a_finished_job_does_not_run_again);

@@ -11,6 +11,8 @@
 #define DISK_POLL_MS 5
 /* How long to wait for the final writes of a node that has left. */
 #define LEFT_MS 5000
+/* After a partition, peers return one by one. All of them are contacted within this time. */
+#define RETURN_MS 10000
 /* A Pod is not failed once its node has been absent longer than this. After a day, a partitioned
  * node forgets its peers, and could mistake itself for the majority. */
 #define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
@@ -249,6 +251,16 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
                                          : "the node did not return in time");
 }
 
+/* Returns true if a peer has only just returned, so that others may be about to follow. */
+static bool peers_are_returning(const struct control_view *view)
+{
+    for (size_t i = 0; i < view->members_count; i++)
+        if (view->now.boot_ms <
+            unreachable_find_node(view, view->members[i].node).since_boot_ms + RETURN_MS)
+            return true;
+    return false;
+}
+
 /* Fails the Pod if the node that holds its permit is gone. Only the coordinator records this, and
  * only if it can reach at least half of the nodes. */
 static void watch_holder(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -273,6 +285,8 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
     requeue_after(ctx, workload, RETRY_MS);
     if (!view->may_heal || view->is_minority ||
         object_coordinator(view, object) != ctx->control->config.node)
+        return;
+    if (!is_removed && peers_are_returning(view))
         return;
     json_t *status = status_of_lost(view, started, holder, is_removed);
     verdict_write(
