@@ -5,6 +5,7 @@
 
 #include "api/adopt.h"
 #include "client.h"
+#include "model/encoding/json_field.h"
 #include "shoal/volume_replicas.h"
 #include "volumes/bindings.h"
 #include "volumes/review.h"
@@ -326,6 +327,39 @@ START_TEST(a_newer_orphan_is_advised_instead_of_a_replica)
 }
 END_TEST
 
+/* Takes ownership of `spec`. */
+static void store_spec(const char *key, json_t *spec)
+{
+    json_t *json = json_pack("{s:o}", "spec", spec);
+    char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    rig_store(&rig, key, body);
+    free(body);
+    json_decref(json);
+}
+
+START_TEST(a_replica_is_complete_only_under_the_current_binding)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    bind_claim();
+    rebind(OTHER_NODE, 0);
+    const struct model_binding *binding = look();
+    const struct model_replication plan = {.node = OTHER_NODE + (_i == 1),
+                                           .epoch = binding->epoch + (_i == 2),
+                                           .replicas = 1,
+                                           .interval_ms = 60000,
+                                           .idle_id = 7};
+    const struct model_replica replica = {.node = 0x99, .instant_wall_ms = 1, .idle_id = 7};
+    ck_assert(model_replication_key(known.pvc, binding->claim_uid, key));
+    store_spec(key, model_replication_encode(&plan));
+    ck_assert(model_replica_key(known.pvc, binding->claim_uid, replica.node, key));
+    store_spec(key, model_replica_encode(&replica));
+    again("GET", CLAIMS "/data", NULL, 200);
+    const json_t *replicas = field_at(response.json, "status.shoal.replication.replicas");
+    ck_assert_uint_eq(json_array_size(replicas), 1);
+    ck_assert(field_true(json_array_get(replicas, 0), "complete") == (_i == 0));
+}
+END_TEST
+
 START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
 {
     bind_claim();
@@ -387,6 +421,7 @@ int main(void)
     tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
     tcase_add_test(tcase, the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down);
     tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
+    tcase_add_loop_test(tcase, a_replica_is_complete_only_under_the_current_binding, 0, 3);
     tcase_add_test(tcase, data_is_replaced_only_on_request_and_atomically);
     tcase_add_test(tcase, a_restored_binding_catches_up_with_its_volume);
     tcase_add_test(tcase, a_newer_orphan_is_advised_instead_of_a_replica);

@@ -35,7 +35,10 @@ static bool add_replica(void *context, const struct core_object *object)
     if (replica.instant_wall_ms != 0)
         (void)json_object_set_new(item, "instantMs",
                                   json_integer((json_int_t)replica.instant_wall_ms));
-    if (replica.idle_id != 0 && replica.idle_id == listing->plan->idle_id)
+    /* After a move, an adoption or a failover, the plan is briefly that of the previous binding. */
+    if (replica.idle_id != 0 && replica.idle_id == listing->plan->idle_id &&
+        listing->plan->node == listing->binding->node &&
+        listing->plan->epoch == listing->binding->epoch)
         (void)json_object_set_new(item, "complete", json_true());
     if (replica.withheld[0] != '\0')
         (void)json_object_set_new(item, "withheld", json_string(replica.withheld));
