@@ -31,6 +31,8 @@ bool core_replica_event_take(struct core *core, struct replica_event *ret_event)
 /* Replaces the list of this node's orphaned volumes that are newer than their bindings. */
 void core_replica_orphans_set(struct core *core, const struct replica_orphan *orphans,
                               size_t count);
+/* Reports that the PVC's data on this node was replaced, so that no replica counts as complete. */
+void core_volume_replaced(struct core *core, const char *claim_key);
 
 /* ---- Manual failover. The caller owns the results, which are NULL after an error. */
 

@@ -40,3 +40,34 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_equal "the old copy is unchanged" start "$(<"$(data_of m1)/volumes/$(diary_volume)/data/diary")"
     discard_cluster
 }
+
+_replica_is_complete() {
+    machine_exec m1 shoal get pvc diary -o json | jq -e '.status.shoal.replication.replicas[0].complete'
+}
+
+case_a_drain_replicates_data_that_was_adopted_while_no_pod_ran() {
+    local volumes started_ms adopted_ms
+    discard_cluster
+    machines_make 2
+    cluster_start 2
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal cordon m2
+    apply_diary 's|replicas: "0"|replicas: "1", shoal.dev/replication-interval: 1h|'
+    expect_soon 60 "the first pod" diary_says 1
+    machine_exec m1 shoal uncordon m2
+    machine_exec m1 shoal scale deployment/diary --replicas 0
+    volumes=$(data_of m1)/volumes
+    cp -a -- "$volumes/$(diary_volume)" "$volumes/other"
+    machine_signal m1 agent KILL
+    started_ms=$(date +%s%3N)
+    cluster_agent_start m1 # It reviews its volumes at once.
+    expect_soon 60 "the copy is orphaned" volume_is m1 other Orphaned
+    expect_soon 90 "a new replica" has_replica_since m2 "$started_ms"
+    expect_soon 60 "it is complete" _replica_is_complete
+
+    adopted_ms=$(date +%s%3N)
+    machine_exec m1 shoal volume adopt other diary --replace
+    machine_exec m1 shoal drain m1
+    expect_equal "the replica is from after the adoption" true "$(has_replica_since m2 "$adopted_ms")"
+    discard_cluster
+}

@@ -8,6 +8,7 @@
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "pods/pods.h"
+#include "shoal/volume_replicas.h"
 #include "submit.h"
 #include "volume/volume.h"
 #include "volume_facts.h"
@@ -109,6 +110,7 @@ static void on_ended(void *context)
     bool assigned = adoption->error.code == ERROR_NONE;
     /* The PVC's pods still have the old directory mounted. */
     if (assigned && wanted->is_bound_here) {
+        core_volume_replaced(agent->core, wanted->pvc);
         volume_facts_stop_users(agent, wanted->name);
         pods_try_waiting(agent);
     }

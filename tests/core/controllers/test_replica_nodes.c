@@ -193,6 +193,60 @@ START_TEST(no_pod_starts_while_the_register_may_call_the_volume_idle)
 }
 END_TEST
 
+static struct tracked_volume *add_idle_volume(void)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    ck_assert(renews(volume));
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert_uint_ne(volume->stored_idle_id, 0);
+    return volume;
+}
+
+START_TEST(replaced_data_begins_another_idle_period)
+{
+    struct tracked_volume *volume = add_idle_volume();
+    const uint32_t idle_id = volume->stored_idle_id;
+    control_volume_replaced(ctx.control, volume->claim.key);
+    fencing_reconcile(&ctx, volume, false);
+    ck_assert(volume->idle_id != 0 && volume->idle_id != idle_id);
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert_uint_eq(volume->stored_idle_id, volume->idle_id);
+}
+END_TEST
+
+START_TEST(a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar)
+{
+    world_apply_pod(&world, 0, 1);
+    world_kill(&world, 1);
+    world_run(&world, 5000);
+    struct control_pod *pod = pods_first(ctx.control);
+    struct tracked_volume *volume = add_idle_volume();
+    struct wire_container_status sidecar = {.name = bytes_of_string("sidecar"),
+                                            .state = WIRE_CONTAINER_STATE_RUNNING};
+    struct wire_assignment assignment = *store_assignment(view.store, 1, pod->uid);
+    struct store_change change;
+    buf_append(&pod->claim_keys, volume->claim.key, strlen(volume->claim.key) + 1);
+    pod->finished = true;
+    pod->finished_boot_ms = view.now.boot_ms;
+    assignment.containers = &sidecar;
+    assignment.containers_count = 1;
+    (void)store_write_assignment(world.nodes[0].store, view.now, &assignment, &change);
+    fencing_reconcile(&ctx, volume, false);
+    ck_assert_uint_eq(volume->idle_id, 0);
+    if (_i == 0) {
+        assignment = *store_assignment(view.store, 1, pod->uid);
+        sidecar.state = WIRE_CONTAINER_STATE_TERMINATED;
+        assignment.containers = &sidecar;
+        (void)store_write_assignment(world.nodes[0].store, view.now, &assignment, &change);
+    } else { /* The status is from before a reboot, so the runtime never updates it. */
+        view.now.boot_ms += pod->grace_ms + 60000;
+    }
+    fencing_reconcile(&ctx, volume, false);
+    ck_assert_uint_ne(volume->idle_id, 0);
+}
+END_TEST
+
 /* The lease was last renewed at 100 s, and the maximum age is 15 s. */
 static const struct loss_example {
     int64_t captured_boot_ms; /* 0 if the age is unknown. */
@@ -243,6 +297,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
     tcase_add_loop_test(tcase, no_pod_starts_while_the_register_may_call_the_volume_idle, 0, 2);
+    tcase_add_test(tcase, replaced_data_begins_another_idle_period);
+    tcase_add_loop_test(tcase, a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar, 0,
+                        2);
     tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
                         sizeof(loss_examples) / sizeof(loss_examples[0]));
     suite_add_tcase(suite, tcase);

@@ -23,6 +23,8 @@
 #define BUSY_REQUESTS 32
 /* Long enough for a lease to expire, and for another node to take over. */
 #define YIELD_MS (2 * LEASE_MS)
+/* How long after a finished pod's grace period its sidecars may still be reported as running. */
+#define SIDECAR_SLACK_MS 30000
 
 /* ---- Pods */
 
@@ -161,16 +163,49 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
         tracked_schedule(control, volume, stop_boot_ms);
 }
 
+/* A pod counts as finished while its sidecars are still stopping. The wait is bounded, because a
+ * status from before a reboot is never updated. */
+static bool has_stopping_sidecar(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    if (ctx->view->now.boot_ms > pod->finished_boot_ms + pod->grace_ms + SIDECAR_SLACK_MS)
+        return false;
+    const struct wire_assignment *assignment =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    for (size_t i = 0; assignment != NULL && i < assignment->containers_count; i++)
+        if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)
+            return true;
+    return false;
+}
+
+static bool may_be_written(const struct reconcile_context *ctx, const struct tracked_volume *volume)
+{
+    for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
+         pod = pods_after(ctx->control, pod->uid))
+        if (mounts(pod, volume) && (!pod->finished || has_stopping_sidecar(ctx, pod)))
+            return true;
+    return false;
+}
+
 /* Begins an idle period once the last pod is gone. Pods are known only if `may_heal` is set. */
 static void update_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_config *config = &ctx->control->config;
-    if (fencing_has_pods(ctx->control, volume))
+    if (may_be_written(ctx, volume))
         volume->idle_id = 0;
     else if (volume->idle_id == 0 && volume->is_confirmed && ctx->view->may_heal)
         volume->idle_id =
             1 | (uint32_t)hash64_pair(hash64_pair(config->node, config->generation),
                                       ++ctx->control->replication->idle_periods_count);
+}
+
+void control_volume_replaced(struct control *control, const char *claim_key)
+{
+    for (struct tracked_volume *volume = tracked_from(control, claim_key);
+         volume != NULL && strcmp(volume->claim.key, claim_key) == 0;
+         volume = tracked_after(volume)) {
+        volume->idle_id = 0;
+        tracked_schedule(control, volume, 0);
+    }
 }
 
 /* ---- The lease */

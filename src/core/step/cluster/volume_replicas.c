@@ -44,6 +44,11 @@ void core_replica_orphans_set(struct core *core, const struct replica_orphan *or
     control_replica_orphans_set(core->control, orphans, count);
 }
 
+void core_volume_replaced(struct core *core, const char *claim_key)
+{
+    control_volume_replaced(core->control, claim_key);
+}
+
 void core_replica_report(struct core *core, const struct replica_report *report)
 {
     control_replica_report(core->control, report);

@@ -11,6 +11,7 @@ void control_replicas_loaded(struct control *control);
 bool control_replica_event_take(struct control *control, struct replica_event *ret_event);
 void control_replica_orphans_set(struct control *control, const struct replica_orphan *orphans,
                                  size_t count);
+void control_volume_replaced(struct control *control, const char *claim_key);
 /* `advice` may be NULL. */
 bool control_volume_has_newer_orphan(const struct control_view *view, const char *claim_key,
                                      struct buf *advice);
