@@ -401,6 +401,25 @@ START_TEST(an_owner_that_is_being_deleted_gets_no_dependents)
 }
 END_TEST
 
+/* Any writer can set the annotation, so it must not keep the workloads from being restored. */
+START_TEST(an_invalid_pending_owner_does_not_stop_its_namespace)
+{
+#define FORGED "\"annotations\":{\"shoal.dev/pending-owners\":\"[{\\\"name\\\":\\\"x\\\"}]\"}"
+    static const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("secrets/a/s", "\"object\":{\"metadata\":{" FORGED "}}")
+               LINE("deployments.apps/a/web", "\"object\":{}") DONE),
+        OK("GET /version", "{}"),
+        MISSING("GET " SECRETS "/s"),
+        SENDS("POST " SECRETS CREATE "&dryRun=All", FORGED, 201),
+        WOULD_CREATE("/apis/apps/v1/namespaces/a/deployments", "web"),
+    };
+    struct fake_run run = RESTORE_ALL(script);
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_certificate_request_is_not_made_in_the_name_of_the_restoring_user)
 {
     static const struct fake_exchange script[] = {
@@ -462,6 +481,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_pvc_keeps_its_owners_unless_it_is_a_copy, 0, 2);
     tcase_add_test(tcase, a_custom_object_is_not_restored_without_its_secret);
     tcase_add_test(tcase, an_owner_that_is_being_deleted_gets_no_dependents);
+    tcase_add_test(tcase, an_invalid_pending_owner_does_not_stop_its_namespace);
     tcase_add_test(tcase, a_certificate_request_is_not_made_in_the_name_of_the_restoring_user);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);
     tcase_add_test(tcase, a_run_waits_only_for_nodes_that_are_up);

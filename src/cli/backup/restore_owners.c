@@ -157,7 +157,11 @@ int restore_owners_resolve(const struct restore *restore, const char *namespace_
         return 0;
     json_t *earlier = pending_owners(object), *owners = json_array(), *pending = json_array();
     int result = sort_owners(restore, namespace_name, references, owners, pending, error);
-    if (result == 0)
+    /* A namespace's users may have written invalid ones. `restore_owners_link` fails on those only
+     * after the workloads are restored. */
+    if (namespace_name[0] != '\0')
+        (void)json_array_extend(pending, earlier);
+    else if (result == 0)
         result = sort_owners(restore, namespace_name, earlier, owners, pending, error);
     put_owners(object, owners, format_pending(pending));
     json_decref(pending);
