@@ -280,7 +280,16 @@ START_TEST(a_restore_does_not_give_an_autoscaler_a_privileged_target)
     settle();
     send_as(NULL, "POST", DEPLOYMENTS, restrictions[0].workload, 201);
     send_as(NULL, "POST", AUTOSCALERS, saved, 403);
+    /* With --overwrite, a restore replaces a harmless autoscaler that the tenant has left. */
+    send_as(tenant, "POST", AUTOSCALERS,
+            "{'metadata':{'name':'h'},'spec':{'maxReplicas':1,'scaleTargetRef':"
+            "{'apiVersion':'apps/v1','kind':'Deployment','name':'other'}}}",
+            201);
+    send_as(NULL, "PUT", AUTOSCALERS "/h", saved, 403);
     send_as(NULL, "PUT", DEPLOYMENTS "/w", WORKLOAD("", SMALL), 200);
+    send_as(NULL, "PUT", AUTOSCALERS "/h", saved, 200);
+    send_as(tenant, "DELETE", AUTOSCALERS "/h", NULL, 200);
+    settle();
     send_as(NULL, "POST", AUTOSCALERS, saved, 201);
     free(saved);
 }
@@ -452,6 +461,32 @@ START_TEST(only_its_author_changes_the_metadata_that_a_privileged_pod_reads)
             "{'metadata':{'annotations':{'shoal.dev/pre-snapshot-command':'id'}}}",
             cases[_i].status);
     send_as(NULL, "PATCH", pod.url, "{'metadata':{'labels':{'x':'z'}}}", 200);
+}
+END_TEST
+
+/* A node reads these from the Pod object when it starts the pod, or takes a snapshot. */
+static const char *const node_annotations[] = {
+    "'shoal.dev/user':'main=root'",           "'shoal.dev/files':'{\\'to\\':\\'out\\'}'",
+    "'shoal.dev/seed-volumes':'v'",           "'shoal.dev/image-health-check':'true'",
+    "'shoal.dev/snapshot-hook-timeout':'9m'",
+};
+#define NODE_ANNOTATIONS_COUNT ((int)(sizeof(node_annotations) / sizeof(node_annotations[0])))
+
+START_TEST(only_its_author_changes_how_a_node_runs_a_privileged_pod)
+{
+    char patch[200];
+    if (_i % 3 == 0)
+        send_as(NULL, "POST", PODS, "{'metadata':{'name':'p'}," SPEC("'hostPID':true,", "10m") "}",
+                201);
+    else
+        send_as(NULL, "POST", DEPLOYMENTS,
+                _i % 3 == 1 ? restrictions[0].workload : WORKLOAD("", SMALL), 201);
+    const struct identity pod = first_of(PODS);
+    (void)snprintf(patch, sizeof(patch), "{'metadata':{'annotations':{%s}}}",
+                   node_annotations[_i / 3]);
+    send_as(tenant, "PATCH", pod.url, patch, _i % 3 == 2 ? 200 : 403);
+    send_as(NULL, "PATCH", pod.url, patch, 200);
+    send_as(tenant, "PATCH", pod.url, "{'metadata':{'annotations':{'x':'y'}}}", 200);
 }
 END_TEST
 
@@ -982,6 +1017,8 @@ int main(void)
     tcase_add_test(tcase, an_autoscaler_cannot_wait_in_a_namespace_without_credentials);
     tcase_add_test(tcase, a_token_review_names_the_namespace_of_a_credential);
     tcase_add_test(tcase, a_token_review_keeps_a_token_confined);
+    tcase_add_loop_test(tcase, only_its_author_changes_how_a_node_runs_a_privileged_pod, 0,
+                        3 * NODE_ANNOTATIONS_COUNT);
     tcase_add_test(tcase, a_restore_does_not_give_an_autoscaler_a_privileged_target);
     tcase_add_loop_test(tcase, a_tenant_can_only_stop_a_privileged_workload, 0, 2 * TIMINGS_COUNT);
     tcase_add_test(tcase, a_pipeline_cannot_repeat_a_privileged_job_of_the_same_name);

@@ -16,7 +16,11 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/revision.h"
+#include "model/pipeline/pipeline.h"
+#include "model/pod/compose_settings.h"
+#include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
+#include "model/pod/user.h"
 #include "rbac.h"
 #include "streams/streams.h"
 
@@ -161,9 +165,18 @@ bool escalation_is_gained(struct api *api, const struct model_key *key, struct b
     return true;
 }
 
-static bool changes_hooks(struct bytes before, struct bytes after)
+/* Returns true if an annotation changes that tells the node how to run the pod. The node reads
+ * these from the Pod object, also for a workload's pod that has not started yet. */
+static bool changes_node_annotations(struct bytes before, struct bytes after)
 {
-    static const char *const keys[] = {MODEL_HOOK_PRE, MODEL_HOOK_POST, MODEL_HOOK_CONTAINER};
+    static const char *const keys[] = {MODEL_HOOK_PRE,
+                                       MODEL_HOOK_POST,
+                                       MODEL_HOOK_CONTAINER,
+                                       MODEL_HOOK_TIMEOUT,
+                                       MODEL_ANNOTATION_USER,
+                                       MODEL_ANNOTATION_FILES,
+                                       MODEL_ANNOTATION_SEED_VOLUMES,
+                                       MODEL_ANNOTATION_IMAGE_HEALTH_CHECK};
     before = slice_member(slice_member(before, "metadata"), "annotations");
     after = slice_member(slice_member(after, "metadata"), "annotations");
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
@@ -181,7 +194,7 @@ bool escalation_allows_metadata(struct api_connection *connection, const struct 
     } fields[] = {{"labels", "\"fieldPath\":\"metadata.labels"},
                   {"annotations", "\"fieldPath\":\"metadata.annotations"}};
     const struct bytes spec = slice_member(before, "spec");
-    if (spec.size_bytes > 0 && changes_hooks(before, after))
+    if (spec.size_bytes > 0 && changes_node_annotations(before, after))
         return escalation_allows_pods(connection, key, before);
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && spec.size_bytes > 0; i++)
         if (!bytes_equal(slice_member(slice_member(before, "metadata"), fields[i].name),

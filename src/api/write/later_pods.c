@@ -147,7 +147,7 @@ static bool custom_target_is_allowed(struct api_connection *connection, const ch
     return allowed;
 }
 
-/* Rejects a tenant's autoscaler that an administrator creates again, as a restore does, for a
+/* Rejects a tenant's autoscaler that an administrator writes again, as a restore does, for a
  * target that the tenant may not scale. */
 static bool author_may_scale(struct api_connection *connection,
                              const struct model_object *autoscaler,
@@ -157,11 +157,10 @@ static bool author_may_scale(struct api_connection *connection,
         !is_annotated(body_of(autoscaler), ESCALATION_BY_TENANT, "true") ||
         !escalation_excludes_tenants(connection->api, &target->key, body_of(target)))
         return true;
-    respond_failure(
-        connection, 403, "Forbidden", NULL,
-        "horizontalpodautoscalers \"%s\" is forbidden: a user who may not scale %s has "
-        "written it; review it, and create it without the annotation " ESCALATION_BY_TENANT,
-        autoscaler->key.name, target->key.name);
+    respond_failure(connection, 403, "Forbidden", NULL,
+                    "horizontalpodautoscalers \"%s\" is forbidden: a user who may not scale %s has "
+                    "written it; review it, and remove the annotation " ESCALATION_BY_TENANT,
+                    autoscaler->key.name, target->key.name);
     return false;
 }
 
@@ -190,7 +189,7 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
             continue;
         target.canonical = mem_strndup((const char *)body.data, body.size_bytes);
         target.size_bytes = body.size_bytes;
-        allowed = (before != NULL || author_may_scale(connection, autoscaler, &target)) &&
+        allowed = author_may_scale(connection, autoscaler, &target) &&
                   admission_allows_usage(connection, text, &target) &&
                   rollbacks_are_allowed(connection, text, &target, true);
         mem_free(target.canonical);
