@@ -50,6 +50,7 @@ struct api {
     struct watches watches;
     size_t watches_count;
     struct budget watches_budget;
+    struct budget direct_budget; /* Of the requests that do not wait behind those of tenants. */
     struct events *events;
     struct backend_caches *caches;
     struct calls *calls;

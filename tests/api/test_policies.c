@@ -235,6 +235,30 @@ START_TEST(the_slow_requests_of_a_tenant_do_not_share_an_iteration)
 }
 END_TEST
 
+/* The watchdog would abort the agent if they all ran in one iteration. */
+START_TEST(a_burst_of_an_administrator_takes_several_iterations)
+{
+    struct rig_connection pipelined;
+    struct buf requests = BUF_INIT;
+    for (int i = 10; i < 40; i++)
+        buf_printf(&requests, "GET " CONFIGMAPS "/n%d HTTP/1.1\r\nHost: a\r\n\r\n", i);
+    rig_connect(&rig, &pipelined);
+    rig.look_us = 100000;
+    rig_put(&pipelined, requests.data, requests.size_bytes);
+    ck_assert_ptr_nonnull(strstr(buf_text(&pipelined.output), "n11"));
+    ck_assert_ptr_null(strstr(buf_text(&pipelined.output), "n39"));
+    rig.look_us = 0;
+    rig_turn(&rig, 10);
+    for (int i = 10; i < 40; i++) {
+        response_free(&response);
+        take_response(&pipelined, &response);
+        ck_assert_int_eq(strtol(at(&response, "details.name") + 1, NULL, 10), i);
+    }
+    rig_hang_up(&pipelined);
+    buf_fini(&requests);
+}
+END_TEST
+
 START_TEST(a_malformed_policy_from_a_peer_fails_closed)
 {
     static const char *const specs[] = {"{\"validations\":[1],\"variables\":[{},{}]}",
@@ -263,6 +287,7 @@ int main(void)
     tcase_add_test(tcase, the_authorizer_knows_the_roles_of_credentials);
     tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);
     tcase_add_test(tcase, the_slow_requests_of_a_tenant_do_not_share_an_iteration);
+    tcase_add_test(tcase, a_burst_of_an_administrator_takes_several_iterations);
     tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -159,6 +159,10 @@ bool limits_admit(const struct api_connection *connection)
 
 /* ---- Time on the event loop */
 
+/* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
+ * well below the limit of the agent's watchdog (docs/adr/0140). */
+#define DIRECT_BUDGET_US 1000000
+
 struct queued_request {
     struct work work;
     struct api_connection *connection;
@@ -183,7 +187,14 @@ static void queued_request_run(void *state)
 void limits_route(struct api_connection *connection)
 {
     struct api *api = connection->api;
-    if (!is_tenant(connection) || (TAILQ_EMPTY(&api->work) && work_has_budget(api))) {
+    if (!is_tenant(connection)) {
+        budget_start(api, &api->direct_budget);
+        if (api->direct_budget.spent_us < DIRECT_BUDGET_US) {
+            route(connection);
+            (void)budget_charge(api, &api->direct_budget);
+            return;
+        }
+    } else if (TAILQ_EMPTY(&api->work) && work_has_budget(api)) {
         route(connection);
         return;
     }

@@ -192,7 +192,8 @@ struct api_connection *limits_largest_connection(struct api *api);
 /* Returns false if the connection's user has too many open requests. O(connections). */
 bool limits_admit(const struct api_connection *connection);
 /* Routes a complete request. That of a tenant waits while other work does, or while this iteration
- * of the event loop has no time left, because a handler can take 100 ms to run CEL rules. */
+ * of the event loop has no time left, because a handler can take 100 ms to run CEL rules. Other
+ * requests wait only after they have used a second of the iteration. */
 void limits_route(struct api_connection *connection);
 /* Returns the nonzero ID of the tenant that a connection's requests count against, or 0 for a
  * cluster administrator. */
