@@ -235,6 +235,45 @@ START_TEST(the_slow_requests_of_a_tenant_do_not_share_an_iteration)
 }
 END_TEST
 
+/* Concurrent writes of one object lose against the same winner, and all start again. */
+START_TEST(restarted_requests_of_a_tenant_do_not_share_an_iteration)
+{
+    struct rig_connection writers[4];
+    size_t responses_count = 0;
+    become_ann("edit");
+    rig.disk_is_slow = true;
+    for (int i = 0; i < 4; i++) {
+        struct buf request = BUF_INIT;
+        buf_printf(&request,
+                   "POST /api/v1/namespaces/default/secrets HTTP/1.1\r\nHost: a\r\n"
+                   "Authorization: Bearer %s\r\nContent-Type: application/json\r\n"
+                   "Content-Length: 26\r\n\r\n{\"metadata\":{\"name\":\"s%d\"}}",
+                   token, i);
+        rig_connect_as(&rig, &writers[i], RIG_GUARDED);
+        rig_put(&writers[i], request.data, request.size_bytes);
+        ck_assert_uint_eq(writers[i].output.size_bytes, 0);
+        buf_fini(&request);
+    }
+    for (size_t i = 0; i < rig.submits_count; i++) {
+        rig.submits[i].replied = true;
+        rig.submits[i].code = ERROR_CONFLICT;
+    }
+    rig.look_us = 20000;
+    for (int turn = 0; turn < 20; turn++) {
+        const size_t before_count = responses_count;
+        rig_turn(&rig, 0);
+        responses_count = 0;
+        for (int i = 0; i < 4; i++)
+            responses_count += writers[i].output.size_bytes > 0;
+        ck_assert_uint_le(responses_count, before_count + 1);
+    }
+    for (int i = 0; i < 4; i++) {
+        expect_text(buf_text(&writers[i].output), "already exists");
+        rig_hang_up(&writers[i]);
+    }
+}
+END_TEST
+
 /* The watchdog would abort the agent if they all ran in one iteration. */
 START_TEST(a_burst_of_an_administrator_takes_several_iterations)
 {
@@ -287,6 +326,7 @@ int main(void)
     tcase_add_test(tcase, the_authorizer_knows_the_roles_of_credentials);
     tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);
     tcase_add_test(tcase, the_slow_requests_of_a_tenant_do_not_share_an_iteration);
+    tcase_add_test(tcase, restarted_requests_of_a_tenant_do_not_share_an_iteration);
     tcase_add_test(tcase, a_burst_of_an_administrator_takes_several_iterations);
     tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
     suite_add_tcase(suite, tcase);

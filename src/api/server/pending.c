@@ -65,7 +65,7 @@ void pending_restart(struct api_connection *connection)
     connection->pending = (struct pending){.state = NULL};
     connection->request.attempt = (struct attempt){.is_admitted = false};
     buf_clear(&connection->warnings);
-    route(connection);
+    limits_route(connection);
 }
 
 static void on_fetched(void *user, enum error_code code, const char *message, struct bytes object)

@@ -13,8 +13,9 @@ void pending_submit(struct api_connection *connection, const struct core_request
 /* Like pending_submit(), but responds with `response` on success. Takes ownership of it. */
 void pending_submit_json(struct api_connection *connection, const struct core_request *request,
                          json_t *response);
-/* Handles the request again from the beginning, as if it had just arrived. Its timeout keeps
- * running. The previous attempt must have had no effect. */
+/* Handles the request again from the beginning, as if it had just arrived, so it may wait for
+ * its turn (`limits_route`). Its timeout keeps running. The previous attempt must have had no
+ * effect. */
 void pending_restart(struct api_connection *connection);
 /* Asks the key's coordinator for its version, and then restarts the request. */
 void pending_fetch_key(struct api_connection *connection, const struct model_key *key);
