@@ -378,6 +378,21 @@ START_TEST(a_drain_does_not_wait_for_a_volume_that_stays_in_use)
 }
 END_TEST
 
+START_TEST(a_drain_reports_a_volume_that_can_get_no_replica)
+{
+    static const struct fake_exchange script[] = {
+        CORDON,
+        {.request = NULL, .status = 200, .body = LIST("")},
+        {.request = ALL_CLAIMS,
+         .status = 200,
+         .body = LIST("{\"status\":{\"shoal\":{\"node\":\"m2\",\"replication\":{\"wanted\":1,"
+                      "\"problem\":\"no node\"}}}}")}};
+    struct fake_run run = FAKE_RUN(script, "drain", "m2");
+    ck_assert_ptr_nonnull(strstr(run.out, "gets no complete replica: no node\nnode/m2 drained\n"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/volume");
@@ -398,6 +413,7 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);
     tcase_add_test(tcase, failover_states_the_loss_and_waits_for_the_lease);
     tcase_add_loop_test(tcase, failover_needs_consent_and_a_fenced_node, 0, 2);
+    tcase_add_test(tcase, a_drain_reports_a_volume_that_can_get_no_replica);
     tcase_add_test(tcase, a_drain_waits_for_a_complete_replica);
     tcase_add_test(tcase, a_drain_fails_if_no_replica_can_be_refreshed);
     tcase_add_test(tcase, a_drain_does_not_wait_for_a_volume_that_stays_in_use);

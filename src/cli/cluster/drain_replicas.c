@@ -25,13 +25,13 @@ static bool claim_stays_mounted(const json_t *pods, const json_t *claim)
     return false;
 }
 
-/* Returns false if the PVC has no replica and will get none, which `shoal status` reports. */
-static bool claim_is_replicated(const json_t *claim)
+/* Returns why waiting would not give the PVC a complete replica, or NULL if it may. */
+static const char *find_replica_obstacle(const json_t *pods, const json_t *claim)
 {
-    const json_t *replication = field_at(claim, "status.shoal.replication");
-    return field_number(replication, "wanted", 0) > 0 &&
-           (json_array_size(volume_replicas(claim)) > 0 ||
-            field_at(replication, "problem") == NULL);
+    const char *problem = field_text(claim, "status.shoal.replication.problem");
+    if (json_array_size(volume_replicas(claim)) == 0 && problem[0] != '\0')
+        return problem;
+    return claim_stays_mounted(pods, claim) ? "a DaemonSet's pod still uses it" : NULL;
 }
 
 /* Returns what the PVC's replicas wait for, or NULL if one is complete and no other is about to be.
@@ -69,18 +69,19 @@ static void describe_replica_waits(const struct drain *drain, const char *node,
         const json_t *claim = json_array_get(claims, i);
         const char *delay = find_replica_delay(claim);
         if (strcmp(field_text(claim, "status.shoal.node"), node) != 0 ||
-            !claim_is_replicated(claim) || delay == NULL)
+            field_number(claim, "status.shoal.replication.wanted", 0) <= 0 || delay == NULL)
             continue;
-        bool is_mounted = claim_stays_mounted(pods, claim);
+        const char *obstacle = find_replica_obstacle(pods, claim);
         buf_clear(&line);
         buf_printf(&line, "persistentvolumeclaim/%s in %s %s: %s",
                    field_text(claim, "metadata.name"), field_text(claim, "metadata.namespace"),
-                   is_mounted ? "gets no complete replica" : "is waiting for a complete replica",
-                   is_mounted ? "a DaemonSet's pod still uses it" : delay);
+                   obstacle != NULL ? "gets no complete replica"
+                                    : "is waiting for a complete replica",
+                   obstacle != NULL ? obstacle : delay);
         if (json_object_get(printed, buf_text(&line)) == NULL)
             (void)fprintf(drain->cli->io.out, "%s\n", buf_text(&line));
         (void)json_object_set_new(printed, buf_text(&line), json_true());
-        if (!is_mounted && ret_wait->size_bytes == 0)
+        if (obstacle == NULL && ret_wait->size_bytes == 0)
             buf_append_text(ret_wait, buf_text(&line));
     }
     (void)fflush(drain->cli->io.out);
