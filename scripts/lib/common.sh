@@ -67,13 +67,13 @@ quietly() {
 # _ninja_with_progress ARGUMENT...: runs ninja, and reports each tenth of a long build on descriptor 3.
 _ninja_with_progress() {
     local line
-    local -i shown=0 percent start_s=$SECONDS
+    local -i shown=0 tenths start_s=$SECONDS
     NINJA_STATUS='[%f/%t] ' ninja "$@" | while IFS= read -r line; do
         say "$line"
         [[ $line =~ ^\[([0-9]+)/([0-9]{3,})\] ]] || continue
-        percent=$((10 * BASH_REMATCH[1] / BASH_REMATCH[2] * 10))
-        ((percent == shown)) || say "    compiling: $percent% after $((SECONDS - start_s)) s" >&3
-        shown=$percent
+        tenths=$((10 * BASH_REMATCH[1] / BASH_REMATCH[2]))
+        ((tenths == shown)) || say "    compiling: $((10 * tenths))% after $((SECONDS - start_s)) s" >&3
+        shown=$tenths
     done
 }
 
