@@ -122,9 +122,12 @@ case_a_founder_that_lost_its_state_does_not_found_the_cluster_again() {
 
 case_a_full_disk_is_reported_and_survived() {
     local -i i
-    local spare
+    local spare image
     given_disposable_cluster
     spare=m$((CLUSTER_SIZE + 1))
+    # The new node could be chosen to keep a copy of an image. That download would take the filler's space for a moment,
+    # and removing the small filler would then leave the disk full.
+    for image in "${fixture_images[@]}"; do machine_exec m1 shoal image rm "shoal.example/${image/-/:}"; done
     machine_exec "$spare" mount -t tmpfs -o size=4M tmpfs /var/lib/shoal
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
