@@ -73,12 +73,15 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
 bool sim_await_quiet(struct sim *sim, const char *when)
 {
     char reason[SIM_REASON_BYTES] = "";
+    const uint64_t start_ms = 10000; /* Time for a pod to become Ready after its backoff. */
+    const uint64_t last_ms = sim->now_ms + SETTLE_MS_MAX + SIM_BACK_OFF_MS_MAX;
     uint64_t give_up_ms = sim->now_ms + SETTLE_MS_MAX;
     while (sim_run_until(sim, sim->now_ms + 1000)) {
         if (check_quiet(sim, reason))
             return true;
-        if (sim->now_ms > give_up_ms + SIM_BACK_OFF_MS_MAX ||
-            (sim->now_ms > give_up_ms && !sim_backs_off(sim)))
+        if (sim->now_ms + start_ms > give_up_ms && sim_backs_off(sim))
+            give_up_ms = sim->now_ms + start_ms;
+        if (sim->now_ms > give_up_ms || sim->now_ms > last_ms)
             sim_break(sim, "invariants 10 and 18: not converged %d s %s: %s", SETTLE_MS_MAX / 1000,
                       when, reason);
     }

@@ -18,6 +18,7 @@ foreach name, options : {
   'old-refutations': '--nodes 2 --seed 8000393 --duration 60 --faults all',
   'gang-slot-released': '--nodes 7 --seed 8000515 --duration 15 --admission --liar',
   'pod-failed-after-partition': '--nodes 4 --seed 8000971 --duration 150 --run-once',
+  'back-off-with-affinity': '--nodes 5 --seed 8000744 --duration 30',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

@@ -64,26 +64,35 @@ void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key)
     model_workload_fini(&spec);
 }
 
-static bool backs_off(const struct sim *sim, struct core *core)
+struct back_off_search {
+    struct core *core;
+    bool found;
+};
+
+static bool find_back_off(void *context, const struct core_object *object)
 {
-    struct core_object object;
+    struct back_off_search *search = context;
+    struct model_workload spec;
+    struct error error = ERROR_INIT;
     char text[512];
-    for (uint32_t i = 0; i < sim->workloads_count; i++) {
-        bool there = core_object(core, sim->workloads[i].key, &object);
-        for (uint32_t k = 0; there && k < sim->workloads[i].replicas; k++)
-            if (strstr(core_why_pending(core, object.uid, k, text, sizeof(text)), "back-off") !=
-                NULL)
-                return true;
-    }
-    return false;
+    if (model_workload_decode(object->body, &spec, &error) < 0)
+        return true;
+    for (uint32_t k = 0; k < spec.replicas && !search->found; k++)
+        search->found = strstr(core_why_pending(search->core, object->uid, k, text, sizeof(text)),
+                               "back-off") != NULL;
+    model_workload_fini(&spec);
+    return !search->found;
 }
 
 bool sim_backs_off(const struct sim *sim)
 {
-    for (uint32_t i = 0; i < sim->options.nodes; i++)
-        if (sim->nodes[i].core != NULL && backs_off(sim, sim->nodes[i].core))
-            return true;
-    return false;
+    struct back_off_search search = {.found = false};
+    for (uint32_t i = 0; i < sim->options.nodes && !search.found; i++) {
+        search.core = sim->nodes[i].core;
+        if (search.core != NULL)
+            core_each_object(search.core, "deployments.apps/", find_back_off, &search);
+    }
+    return search.found;
 }
 
 void check_reasons(struct sim *sim)
