@@ -233,10 +233,7 @@ case_no_request_fails_while_everything_changes() {
     local name
     local -a urls=()
     given_cluster
-    # If two nodes take a slot at once, one stops its pod as it starts. PID 1 ignores a stop signal that arrives before
-    # its handler (pid_namespaces(7)), so that pod lasts for its whole grace period.
-    ingress_shop shoal.example/web:1 3 | sed 's/^      containers:/      terminationGracePeriodSeconds: 10\n&/' |
-        machine_exec m1 shoal apply -f -
+    ingress_shop shoal.example/web:1 3 | machine_exec m1 shoal apply -f -
     await_ready m1 3
     expect_soon 5 "every machine has the page" _page_everywhere "version 1"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done

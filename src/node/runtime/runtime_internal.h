@@ -103,6 +103,7 @@ struct managed_container {
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     enum stop_stage stop;
+    bool awaits_handler;       /* The stop signal was sent while the process had no handler. */
     uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];

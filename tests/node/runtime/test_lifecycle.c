@@ -109,6 +109,26 @@ START_TEST(a_graceful_stop_keeps_the_exit_code)
 }
 END_TEST
 
+/* The script counts its signals for a second. With _i == 0, it has no handler for the first. */
+START_TEST(the_stop_signal_arrives_once_even_before_the_handler)
+{
+    static const char *const scripts[] = {
+        "echo up; sleep 1; trap 'n=$((n+1))' TERM; until [ $n ]; do sleep 0.02; done; sleep 0.5; "
+        "sleep 0.5; exit $n",
+        "trap 'n=$((n+1))' TERM; echo up; until [ $n ]; do sleep 0.02; done; sleep 0.5; "
+        "sleep 0.5; exit $n",
+    };
+    struct rig_spec spec;
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, scripts[_i]);
+    rig_start(&rig, &spec);
+    rig_wait_log(&rig, 1, "up");
+    rig_stop(&rig, 1, 20000);
+    rig_wait_gone(&rig, 1);
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.exit_code, 1);
+}
+END_TEST
+
 START_TEST(a_container_is_killed_after_the_grace_period)
 {
     struct rig_spec spec;
@@ -577,6 +597,7 @@ static Suite *suite(void)
     tcase_add_test(c, success_ends_an_on_failure_pod);
     tcase_add_test(c, previous_log_is_kept);
     tcase_add_test(c, a_graceful_stop_keeps_the_exit_code);
+    tcase_add_loop_test(c, the_stop_signal_arrives_once_even_before_the_handler, 0, 2);
     tcase_add_test(c, a_container_is_killed_after_the_grace_period);
     tcase_add_test(c, a_second_stop_shortens_the_grace_period);
     tcase_add_test(c, the_images_stop_signal_is_used);

@@ -1,13 +1,19 @@
 /* Stops a container: runs preStop, sends the stop signal, and sends SIGKILL after the grace
  * period. */
+#include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "os/file.h"
 #include "runtime_internal.h"
 #include "storage/nfs_abort.h"
 
 /* As with the kubelet, a container gets this long to exit even if preStop used up its grace period.
  */
 #define AFTER_HOOK_MS_MIN 2000
+#define HANDLER_POLL_MS   200
 
 static uint64_t now_ms(const struct managed_container *container)
 {
@@ -18,6 +24,8 @@ static void arm(struct managed_container *container)
 {
     uint64_t now = now_ms(container);
     uint64_t left_ms = container->stop_deadline_ms > now ? container->stop_deadline_ms - now : 0;
+    if (container->stop == STOP_TERM && container->awaits_handler && left_ms > HANDLER_POLL_MS)
+        left_ms = HANDLER_POLL_MS;
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
@@ -38,11 +46,32 @@ static void send_kill(struct managed_container *container)
     deadline_set(&runtime->deadlines, &container->timer, NFS_FLUSH_TIMEOUT_MS);
 }
 
-static void send_term(struct managed_container *container)
+static int stop_signal(const struct managed_container *container)
 {
     int signal = container_spec(container)->stop_signal;
+    return signal ? signal : SIGTERM;
+}
+
+/* Returns true only if the main process is known to have no handler for its stop signal. */
+static bool lacks_handler(const struct managed_container *container)
+{
+    static const char field[] = "\nSigCgt:";
+    char path[64], status[4096];
+    snprintf(path, sizeof(path), "/proc/%d/status", (int)container->pid);
+    const char *line =
+        file_read_string(AT_FDCWD, path, status, sizeof(status)) > 0 ? strstr(status, field) : NULL;
+    return line != NULL &&
+           !(strtoull(line + strlen(field), NULL, 16) >> (stop_signal(container) - 1) & 1);
+}
+
+/* The kernel discards a signal to PID 1 that has no handler (pid_namespaces(7)), so a program that
+ * is still starting would run until SIGKILL. It gets the signal again once it has a handler. The
+ * first signal is sent regardless, because an init such as tini uses sigwait(3) instead. */
+static void send_term(struct managed_container *container)
+{
     container->stop = STOP_TERM;
-    call_signal(container, signal ? signal : SIGTERM);
+    container->awaits_handler = lacks_handler(container);
+    call_signal(container, stop_signal(container));
     arm(container);
 }
 
@@ -119,8 +148,14 @@ void container_stop(struct managed_container *container, uint32_t grace_ms)
 
 void container_stop_expired(struct managed_container *container)
 {
+    bool polls = container->stop == STOP_TERM && container->awaits_handler &&
+                 now_ms(container) < container->stop_deadline_ms;
     if (container->stop == STOP_HOOK)
         stop_after_hook(container);
+    else if (polls && lacks_handler(container))
+        arm(container);
+    else if (polls)
+        send_term(container);
     else if (container->stop != STOP_NOT)
         send_kill(container);
 }
