@@ -65,6 +65,7 @@ _try() {
     local -i status=0
     shift 3
     said=$(kubectl "$@") || status=$?
+    said=${said#"Warning: v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"} said=${said#$'\n'}
     if [[ $said =~ $regex ]] && ((status > 0 == wanted)); then
         kubectl_passed=$((kubectl_passed + 1))
     else
@@ -137,6 +138,7 @@ _kubectl_kind() {
     # kubectl 1.20 knows only v1beta1 CronJobs, so it cannot describe them or detect that they are unchanged.
     [[ $plural != cronjobs ]] || ((_kubectl_minor >= 21)) || known=no
     # For kinds that it does not know, kubectl replaces whole lists, which differ once the server has added defaults.
+    # It does the same with atomic lists, so the manifests spell out the defaults in those.
     [[ $known == no || $plural == pipeline* ]] || try "$plural: apply again" "unchanged" apply -f "$file"
     refused "$plural: diff" "tier: front" diff -f "$changed"
     try "$plural: apply a change" "configured" apply -f "$changed"
@@ -150,12 +152,13 @@ _kubectl_kind() {
     try "$plural: merge patch" "patched" patch "$one" --type merge -p '{"metadata":{"labels":{"a":"1"}}}'
     try "$plural: JSON patch" "patched" patch "$one" --type json -p '[{"op":"replace","path":"/metadata/labels/a","value":"2"}]'
     try "$plural: strategic patch" "patched" patch "$one" -p '{"metadata":{"labels":{"b":"3"}}}'
-    try "$plural: unchanged patch" "no change" patch "$one" -p '{"metadata":{"labels":{"b":"3"}}}'
+    # Every write renews a Lease (docs/reference/api-differences.md).
+    [[ $plural == leases ]] || try "$plural: unchanged patch" "no change" patch "$one" -p '{"metadata":{"labels":{"b":"3"}}}'
     KUBE_EDITOR='sed -i s/hello/goodbye/' try "$plural: edit" "edited" edit "$one"
     try "$plural: edited" "goodbye" get "$one" -o 'jsonpath={.metadata.annotations.note}'
     try "$plural: replace" "replaced" replace -f "$file"
     try "$plural: replaced" "^thing:$" get "$one" -o 'jsonpath={.metadata.labels.app}:{.metadata.labels.team}'
-    try "$plural: get" "NAME.*thing" get "$plural"
+    try "$plural: get" "(NAME|OBJECT).*thing" get "$plural"
     try "$plural: get by label" "^$plural?[^ ]*/thing$|/thing$" get "$plural" -l app=thing -o name
     try "$plural: get by another label" "No resources found" get "$plural" -l app=none
     try "$plural: get wide" "thing" get "$one" -o wide
@@ -285,7 +288,7 @@ _kubectl_access() {
 kubectl_matrix() {
     local plural
     kubectl_passed=0 kubectl_failed=()
-    for plural in ${KINDS:-$(kubectl api-resources --verbs=create,delete,patch -o name --no-headers | cut -d. -f1)}; do
+    for plural in ${KINDS:-$(kubectl api-resources --verbs=create,delete,patch -o name --no-headers | cut -d. -f1 | awk '!seen[$0]++')}; do
         if [[ $plural =~ ^(apiservices|customresourcedefinitions)$ ]]; then
             continue # Their names follow from their specs, and have their own cases in tests/cluster.
         elif [[ -e $_kubectl_kinds/$plural.yaml ]]; then

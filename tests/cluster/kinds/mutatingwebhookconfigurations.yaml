@@ -8,6 +8,6 @@ webhooks:
   clientConfig:
     service: {namespace: default, name: thing, path: /review}
   rules:
-  - {operations: [CREATE], apiGroups: [absent.example.com], apiVersions: [v1], resources: [things]}
+  - {operations: [CREATE], apiGroups: [absent.example.com], apiVersions: [v1], resources: [things], scope: "*"}
   sideEffects: None
   admissionReviewVersions: [v1]

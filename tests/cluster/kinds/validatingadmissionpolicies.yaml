@@ -6,6 +6,6 @@ metadata:
 spec:
   matchConstraints:
     resourceRules:
-    - {operations: [CREATE], apiGroups: [absent.example.com], apiVersions: [v1], resources: [things]}
+    - {operations: [CREATE], apiGroups: [absent.example.com], apiVersions: [v1], resources: [things], scope: "*"}
   validations:
   - expression: has(object.spec)
