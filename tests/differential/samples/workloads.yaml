@@ -297,6 +297,7 @@ horizontalpodautoscalers.v2.autoscaling:
         behavior: {scaleDown: {stabilizationWindowSeconds: 10, policies: [{type: Pods, value: 1, periodSeconds: 10}]}}
 
 horizontalpodautoscalers.v1.autoscaling:
-  object: {spec: *autoscaler}
+  # Kubernetes' controller adds an annotation after 15 s. Without one of its own, the sample could lose the race to own the map.
+  object: {metadata: {annotations: {first: a}}, spec: *autoscaler}
   settled: desiredReplicas
   change: {spec: {targetCPUUtilizationPercentage: 60}}
