@@ -149,7 +149,7 @@ static int open_storage(char **arguments, struct storage **ret_storage)
                .bucket = arguments[1],
                .access_key_id = getenv("AWS_ACCESS_KEY_ID"),
                .secret_access_key = getenv("AWS_SECRET_ACCESS_KEY"),
-               .ca_pem = buf_text(&ca),
+               .ca_pem = ca_file != NULL ? buf_text(&ca) : NULL,
                .is_virtual_hosted = getenv("S3_VIRTUAL_HOSTED") != NULL,
                .scopes = ADDRESS_SCOPES_ALL,
                .idle_timeout_ms = timeout_ms != NULL ? (uint32_t)atoi(timeout_ms) : 0}};
