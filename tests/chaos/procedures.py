@@ -168,6 +168,7 @@ def restore_offsite(cluster, random):
         node.erase()
         node.member = node.synchronized = False
     cluster.backup, cluster.has_offsite_backup, cluster.votes_lost = None, False, False
+    cluster.status_oracle.has_database = False
     cluster.copies.begin_restore(datetime.datetime.fromisoformat(shown['lastBackupTime']).timestamp())
     for node in members:
         node.power_on()
@@ -176,6 +177,7 @@ def restore_offsite(cluster, random):
     for node in others:
         cluster.join(node)
     cluster.must('restore', '--backup', 'latest', '-A', '--storage', STORAGE, *PASSWORD, via=first)
+    cluster.status_oracle.has_database = True
     for node in members:
         cluster.load_image(node)
 

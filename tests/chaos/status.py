@@ -24,6 +24,7 @@ class StatusOracle:
     def __init__(self, nodes, client):
         self.nodes, self.client = nodes, client
         self.checks_count = 0
+        self.has_database = True  # False while a new cluster waits for the restore that creates the database.
         threading.Thread(target=self._run, daemon=True).start()
 
     def _run(self):
@@ -31,7 +32,7 @@ class StatusOracle:
         suspects = set()
         while True:
             time.sleep(INTERVAL_S)
-            if self.client.down_for_s() < DETECTION_S:
+            if self.client.down_for_s() < DETECTION_S or not self.has_database:
                 suspects = set()
                 continue
             wrong = {node: output for node in self.nodes if (output := self._unexplained(node))}
