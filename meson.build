@@ -56,7 +56,6 @@ bzip2_dep = cc.find_library('bz2', static: static_exe, has_headers: 'bzlib.h')
 # object file with the table of all formats, which --gc-sections discards together with its undefined references.
 archive_dep = static_exe ? declare_dependency(dependencies: cc.find_library('archive', static: true),
   link_args: '-Wl,--gc-sections') : dependency('libarchive')
-check_dep = dependency('check')
 
 shoal_inc = include_directories('include')
 

@@ -13,10 +13,11 @@ export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 export CK_DEFAULT_TIMEOUT=60 CK_TIMEOUT_MULTIPLIER=4
 
 # Builds everything with ASan and UBSan. mold links the many test programs much faster than the default linker.
+# Line tables are enough for the sanitizers' reports, and are much cheaper than full debugging information.
 build_sanitize() {
     # shellcheck disable=SC2015
-    [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" --buildtype=debug \
-        -Db_sanitize=address,undefined -Db_lundef=false
+    [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" -Doptimization=0 \
+        -Ddebug=false -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false
     ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
 }
 

@@ -9,8 +9,11 @@ static const char digits[] = "0123456789";
 
 static const char *skip_blanks(const char *at)
 {
-    for (at += strspn(at, " \t\r\n\f"); string_has_prefix(at, "//"); at += strspn(at, " \t\r\n\f"))
-        at += strcspn(at, "\n");
+    for (bool in_comment = false; *at != '\0'; at++) {
+        in_comment = in_comment ? *at != '\n' : at[0] == '/' && at[1] == '/';
+        if (!in_comment && strchr(" \t\r\n\f", *at) == NULL)
+            break;
+    }
     return at;
 }
 
