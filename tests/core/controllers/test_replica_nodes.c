@@ -121,6 +121,28 @@ START_TEST(a_tainted_node_keeps_its_replica_but_gets_no_new_one)
 }
 END_TEST
 
+static struct control_node find_absent_node(void *context, uint64_t node)
+{
+    (void)node;
+    return (struct control_node){.presence = *(const enum control_presence *)context};
+}
+
+/* `shoal drain` waits for a listed node, unless the plan says that no node can keep a replica. */
+START_TEST(a_node_that_is_down_stays_listed_until_it_is_removed)
+{
+    enum control_presence presence = CONTROL_NODE_UNREACHABLE;
+    struct tracked_volume *volume = add_volume("data", 1);
+    ck_assert_uint_eq(count_chosen(volume), 1);
+    view.members_count = 1;
+    view.find_node = find_absent_node;
+    view.context = &presence;
+    ck_assert_uint_eq(count_chosen(volume), 1);
+    presence = _i == 0 ? CONTROL_NODE_REMOVED : CONTROL_NODE_FORGOTTEN;
+    ck_assert_uint_eq(count_chosen(volume), 0);
+    ck_assert_ptr_nonnull(strstr(published.problem, "only 0 of 1 replicas have a node"));
+}
+END_TEST
+
 START_TEST(a_surplus_replica_from_before_an_adoption_is_kept)
 {
     struct tracked_volume *volume = add_volume("data", 1);
@@ -294,6 +316,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_tainted_node_keeps_its_replica_but_gets_no_new_one, 0, 2);
+    tcase_add_loop_test(tcase, a_node_that_is_down_stays_listed_until_it_is_removed, 0, 2);
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
     tcase_add_loop_test(tcase, no_pod_starts_while_the_register_may_call_the_volume_idle, 0, 2);

@@ -53,6 +53,13 @@ static bool is_local(const struct survey *survey, const struct group_volume *vol
     return volume->binding.node == survey->ctx->control->config.node && !volume->binding.promoting;
 }
 
+/* Returns true if the node is no longer a member, and not merely down. */
+static bool is_former_member(const struct control_view *view, uint64_t node)
+{
+    enum control_presence presence = unreachable_find_node(view, node).presence;
+    return presence == CONTROL_NODE_REMOVED || presence == CONTROL_NODE_FORGOTTEN;
+}
+
 /* ---- Candidates */
 
 static void add_candidate(struct survey *survey, uint64_t node)
@@ -126,7 +133,8 @@ static void rank_candidates(struct survey *survey)
     for (size_t i = 0; i < view->members_count; i++)
         add_candidate(survey, view->members[i].node);
     for (size_t i = 0; i < previous->nodes_count; i++)
-        if (member_of(view, previous->nodes[i]) == NULL)
+        if (member_of(view, previous->nodes[i]) == NULL &&
+            !is_former_member(view, previous->nodes[i]))
             add_candidate(survey, previous->nodes[i]);
     qsort(survey->candidates, survey->count, sizeof(struct candidate), compare_candidates);
     for (size_t i = 0; i < survey->count; i++) {
@@ -198,11 +206,8 @@ static bool note_replica(void *context, const struct store_object *object)
 {
     struct sweep *sweep = context;
     struct model_replica replica;
-    enum control_presence presence = model_replica_read(object->body, &replica)
-                                         ? unreachable_find_node(sweep->view, replica.node).presence
-                                         : CONTROL_NODE_PRESENT;
     sweep->count++;
-    if (presence == CONTROL_NODE_REMOVED || presence == CONTROL_NODE_FORGOTTEN)
+    if (model_replica_read(object->body, &replica) && is_former_member(sweep->view, replica.node))
         (void)snprintf(sweep->gone, sizeof(sweep->gone), "%s", object->key);
     return true;
 }
