@@ -373,6 +373,7 @@ struct core_member {
     bool self;
     bool evictable; /* Other nodes may take over the member's pods. */
     bool banned;
+    bool superseded; /* An earlier identity of a reinstalled node, not a node of its own. */
     bool assignments_complete;
     boot_ms_t since_boot_ms;      /* When the member entered this status. */
     boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */

@@ -40,6 +40,7 @@ case_a_node_that_lost_its_state_finds_its_volume_and_a_clone_does_not() {
     machine_exec m3 shoal volume delete "$volume" --node m6
     expect_soon 20 "the copy is in the trash" in_trash 1
     expect_soon 20 "the former identity is no problem" status_says m1 "All is well"
+    expect_equal "the Nodes named m2" 1 "$(machine_exec m1 shoal get nodes -o name | grep -cx node/m2)"
 
     # The disk moves to a node with another name.
     machine_power_off m2

@@ -198,6 +198,8 @@ static bool add_node(struct node_listing *listing, const struct core_member *mem
 static bool visit(void *context, const struct core_member *member)
 {
     struct node_listing *listing = context;
+    if (member->superseded)
+        return true;
     if (listing->name == NULL)
         return member->node <= listing->after || add_node(listing, member);
     if (!bytes_equal_string(member->record->name, listing->name))
@@ -239,7 +241,7 @@ struct name_search {
 static bool count_named(void *context, const struct core_member *member)
 {
     struct name_search *search = context;
-    if ((!search->only_alive || member->status == CORE_MEMBER_ALIVE) &&
+    if (!member->superseded && (!search->only_alive || member->status == CORE_MEMBER_ALIVE) &&
         bytes_equal_string(member->record->name, search->name) && search->count++ == 0)
         search->first = member->node;
     return true;

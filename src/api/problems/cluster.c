@@ -40,7 +40,8 @@ static bool is_down(struct api *api, const struct core_member *member)
 {
     char name[256];
     uint64_t successor = 0;
-    if (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_LEFT || member->banned)
+    if (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_LEFT ||
+        member->banned || member->superseded)
         return false;
     /* A live node with the same name means that the host was reinstalled. The new node reports
      * anything that it lacks, such as a volume. */
@@ -85,7 +86,8 @@ static bool visit_member(void *context, const struct core_member *member)
     if (!scan_may_continue(scan))
         return false;
     scan->after_node = member->node;
-    scan->nodes_count += member->status != CORE_MEMBER_LEFT && !member->banned;
+    scan->nodes_count +=
+        member->status != CORE_MEMBER_LEFT && !member->banned && !member->superseded;
     (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
     if (is_down(scan->api, member))
         add_down_node(scan, member,

@@ -1,5 +1,6 @@
 /* Read-only queries of the member table, and its invariant check. */
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "table.h"
 
 static void fill_view(const struct member_table *table, uint32_t slot, struct member_view *ret)
@@ -30,6 +31,30 @@ bool member_name_is_shared(const struct member_table *table, uint64_t node)
 {
     uint32_t slot = roster_find(&table->roster, node);
     return slot != SLOT_NONE && roster_find_same_name(&table->roster, slot) != SLOT_NONE;
+}
+
+static bool entry_is_live(const struct entry *entry)
+{
+    return entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT;
+}
+
+bool member_is_superseded(const struct member_table *table, uint64_t node)
+{
+    const struct roster *roster = &table->roster;
+    uint32_t slot = roster_find(roster, node);
+    if (slot == SLOT_NONE || slot == roster->self || entry_is_live(&roster->entries[slot]))
+        return false;
+    const struct record *old = roster->entries[slot].record;
+    struct address address = record_address(old);
+    size_t count = 0;
+    size_t at = roster_find_address(roster, &address, &count);
+    for (size_t i = at; i < at + count; i++) {
+        const struct entry *other = &roster->entries[roster->by_address.items[i]];
+        if (bytes_equal(other->record->value.name, old->value.name) &&
+            (entry_is_live(other) || other->record->value.generation > old->value.generation))
+            return true;
+    }
+    return false;
 }
 
 /* Returns NULL if the coordinate is unknown. */

@@ -350,6 +350,7 @@ static struct core_member member_of_view(const struct core *core, const struct m
         .self = view->self,
         .evictable = view->evictable,
         .banned = core_is_banned(core, view->node),
+        .superseded = member_is_superseded(core->members, view->node),
         .assignments_complete = status != NULL && status->assignments_complete,
         .since_boot_ms = view->since_boot_ms,
         .last_heard_boot_ms = view->last_heard_boot_ms,

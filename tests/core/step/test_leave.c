@@ -198,6 +198,34 @@ START_TEST(reinstalling_one_node_after_another_keeps_the_majority)
 }
 END_TEST
 
+static bool is_superseded(uint64_t node)
+{
+    struct core_member member;
+    ck_assert(core_member(c.peers[0].core, node, &member));
+    return member.superseded;
+}
+
+START_TEST(an_earlier_identity_stays_superseded_after_its_successor_has_left)
+{
+    start(2);
+    const uint64_t earlier = c.peers[1].node;
+    expect_gone(1, begin_leaving(1, false));
+    c.peers[1].node += 1000;
+    cluster_start(&c, 1);
+    cluster_run(&c, 30000);
+    ck_assert(is_superseded(earlier) && !is_superseded(c.peers[1].node));
+    cluster_kill(&c, 1);
+    cluster_run(&c, 30000);
+    ck_assert(is_superseded(earlier) && !is_superseded(c.peers[1].node));
+    c.peers[1].node += 1000;
+    cluster_start(&c, 1);
+    cluster_run(&c, 30000);
+    expect_gone(1, begin_leaving(1, false));
+    ck_assert(is_superseded(earlier + 1000) && !is_superseded(c.peers[1].node));
+    expect_gone(0, begin_leaving(0, false)); /* No node is left that needs its vote. */
+}
+END_TEST
+
 static bool reports_no_majority(size_t peer)
 {
     struct core_member self;
@@ -229,6 +257,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_majority_leaves_at_once, 0, 3);
     tcase_add_loop_test(tcase, the_only_voter_stays_without_a_successor, 0, 2);
     tcase_add_test(tcase, reinstalling_one_node_after_another_keeps_the_majority);
+    tcase_add_test(tcase, an_earlier_identity_stays_superseded_after_its_successor_has_left);
     tcase_add_test(tcase, a_lost_majority_is_a_problem_until_it_returns);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);

@@ -205,6 +205,19 @@ START_TEST(a_pod_fails_when_its_node_is_reinstalled)
 }
 END_TEST
 
+/* A verdict needs half of the nodes. Four earlier identities must not outnumber three nodes. */
+START_TEST(earlier_identities_do_not_put_a_cluster_in_the_minority)
+{
+    start(3, false);
+    for (size_t i = 0; i < 3; i++)
+        reinstall(i);
+    apply_pod(0, "i");
+    size_t peer = runner();
+    reinstall(peer);
+    expect_status(peer, "Failed", "NodeLost");
+}
+END_TEST
+
 START_TEST(a_pod_fails_when_its_node_leaves)
 {
     start(3, false);
@@ -354,6 +367,7 @@ int main(void)
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
     tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
+    tcase_add_test(tcase, earlier_identities_do_not_put_a_cluster_in_the_minority);
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);

@@ -92,7 +92,8 @@ static struct census take_census(const struct core *core)
         if (view.node == core->node) {
             census.is_announced = leaving;
         } else if (view.status != MEMBER_LEFT && !(up && leaving) &&
-                   !core_is_banned(core, view.node)) {
+                   !core_is_banned(core, view.node) &&
+                   !member_is_superseded(core->members, view.node)) {
             census.staying_count++;
             census.successors_count += up;
         }

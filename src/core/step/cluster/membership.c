@@ -120,7 +120,9 @@ static void list_candidates(struct core *core)
         enum member_status status;
         const struct wire_member *record = member_record_at(core->members, i, &status);
         core->unknown_count += status == MEMBER_UNKNOWN;
-        core->expected_count += status != MEMBER_LEFT && !core_is_banned(core, record->node);
+        core->expected_count +=
+            status != MEMBER_LEFT && !core_is_banned(core, record->node) &&
+            (is_live(status) || !member_is_superseded(core->members, record->node));
         if (!is_live(status))
             continue;
         MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);

@@ -180,6 +180,11 @@ uint64_t member_self(const struct member_table *table);
 bool member_is_live(const struct member_table *table, uint64_t node);
 /* Returns true if another live member has the same name. */
 bool member_name_is_shared(const struct member_table *table, uint64_t node);
+/* Returns true if the member is an earlier identity of a reinstalled node (proto/gossip.md 4.9): it
+ * is not live, and another member with its name and address is live or has a later generation. A
+ * wrong clock can swap two identities that are both down, so use this only to count and list nodes.
+ * The result changes only with `member_revision`. */
+bool member_is_superseded(const struct member_table *table, uint64_t node);
 /* Estimates the round-trip time between any two members from their network coordinates
  * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
 bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
