@@ -2,7 +2,7 @@
 add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
 
 check_dep = declare_dependency(dependencies: dependency('check'), link_args: '-Wl,--wrap=_mark_point',
-  link_whole: static_library('mark_point', 'lib/mark_point.c'))
+  link_with: static_library('mark_point', 'lib/mark_point.c'))
 
 # The unit tests mirror src/.
 foreach module : modules
