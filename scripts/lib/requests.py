@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Sends requests to URLs at a steady rate until SIGTERM, and then prints how many were sent and how many failed. Each
-failure is printed immediately, with the start time of its request."""
+failure is printed immediately, with the start time and the duration of its request."""
 
 import argparse
 import collections
@@ -32,7 +32,7 @@ class Client(threading.Thread):
             failure = self.send(connection, url)
             if failure is not None:
                 self.failures[f"{url.netloc}: {failure}"] += 1
-                print(f"{began:.3f} {url.netloc}: {failure}", flush=True)
+                print(f"{began:.3f} {url.netloc}: {failure} (after {time.time() - began:.3f} s)", flush=True)
             if failure is not None or not self.keep_alive:
                 connection.close()
             self.count += 1
