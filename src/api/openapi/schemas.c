@@ -174,6 +174,11 @@ json_t *openapi_object_schema(struct openapi_types *types, const struct model_sc
     if (kind != NULL || object == model_kind_custom.schema ||
         strcmp(object->name, "ObjectMeta") == 0)
         describe_common_fields(properties);
+    /* kubectl before 1.25 checks an edited object against this schema, including what we added. */
+    if (kind != NULL && types->is_v2)
+        (void)json_object_set_new(
+            properties, "shoal",
+            json_pack("{s:s}", "description", "Shoal's own information. Set by the cluster."));
     json_t *json = json_pack("{s:s, s:o}", "type", "object", "properties", properties);
     if (json_array_size(required) > 0)
         (void)json_object_set(json, "required", required);
