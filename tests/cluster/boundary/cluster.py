@@ -15,14 +15,18 @@ REVIEWS = "/apis/authorization.k8s.io/v1"
 
 
 class Client:
-    headers = {}
+    headers, used_s = {}, 0
 
     def call(self, method, path, body=None, headers=None):
+        if time.monotonic() > self.used_s + 2:  # the server closes idle connections
+            self.close()
         if body is not None and not isinstance(body, bytes):
             body = json.dumps(body, separators=(",", ":")).encode()
         self.request(method, path, body, {"Content-Type": "application/json", **self.headers, **(headers or {})})
         response = self.getresponse()
-        return response.status, response.read().decode(errors="replace")
+        text = response.read().decode(errors="replace")
+        self.used_s = time.monotonic()
+        return response.status, text
 
 
 class User(Client, http.client.HTTPSConnection):
@@ -32,14 +36,7 @@ class User(Client, http.client.HTTPSConnection):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         super().__init__(address, 6443, timeout=120, context=context)
-        self.headers, self.used_s = {"Authorization": f"Bearer {token}"}, 0
-
-    def call(self, *arguments):
-        if time.monotonic() > self.used_s + 2:  # the server closes idle connections
-            self.close()
-        result = super().call(*arguments)
-        self.used_s = time.monotonic()
-        return result
+        self.headers = {"Authorization": f"Bearer {token}"}
 
 
 class Agent(Client, http.client.HTTPConnection):
