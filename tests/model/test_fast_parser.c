@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "model/encoding/json_parser.h"
@@ -89,6 +90,21 @@ START_TEST(strings_of_any_length_are_written_as_in_jansson)
 }
 END_TEST
 
+START_TEST(an_outline_lacks_only_the_longest_lists)
+{
+    json_t *outline =
+        model_outline_parse(bytes_of_string("{\"labels\":{\"env\":\"[\"},\"containers\":[{\"args\":"
+                                            "[\"]\",\"\\\"\"],\"command\":[\"a\"],"
+                                            "\"ports\":[1],\"env\":[{\"name\":\"A\"}]}]}"));
+    json_t *wanted = json_pack("{s:{s:s}, s:[{s:[], s:[], s:[i], s:[]}]}", "labels", "env", "[",
+                               "containers", "args", "command", "ports", 1, "env");
+    ck_assert(json_equal(outline, wanted));
+    ck_assert_ptr_null(model_outline_parse(bytes_of_string("{\"args\":[\"")));
+    json_decref(outline);
+    json_decref(wanted);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/fast_parser");
@@ -97,6 +113,7 @@ int main(void)
                         sizeof(samples) / sizeof(samples[0]));
     tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);
     tcase_add_test(tcase, strings_of_any_length_are_written_as_in_jansson);
+    tcase_add_test(tcase, an_outline_lacks_only_the_longest_lists);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -62,10 +62,10 @@ struct class_search {
 static bool note_default(void *context, const struct core_object *object)
 {
     struct class_search *search = context;
-    bool is_default = false;
-    const struct model_priority priority = model_priority_read(object->body, &is_default);
-    if (is_default &&
-        (search->default_name[0] == '\0' || priority.value < search->priority.value)) {
+    if (!model_priority_is_default(object->body))
+        return true;
+    const struct model_priority priority = model_priority_read(object->body);
+    if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
         search->priority = priority;
         (void)snprintf(search->default_name, sizeof(search->default_name), "%s",
                        strrchr(object->key, '/') + 1);
@@ -82,7 +82,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         search.priority.value = model_priority_builtins[builtin].value;
     else if (find_object(api, name, &object))
-        search.priority = model_priority_read(object.body, &(bool){false});
+        search.priority = model_priority_read(object.body);
     else
         core_each_object(api->host.core, model_key_prefix(&model_kind_priorityclass, NULL, prefix),
                          note_default, &search);

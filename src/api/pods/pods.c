@@ -82,6 +82,11 @@ static uint64_t version_hash(const struct wire_assignment *assignment)
     return assignment->template_hash ^ assignment->mutation;
 }
 
+static bool takes_outline(const struct pod_listing *listing)
+{
+    return listing->cursor != NULL && listing->cursor->takes_outline;
+}
+
 /* Returns the workload version that the pod runs, or JSON null if it is no longer stored. */
 static const json_t *version_of(struct pod_listing *listing,
                                 const struct wire_assignment *assignment)
@@ -98,7 +103,7 @@ static const json_t *version_of(struct pod_listing *listing,
         struct bytes body = core_assignment_body(listing->api->host.core, assignment);
         if (body.size_bytes == 0 && !listing->needs_exact_version)
             body = deleted_pods_find(listing->api, assignment);
-        json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
+        json_t *json = takes_outline(listing) ? model_outline_parse(body) : model_body_parse(body);
         json_t *template = field_at(json, "spec.template");
         template = template != NULL ? template : json;
         present_implied(&model_kind_pod, template);
@@ -334,7 +339,8 @@ static json_t *present(struct pod_listing *listing, const struct wire_assignment
                          ? pod_status(listing->api, assignment, spec)
                          : pending_status(listing->api, assignment->slot.workload_uid,
                                           assignment->slot.ordinal, "Unschedulable", spec);
-    overlay_spec(listing->api, assignment, key, spec);
+    if (!takes_outline(listing))
+        overlay_spec(listing->api, assignment, key, spec);
     json_t *pod =
         json_pack("{s:s, s:s, s:o, s:o, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
                   metadata_of(assignment, key, shared), "spec", spec, "status", status);

@@ -70,6 +70,7 @@ void view_narrow(const struct view *view, struct resource_path *path);
 struct list_cursor {
     unsigned part; /* Which source is being listed, if the list combines several; 0 to 9. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
+    bool takes_outline; /* If true, a pod may lack parts of its spec; see `model_outline_parse`. */
     /* If true, an item may be a JSON string that holds the object's finished text, unless the
      * object changed after `position` in the change log. */
     bool takes_text;

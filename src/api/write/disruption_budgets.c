@@ -145,7 +145,7 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
                                           wall_ms_t *changed_wall_ms)
 {
     struct tally tally = {.api = api, .budget = budget, .owners = json_object()};
-    struct list_cursor cursor = {.part = 0};
+    struct list_cursor cursor = {.takes_outline = true};
     const char *uid = NULL;
     json_t *entry = NULL;
     (void)pods_each(api, namespace_name, &cursor, add_pod, &tally);

@@ -104,6 +104,18 @@ static void reject_excess(struct quota_check *quota_check, const json_t *quota,
     }
 }
 
+static bool exceeds(const json_t *quota, const json_t *used)
+{
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
+    {
+        if ((uint64_t)json_integer_value(json_object_get(used, resource)) > model_quota_milli(hard))
+            return true;
+    }
+    return false;
+}
+
 static bool check_quota(void *context, const struct core_object *stored)
 {
     struct quota_check *quota_check = context;
@@ -124,7 +136,10 @@ static bool check_quota(void *context, const struct core_object *stored)
     bool unspecified = quota_check->rejection.size_bytes > 0;
     if (!unspecified) {
         json_t *then = used_of(quota_check->api, quota, quota_check->key, body);
-        json_t *now = used_now(quota_check->api, quota);
+        /* A second pass over the namespace, which is skipped if it cannot change the outcome. */
+        json_t *now = quota_check->raises_usage && !exceeds(quota, then)
+                          ? json_incref(then)
+                          : used_now(quota_check->api, quota);
         reject_excess(quota_check, quota, now, then);
         json_decref(now);
         json_decref(then);

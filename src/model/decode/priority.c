@@ -2,8 +2,9 @@
 
 #include <string.h>
 
-#include "encoding/json/json.h"
-#include "model/encoding/json_parser.h"
+#include "base/bytes.h"
+#include "model/encoding/json_search.h"
+#include "model/encoding/json_slice.h"
 
 /* The Kubernetes built-in classes, which common cluster add-ons use. */
 const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT] = {
@@ -22,15 +23,18 @@ size_t model_priority_builtin_find(const char *name)
     return i;
 }
 
-struct model_priority model_priority_read(struct bytes canonical, bool *ret_is_default)
+struct model_priority model_priority_read(struct bytes canonical)
 {
-    model_json_prepare();
-    json_t *json = model_body_parse(canonical);
-    const char *policy = model_json_text(json, "preemptionPolicy");
+    json_t *value = slice_parse(slice_member(canonical, "value"));
     struct model_priority priority = {
-        .value = (int32_t)json_integer_value(json_object_get(json, "value")),
-        .preempts = policy == NULL || strcmp(policy, "Never") != 0};
-    *ret_is_default = json_is_true(json_object_get(json, "globalDefault"));
-    json_decref(json);
+        .value = (int32_t)json_integer_value(value),
+        .preempts = !bytes_equal_string(slice_member(canonical, "preemptionPolicy"), "\"Never\"")};
+    json_decref(value);
     return priority;
+}
+
+bool model_priority_is_default(struct bytes canonical)
+{
+    return model_json_contains(canonical, "\"globalDefault\":true", 7) &&
+           bytes_equal_string(slice_member(canonical, "globalDefault"), "true");
 }

@@ -5,6 +5,7 @@
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 
 /* Returns the index of `text`, or the size of the list if it is missing. */
@@ -21,13 +22,18 @@ static bool has(const json_t *list, const char *text)
     return find(list, text) < json_array_size(list);
 }
 
-struct model_deletion model_deletion_of_metadata(const json_t *metadata)
+static struct model_deletion deletion_of(bool marked, const json_t *finalizers)
 {
-    const json_t *finalizers = json_object_get(metadata, "finalizers");
-    return (struct model_deletion){.marked = json_object_get(metadata, "deletionTimestamp") != NULL,
+    return (struct model_deletion){.marked = marked,
                                    .has_finalizers = json_array_size(finalizers) > 0,
                                    .foreground = has(finalizers, MODEL_FINALIZER_FOREGROUND),
                                    .orphans = has(finalizers, MODEL_FINALIZER_ORPHAN)};
+}
+
+struct model_deletion model_deletion_of_metadata(const json_t *metadata)
+{
+    return deletion_of(json_object_get(metadata, "deletionTimestamp") != NULL,
+                       json_object_get(metadata, "finalizers"));
 }
 
 struct model_deletion model_deletion_of(struct bytes body)
@@ -35,10 +41,11 @@ struct model_deletion model_deletion_of(struct bytes body)
     /* An object without finalizers cannot be terminating, so skip parsing it. */
     if (!model_json_contains(body, "\"finalizers\":[", 7))
         return (struct model_deletion){.marked = false};
-    json_t *object = model_body_parse(body);
+    const struct bytes metadata = slice_member(body, "metadata");
+    json_t *finalizers = slice_parse(slice_member(metadata, "finalizers"));
     struct model_deletion deletion =
-        model_deletion_of_metadata(json_object_get(object, "metadata"));
-    json_decref(object);
+        deletion_of(slice_member(metadata, "deletionTimestamp").size_bytes > 0, finalizers);
+    json_decref(finalizers);
     return deletion;
 }
 

@@ -75,7 +75,7 @@ static bool takes_room(const struct tally *tally, const struct model_kind_info *
     const struct store_object *stored = find(tally, kind->kind, name);
     if (!tally->is_for_client || stored == NULL || json_object_get(tally->running, name) != NULL)
         return false;
-    json_t *owner = model_body_parse(stored->body);
+    json_t *owner = model_outline_parse(stored->body);
     bool fits = model_quota_pods(tally->info, job, 0) <= model_quota_pods(kind, owner, 0) &&
                 json_equal(pod_spec_of(tally->info, job), pod_spec_of(kind, owner));
     if (fits)
@@ -210,7 +210,7 @@ static void add_mirror(struct tally *tally, struct bytes body, const struct mode
         return;
     struct model_quota_object pod = {
         .info = tally->info,
-        .json = model_body_parse(body),
+        .json = model_outline_parse(body),
         .pods_count = 1,
         .is_only_object = !deletion.marked || store_assignment(tally->view->store, mirror->node,
                                                                mirror->pod_uid) == NULL};
@@ -228,7 +228,7 @@ static void add_body(struct tally *tally, const char *key, struct bytes body,
         add_mirror(tally, body, &mirror);
         return;
     }
-    json_t *json = model_quota_reads(info) || info->autoscales ? model_body_parse(body) : NULL;
+    json_t *json = model_quota_reads(info) || info->autoscales ? model_outline_parse(body) : NULL;
     struct model_quota_object object = {.info = info, .json = json};
     bool finished = stored != NULL && is_finished(tally, stored);
     object.is_only_object = finished && info->standalone;
@@ -286,6 +286,8 @@ static void add_custom_objects(const struct tally *tally)
 static json_t *add_up(struct tally tally)
 {
     tally.used = json_object();
+    if (json_object_size(field_at(tally.quota, "spec.hard")) == 0)
+        return tally.used;
     tally.scaled = json_object();
     tally.running = json_object();
     add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */

@@ -35,9 +35,10 @@ struct default_search {
 static bool note_default(void *context, const struct store_object *object)
 {
     struct default_search *search = context;
-    bool is_default = false;
-    struct model_priority priority = model_priority_read(object->body, &is_default);
-    if (is_default && (!search->found || priority.value < search->priority.value)) {
+    if (!model_priority_is_default(object->body))
+        return true;
+    struct model_priority priority = model_priority_read(object->body);
+    if (!search->found || priority.value < search->priority.value) {
         search->priority = priority;
         search->found = true;
     }
@@ -49,7 +50,6 @@ static struct model_priority priority_of(const struct store *store, const char *
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct default_search search = {.priority = {.value = 0, .preempts = true}};
-    bool is_default = false;
     size_t builtin = model_priority_builtin_find(class_name);
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return (struct model_priority){.value = model_priority_builtins[builtin].value,
@@ -59,7 +59,7 @@ static struct model_priority priority_of(const struct store *store, const char *
             ? store_object(store, model_key_format(&key, text))
             : NULL;
     if (object != NULL)
-        return model_priority_read(object->body, &is_default);
+        return model_priority_read(object->body);
     store_each_object(store, model_key_prefix(&model_kind_priorityclass, NULL, text), note_default,
                       &search);
     return search.priority;

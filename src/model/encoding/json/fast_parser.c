@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "json.h"
+#include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
 
 /* Maximum digits of an integer, so that it always fits in json_int_t. */
@@ -16,6 +18,7 @@
 struct parser {
     const char *at, *end;
     struct buf unescaped;
+    bool is_outline;
 };
 
 static bool take(struct parser *parser, char c)
@@ -106,6 +109,18 @@ static json_t *take_integer(struct parser *parser)
 
 static json_t *take_value(struct parser *parser, int depth);
 
+static json_t *take_member_value(struct parser *parser, struct bytes key, int depth)
+{
+    const struct bytes rest = {(const uint8_t *)parser->at, (size_t)(parser->end - parser->at)};
+    bool skips = parser->is_outline && bytes_have_prefix(rest, "[") &&
+                 (bytes_equal_string(key, "args") || bytes_equal_string(key, "command") ||
+                  bytes_equal_string(key, "env"));
+    if (!skips)
+        return take_value(parser, depth);
+    parser->at += slice_first(rest).size_bytes;
+    return json_array();
+}
+
 static bool take_member(struct parser *parser, json_t *object, int depth)
 {
     bool is_ascii = true;
@@ -124,7 +139,7 @@ static bool take_member(struct parser *parser, json_t *object, int depth)
     size_t count = json_object_size(object);
     bool taken = take(parser, ':') &&
                  json_object_setn_new_nocheck(object, (const char *)key.data, key.size_bytes,
-                                              take_value(parser, depth)) == 0;
+                                              take_member_value(parser, key, depth)) == 0;
     json_decref(escaped);
     return taken && json_object_size(object) > count;
 }
@@ -161,17 +176,29 @@ static json_t *take_value(struct parser *parser, int depth)
     return take_word(parser, "null") ? json_null() : take_integer(parser);
 }
 
-json_t *model_stored_parse(const void *text, size_t size_bytes)
+static json_t *parse(const void *text, size_t size_bytes, bool is_outline)
 {
     if (size_bytes == 0)
         return NULL;
     model_json_prepare();
-    struct parser parser = {
-        .at = text, .end = (const char *)text + size_bytes, .unescaped = BUF_INIT};
+    struct parser parser = {.at = text,
+                            .end = (const char *)text + size_bytes,
+                            .unescaped = BUF_INIT,
+                            .is_outline = is_outline};
     json_t *json = *parser.at == '{' ? take_value(&parser, 0) : NULL;
     buf_fini(&parser.unescaped);
     if (json != NULL && parser.at == parser.end)
         return json;
     json_decref(json);
     return json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
+}
+
+json_t *model_stored_parse(const void *text, size_t size_bytes)
+{
+    return parse(text, size_bytes, false);
+}
+
+json_t *model_outline_parse(struct bytes body)
+{
+    return parse(body.data, body.size_bytes, true);
 }

@@ -36,6 +36,11 @@ static struct bytes value_at(struct bytes text, size_t begin)
     return (struct bytes){text.data + begin, at - begin};
 }
 
+struct bytes slice_first(struct bytes text)
+{
+    return value_at(text, 0);
+}
+
 static bool has_at(struct bytes text, size_t at, char c)
 {
     return at < text.size_bytes && text.data[at] == (uint8_t)c;

@@ -23,7 +23,9 @@ extern const struct model_priority_builtin model_priority_builtins[MODEL_PRIORIT
 /* Returns the index of a built-in class, or MODEL_PRIORITY_BUILTINS_COUNT if there is none. */
 size_t model_priority_builtin_find(const char *name);
 
-/* Decodes a canonical PriorityClass. `ret_is_default` receives globalDefault. */
-struct model_priority model_priority_read(struct bytes canonical, bool *ret_is_default);
+/* Decodes a canonical PriorityClass. */
+struct model_priority model_priority_read(struct bytes canonical);
+/* Returns its globalDefault. This is cheap, because every class is asked for every workload. */
+bool model_priority_is_default(struct bytes canonical);
 
 #endif

@@ -12,6 +12,8 @@
 
 #include "base/buf.h"
 
+/* Returns the value with which `text` begins. */
+struct bytes slice_first(struct bytes text);
 /* Returns a member of an object. `key` must not need JSON escaping. */
 struct bytes slice_member(struct bytes object, const char *key);
 /* Returns the text from the start of a member's value to the end of `object`, without scanning the
