@@ -98,6 +98,8 @@ class Fleet:
         self.parse = None
         self.on_update = None
         self.log_dir = os.environ.get("SHOAL_KEEP_LOGS")
+        if self.log_dir:
+            os.makedirs(self.log_dir, exist_ok=True)
         self.switch("link add name apart type bridge forward_delay 0 mcast_snooping 0", "link set apart up", check=False)
 
     # ---- agents
