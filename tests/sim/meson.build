@@ -19,6 +19,9 @@ foreach name, options : {
   'gang-slot-released': '--nodes 7 --seed 8000515 --duration 15 --admission --liar',
   'pod-failed-after-partition': '--nodes 4 --seed 8000971 --duration 150 --run-once',
   'back-off-with-affinity': '--nodes 5 --seed 8000744 --duration 30',
+  'history-of-removed-slot': '--nodes 2 --seed 202612280095 --duration 60 --admission',
+  'assignment-before-record': '--nodes 3 --seed 202612280013 --duration 60 --admission',
+  'assignment-before-record-retry': '--nodes 3 --seed 202612280198 --duration 60 --admission',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

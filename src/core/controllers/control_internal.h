@@ -87,6 +87,7 @@ struct control_slot {
 struct slot_history {
     uint64_t generation;    /* The workload's generation; 0 if unknown. */
     uint64_t template_hash; /* 0 if the template need not be remembered. */
+    bool has_record;        /* The pod came from a PodAdmission, which this node may lack. */
 };
 
 struct control_offer {
@@ -438,7 +439,10 @@ bool vacancies_trim(struct control_workload *workload);
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history);
-/* Persists the version that the slot ran. Call this before releasing the local assignment. */
+/* Takes the assignment's version as that of its slot, unless the slot has run a newer one. The
+ * slot may have been scaled away, but its ordinal must be below SLOTS_MAX. */
+void history_note(struct control_workload *workload, const struct wire_assignment *assignment);
+/* Calls `history_note` and persists the result. Call this before releasing the local assignment. */
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment);
 /* Deletes the slot history of a deleted workload. */

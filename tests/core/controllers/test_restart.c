@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "control_internal.h"
 #include "world.h"
 
 #define SURGE_1 "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
@@ -94,6 +95,69 @@ START_TEST(slot_history_survives_a_restart)
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
     ck_assert_uint_eq(world.nodes[0].histories[0].size_bytes, 0);
+}
+END_TEST
+
+static struct control_workload *workload_at(size_t index)
+{
+    return workload_find(world.nodes[index].control, world.workload_uid);
+}
+
+/* The old and the new pod of a slot that was scaled away are still terminating when the agent
+ * restarts. They then exit in either order. */
+START_TEST(a_removed_slot_keeps_its_newest_version)
+{
+    struct world_spec spec = {.replicas = 1, .image = 1, .strategy = SURGE_1};
+    size_t holder = 0;
+    world.grace_ms = 60000;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 500);
+    spec.image = 2;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 500);
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
+    const uint64_t newest = workload_at(holder)->generation;
+    spec.replicas = 0;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 100);
+    ck_assert(world.nodes[holder].pods[0].stopping && world.nodes[holder].pods[1].stopping);
+    world_restart(&world, holder, true, NULL);
+    world_pod_lost(&world, holder, world.nodes[holder].pods[_i].uid);
+    world_pod_lost(&world, holder, world.nodes[holder].pods[1 - _i].uid);
+    world_run(&world, 100);
+    world_restart(&world, holder, false, NULL);
+    ck_assert_uint_eq(workload_at(holder)->slots_allocated_count, 1);
+    ck_assert_uint_eq(slot_history(workload_at(holder), 0).generation, newest);
+}
+END_TEST
+
+static void store_history(void *context, const struct wire_slot *slot,
+                          const struct wire_assignment *history)
+{
+    struct wire_assignment *disk = context;
+    (void)slot;
+    *disk = *history;
+}
+
+/* Recovery reads assignments and histories in no particular order. */
+START_TEST(a_release_during_recovery_keeps_the_stored_history)
+{
+    struct wire_assignment disk;
+    const struct control_view view = {.store = world.nodes[0].store};
+    const struct control_output output = {.context = &disk, .persist_history = store_history};
+    const struct reconcile_context ctx = {world.nodes[0].control, &view, &output};
+    world_apply(&world, 0, &(struct world_spec){.replicas = 0, .image = 1});
+    world_run(&world, 100);
+    struct wire_assignment older = {.object_generation = 1, .template_hash = 1};
+    memcpy(older.slot.workload_uid, world.workload_uid, sizeof(world.workload_uid));
+    struct wire_assignment newer = older;
+    newer.object_generation = newer.template_hash = newer.admission = 2;
+    history_persist(&ctx, workload_at(0), &older);
+    ck_assert_uint_eq(disk.admission, 0);
+    control_restore_history(ctx.control, &view, &newer, &output);
+    ck_assert_uint_eq(disk.object_generation, 2);
+    ck_assert_uint_eq(disk.template_hash, 2);
+    ck_assert_uint_ne(disk.admission, 0);
 }
 END_TEST
 
@@ -268,6 +332,8 @@ int main(void)
     tcase_add_test(tcase, own_slots_are_resumed_after_a_power_cut);
     tcase_add_test(tcase, adoption_reserves_for_the_running_version);
     tcase_add_test(tcase, slot_history_survives_a_restart);
+    tcase_add_loop_test(tcase, a_removed_slot_keeps_its_newest_version, 0, 2);
+    tcase_add_test(tcase, a_release_during_recovery_keeps_the_stored_history);
     tcase_add_test(tcase, a_resumed_assignment_starts_its_own_version);
     tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_starts);
     tcase_add_test(tcase, of_two_resumed_assignments_the_older_one_never_starts);

@@ -113,7 +113,8 @@ static bool find_unrecorded_digest(const struct reconcile_context *ctx,
 }
 
 /* Copies the admission of the slot's previous pod. Returns false if the slot ran no pod of this
- * template. A pod that started before any webhook matched it counts as admitted without changes. */
+ * template. A pod that started before any webhook matched it counts as admitted without changes.
+ * A pod whose record this node lacks does not, because an assignment can arrive first. */
 static bool reuse_previous(const struct reconcile_context *ctx, struct control_workload *workload,
                            uint32_t ordinal, uint64_t template_hash)
 {
@@ -128,7 +129,7 @@ static bool reuse_previous(const struct reconcile_context *ctx, struct control_w
     name.id = used_id;
     if (used_id != 0 && records_find(store, workload, name, &used))
         record = used;
-    if (is_found ? record.is_gated : used_id != 0)
+    if (is_found ? record.is_gated : used_id != 0 || history.has_record)
         return false;
     if (!is_found && !find_unrecorded_digest(ctx, workload, history, record.digest))
         return false;
@@ -211,7 +212,9 @@ static void serve(const struct reconcile_context *ctx, struct control_workload *
         (need->wants_history || is_late || now_boot_ms < state->retry_boot_ms) &&
         version_is_stored(ctx->view, workload, history);
     const struct slot_history wanted =
-        falls_back ? history : (struct slot_history){workload->generation, workload->template_hash};
+        falls_back ? history
+                   : (struct slot_history){.generation = workload->generation,
+                                           .template_hash = workload->template_hash};
     const bool is_first_attempt =
         wanted.template_hash == history.template_hash && slot->failed_hash != history.template_hash;
     if (is_first_attempt && (is_late || now_boot_ms < state->unavailable_until_boot_ms) &&

@@ -204,8 +204,8 @@ static bool note_pod(void *context, const struct store_assignment_brief *assignm
         return true;
     struct admission_slot *slot = &workload->admission->slots[assignment->ordinal];
     if (assignment->admission == 0 && assignment->object_generation > survey->unrecorded.generation)
-        survey->unrecorded =
-            (struct slot_history){assignment->object_generation, assignment->template_hash};
+        survey->unrecorded = (struct slot_history){.generation = assignment->object_generation,
+                                                   .template_hash = assignment->template_hash};
     if (assignment->admission > slot->used_id)
         *slot = (struct admission_slot){.used_id = assignment->admission};
     if (survey->slots[assignment->ordinal].count > 0)

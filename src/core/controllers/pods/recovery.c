@@ -119,20 +119,6 @@ void control_adopt(struct control *control, const struct control_view *view,
         stop_again(&ctx, pod, last);
 }
 
-/* Records the version that the slot last ran here, so that it never reverts to an older one. */
-static void note_history(struct control_workload *workload,
-                         const struct wire_assignment *assignment)
-{
-    uint32_t ordinal = assignment->slot.ordinal;
-    if (ordinal >= SLOTS_MAX)
-        return;
-    workload_allocate_slots(workload, ordinal + 1);
-    if (assignment->object_generation > slot_history(workload, ordinal).generation)
-        slot_set_history(workload, ordinal,
-                         (struct slot_history){.generation = assignment->object_generation,
-                                               .template_hash = assignment->template_hash});
-}
-
 /* Returns true if the slot has already run a newer version than `assignment`. */
 static bool is_superseded(const struct control_workload *workload,
                           const struct wire_assignment *assignment)
@@ -186,7 +172,6 @@ void control_resume(struct control *control, const struct control_view *view,
     /* Release the slot to other nodes, because the pod no longer fits or is suspected of crashing
      * this node. */
     if (pod == NULL) {
-        note_history(workload, assignment);
         history_persist(&ctx, workload, assignment);
         stop_superseded(&ctx, workload, assignment);
         resumed.state = WIRE_ASSIGNMENT_STATE_RELEASED;
@@ -214,6 +199,9 @@ void control_restore_history(struct control *control, const struct control_view 
         return;
     }
     struct control_workload *workload = ensure_workload_of(&ctx, history);
-    note_history(workload, history);
+    history_note(workload, history);
+    /* A pod that was released earlier in this recovery has overwritten the entry on disk. */
+    if (workload->slots[history->slot.ordinal].history_persisted)
+        history_persist(&ctx, workload, history);
     workload->slots[history->slot.ordinal].history_persisted = true;
 }

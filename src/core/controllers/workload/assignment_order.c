@@ -10,6 +10,7 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
         .stop_first = assignment->replaces_stopped,
         .moves = assignment->wants_move,
         .awaited = assignment->awaited,
+        .has_record = assignment->admission != 0,
         .state = assignment->state,
         .node = assignment->node,
         .template_hash = assignment->template_hash,

@@ -37,6 +37,7 @@ struct pod_info {
     bool stop_first; /* The slot's previous pod on the same node was stopped first. */
     bool moves;      /* The pod must leave its node once another node has taken the slot. */
     bool awaited;    /* The node is unreachable, and the slot waits for it (pods/unreachable.h). */
+    bool has_record; /* The assignment names a PodAdmission. */
     enum wire_assignment_state state;
     uint8_t pod_uid[16];
     uint64_t node;

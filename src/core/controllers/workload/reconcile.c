@@ -301,6 +301,7 @@ static void note_slots(const struct reconcile_context *ctx, struct control_workl
                              (struct slot_history){
                                  .generation = assignments[i].newest.object_generation,
                                  .template_hash = assignments[i].newest.template_hash,
+                                 .has_record = assignments[i].newest.has_record,
                              });
     }
     if (lost)

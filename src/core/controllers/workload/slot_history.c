@@ -41,15 +41,19 @@ static void compact(struct control_workload *workload)
                                       sizeof(workload->histories[0]));
 }
 
+static bool is_same_history(struct slot_history a, struct slot_history b)
+{
+    return a.generation == b.generation && a.template_hash == b.template_hash &&
+           a.has_record == b.has_record;
+}
+
 void slot_set_history(struct control_workload *workload, uint32_t ordinal,
                       struct slot_history history)
 {
     uint32_t number = workload->histories_count;
-    struct slot_history before = slot_history(workload, ordinal);
-    if (before.generation == history.generation && before.template_hash == history.template_hash)
+    if (is_same_history(slot_history(workload, ordinal), history))
         return;
-    while (number > 0 && (workload->histories[number - 1].generation != history.generation ||
-                          workload->histories[number - 1].template_hash != history.template_hash))
+    while (number > 0 && !is_same_history(workload->histories[number - 1], history))
         number--;
     if (number == 0) {
         if (workload->histories_count == workload->histories_capacity)
@@ -61,17 +65,32 @@ void slot_set_history(struct control_workload *workload, uint32_t ordinal,
     workload->slots[ordinal].history = (uint16_t)number;
 }
 
+void history_note(struct control_workload *workload, const struct wire_assignment *assignment)
+{
+    const uint32_t ordinal = assignment->slot.ordinal;
+    ASSERT(ordinal < SLOTS_MAX);
+    workload_allocate_slots(workload, ordinal + 1);
+    if (assignment->object_generation > slot_history(workload, ordinal).generation)
+        slot_set_history(workload, ordinal,
+                         (struct slot_history){.generation = assignment->object_generation,
+                                               .template_hash = assignment->template_hash,
+                                               .has_record = assignment->admission != 0});
+}
+
 void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
                      const struct wire_assignment *assignment)
 {
     uint32_t ordinal = assignment->slot.ordinal;
-    if (workload->deleted || ordinal >= workload->slots_allocated_count)
+    if (workload->deleted || ordinal >= SLOTS_MAX)
         return;
+    /* Reconciliation skips slots that were scaled away, and their pods exit in any order. */
+    history_note(workload, assignment);
     const struct slot_history known = slot_history(workload, ordinal);
     struct wire_assignment history = {
         .slot = assignment->slot,
-        .object_generation = assignment->object_generation,
-        .template_hash = assignment->template_hash,
+        .object_generation = known.generation,
+        .template_hash = known.template_hash,
+        .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
         .node = assignment->node,
         .node_generation = assignment->node_generation,
         .seq = assignment->seq,
@@ -80,10 +99,6 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
         .state = WIRE_ASSIGNMENT_STATE_RELEASED,
     };
     memcpy(history.pod_uid, assignment->pod_uid, sizeof(history.pod_uid));
-    if (known.generation > history.object_generation) {
-        history.object_generation = known.generation;
-        history.template_hash = known.template_hash;
-    }
     workload->slots[ordinal].history_persisted = true;
     ctx->output->persist_history(ctx->output->context, &history.slot, &history);
 }

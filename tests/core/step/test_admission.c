@@ -1,0 +1,131 @@
+/* Tests which pods may start while an admission webhook is down (proto/placement.md 15). */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "model/load.h"
+
+#define RECORDS "podadmissions.shoal.dev/"
+
+static struct cluster c;
+static uint64_t ticket; /* Of the webhook call that awaits its response; or 0. */
+
+static void note_call(const struct effects *effects)
+{
+    for (size_t i = 0; i < effects->count; i++)
+        if (effects->items[i].kind == EFFECT_ADMIT)
+            ticket = effects->items[i].request;
+}
+
+static void setup(void)
+{
+    cluster_init(&c, 1, 1000);
+    c.pods_run = true;
+    c.step_ended = note_call;
+    ticket = 0;
+    cluster_start(&c, 0);
+    cluster_run(&c, 20000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static void apply(const char *key, const char *text)
+{
+    struct model_objects objects;
+    struct model_issues issues;
+    ck_assert_int_eq(model_load(text, strlen(text), NULL, NULL, &objects, &issues), 0);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, objects.items[0].canonical, CORE_ACK_LOCAL, 0);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+    cluster_run(&c, 100);
+}
+
+static void apply_webhook(void)
+{
+    apply("mutatingwebhookconfigurations.admissionregistration.k8s.io//h",
+          "{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, "
+          "metadata: {name: h}, webhooks: [{name: h.example.com, sideEffects: None, "
+          "admissionReviewVersions: [v1], clientConfig: {url: 'https://example.com'}, rules: "
+          "[{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods]}]}]}");
+}
+
+static void apply_deployment(void)
+{
+    apply("deployments.apps/default/d",
+          "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {selector: "
+          "{matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: "
+          "[{name: c, image: i}]}}}}");
+}
+
+/* Runs for `duration_ms`, during which the webhook either admits every pod or is down. */
+static void run_webhook(uint64_t duration_ms, bool is_down)
+{
+    for (uint64_t ms = 0; ms < duration_ms; ms += 10) {
+        const struct admit_response response = {
+            .ticket = ticket, .message = is_down ? "no response" : NULL, .is_incomplete = is_down};
+        ticket = 0;
+        if (response.ticket != 0)
+            cluster_step(&c, 0,
+                         &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = &response});
+        cluster_run(&c, 10);
+    }
+}
+
+static bool copy_key(void *context, const struct core_object *object)
+{
+    (void)snprintf(context, 256, "%s", object->key);
+    return true;
+}
+
+START_TEST(a_pod_older_than_the_webhook_is_replaced_while_it_is_down)
+{
+    apply_deployment();
+    apply_webhook();
+    ck_assert_uint_eq(c.peers[0].pods_started, 1);
+    c.peers[0].pods[0].stopped = true;
+    run_webhook(30000, true);
+    ck_assert_uint_eq(c.peers[0].pods_started, 2);
+}
+END_TEST
+
+/* The node knows of an assignment that never starts, but lacks its record, as when a peer's
+ * assignment overtakes the record. That pod is not older than the webhook. */
+START_TEST(an_assignment_without_its_record_admits_no_replacement)
+{
+    char key[256] = "";
+    apply_webhook();
+    apply_deployment();
+    c.peers[0].disk_stuck = true;
+    run_webhook(100, false);
+    core_each_object(c.peers[0].core, RECORDS, copy_key, key);
+    (void)cluster_write(&c, 0, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
+    ck_assert(key[0] != '\0' && !cluster_has(&c, 0, key));
+    run_webhook(10000, true);
+    c.peers[0].disk_stuck = false;
+    run_webhook(60000, true);
+    ck_assert_uint_eq(c.peers[0].pods_started, 0);
+    run_webhook(70000, false);
+    ck_assert_uint_eq(c.peers[0].pods_started, 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("core/step/admission");
+    TCase *tcase = tcase_create("admission");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_pod_older_than_the_webhook_is_replaced_while_it_is_down);
+    tcase_add_test(tcase, an_assignment_without_its_record_admits_no_replacement);
+    suite_add_tcase(suite, tcase);
+    SRunner *tests = srunner_create(suite);
+    srunner_run_all(tests, CK_NORMAL);
+    int failed_count = srunner_ntests_failed(tests);
+    srunner_free(tests);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
