@@ -111,8 +111,11 @@ umount -l /mnt
 rmdir /mnt
 cd /
 
-# Enable forwarding, so that pod traffic can leave the machine.
-echo 1 >/proc/sys/net/ipv4/ip_forward
+# A new network namespace copies these settings from the host. Use those of a hardened server instead: it is not a
+# router, and it drops packets that arrive on an interface that its replies would not use.
+echo 0 >/proc/sys/net/ipv4/ip_forward
+echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter
+echo 1 >/proc/sys/net/ipv4/conf/default/rp_filter
 
 echo ready >&3
 exec 3>&-

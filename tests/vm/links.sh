@@ -38,6 +38,7 @@ machine() {
     /opt/ip link add "port-$1" type veth peer name eth0 netns "$(cat "/run/$1.pid")"
     /opt/ip link set "port-$1" master "link$2" up
     inside "$1" /opt/ip address add "10.$2.0.1$number/24" dev eth0
+    inside "$1" sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter'
     inside "$1" /opt/ip link set lo up
     inside "$1" /opt/ip link set eth0 up
     inside "$1" /opt/ip route add default via "10.$2.0.1"
