@@ -510,7 +510,9 @@ static void tear_down(struct agent *agent)
     uv_close((uv_handle_t *)&teardown->limit, on_teardown_closed);
     if (teardown->complete)
         secret_dir_remove(agent->options->run_dir);
-    if (teardown->complete && podnet_destroy(agent->podnet, &error) < 0)
+    /* A node that is only restarting must not become a router (docs/adr/0154). */
+    if (teardown->complete && (agent->has_left || !podnet_shares_forwarding(agent->podnet)) &&
+        podnet_destroy(agent->podnet, &error) < 0)
         agent_log("%s", error.message);
 }
 

@@ -8,6 +8,7 @@ network_lib = static_library('network', combine ? units : files(
     'conntrack.c',
     'firewall_check.c',
     'floating_addresses.c',
+    'forwarding_rules.c',
     'gateway.c',
     'guard_rules.c',
     'host_ports.c',

@@ -44,6 +44,7 @@ struct nl_sock;
 #define NFT_TYPE_PROTOCOL      12u /* inet_proto */
 #define NFT_TYPE_PORT          13u /* inet_service */
 #define NFT_TYPE_MARK          19u /* nft's "mark" type, used here for plain numbers. */
+#define NFT_TYPE_LINK          20u /* iface_index */
 #define NFT_TYPE_2(a, b)       ((a) << 6 | (b))
 #define NFT_TYPE_3(a, b, c)    ((a) << 12 | (b) << 6 | (c))
 #define NFT_TYPE_4(a, b, c, d) ((a) << 18 | (b) << 12 | (c) << 6 | (d))
@@ -131,6 +132,8 @@ void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
 /* Works for TCP, UDP and SCTP. */
 void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg);
 void nft_load_protocol(struct nft *nft, uint32_t reg);
+/* Loads the index of the input (NFT_SOURCE) or output interface, in host byte order. */
+void nft_load_link(struct nft *nft, enum nft_end end, uint32_t reg);
 /* Load the connection's destination before NAT. */
 void nft_load_original_address(struct nft *nft, uint32_t reg);
 void nft_load_original_port(struct nft *nft, uint32_t reg);
@@ -152,6 +155,10 @@ void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t
 void nft_match_protocol(struct nft *nft, uint8_t protocol);
 /* Matches a prefix of the input interface name. */
 void nft_match_input(struct nft *nft, const char *name_prefix);
+/* Matches the type of the input interface, such as "bridge". */
+void nft_match_input_kind(struct nft *nft, const char *kind);
+/* Matches a prefix of the output interface name. */
+void nft_match_output_prefix(struct nft *nft, const char *name_prefix);
 /* Matches the exact output interface name. */
 void nft_match_output(struct nft *nft, const char *name);
 /* Matches destinations that are local to the host. */

@@ -95,6 +95,11 @@ void nft_load_protocol(struct nft *nft, uint32_t reg)
     load_meta(nft, NFT_META_L4PROTO, reg);
 }
 
+void nft_load_link(struct nft *nft, enum nft_end of, uint32_t reg)
+{
+    load_meta(nft, of == NFT_SOURCE ? NFT_META_IIF : NFT_META_OIF, reg);
+}
+
 static void load_original(struct nft *nft, uint32_t key, uint32_t reg)
 {
     struct expression expression = begin(nft, "ct");
@@ -210,30 +215,39 @@ void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t
         compare(nft, NFT_CMP_LTE, &values[1], sizeof(values[1]));
 }
 
-void nft_match_input(struct nft *nft, const char *name_prefix)
+/* Compares the start of a name, or all of it if `is_exact`. */
+static void match_name(struct nft *nft, uint32_t key, const char *name, bool is_exact)
 {
+    char padded[16] = ""; /* Pad with zeros, because an exact match compares all 16 bytes. */
+    ASSERT(strlen(name) < sizeof(padded));
+    memcpy(padded, name, strlen(name));
     /* Use register 0, because a 16-byte name does not fit in the scratch register. */
-    struct expression expression;
-    load_meta(nft, NFT_META_IIFNAME, 0);
-    expression = begin(nft, "cmp");
+    load_meta(nft, key, 0);
+    struct expression expression = begin(nft, "cmp");
     nft_put_u32(nft->message, NFTA_CMP_SREG, register_number(0));
     nft_put_u32(nft->message, NFTA_CMP_OP, NFT_CMP_EQ);
-    nft_put_data(nft->message, NFTA_CMP_DATA, name_prefix, strlen(name_prefix));
+    nft_put_data(nft->message, NFTA_CMP_DATA, padded, is_exact ? sizeof(padded) : strlen(name));
     end(nft, expression);
+}
+
+void nft_match_input(struct nft *nft, const char *name_prefix)
+{
+    match_name(nft, NFT_META_IIFNAME, name_prefix, false);
+}
+
+void nft_match_input_kind(struct nft *nft, const char *kind)
+{
+    match_name(nft, NFT_META_IIFKIND, kind, true);
+}
+
+void nft_match_output_prefix(struct nft *nft, const char *name_prefix)
+{
+    match_name(nft, NFT_META_OIFNAME, name_prefix, false);
 }
 
 void nft_match_output(struct nft *nft, const char *name)
 {
-    char padded[16] = ""; /* Pad with zeros, because an exact match compares all 16 bytes. */
-    struct expression expression;
-    ASSERT(strlen(name) < sizeof(padded));
-    memcpy(padded, name, strlen(name));
-    load_meta(nft, NFT_META_OIFNAME, 0);
-    expression = begin(nft, "cmp");
-    nft_put_u32(nft->message, NFTA_CMP_SREG, register_number(0));
-    nft_put_u32(nft->message, NFTA_CMP_OP, NFT_CMP_EQ);
-    nft_put_data(nft->message, NFTA_CMP_DATA, padded, sizeof(padded));
-    end(nft, expression);
+    match_name(nft, NFT_META_OIFNAME, name, true);
 }
 
 void nft_match_local_destination(struct nft *nft)

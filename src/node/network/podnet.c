@@ -94,6 +94,7 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
                          podnet_remove_tunnel(podnet, error) < 0 ||
                          podnet_remove_wireguard(podnet, error) < 0 ||
                          podnet_restore_forwarding(podnet, error) < 0 ||
+                         podnet_remove_forwarding_rules(podnet, error) < 0 ||
                          podnet_remove_link(podnet->socket, podnet->name, error) < 0
                      ? -1
                      : 0;

@@ -118,6 +118,7 @@ struct podnet {
     bool unsupported; /* The kernel lacks nf_tables. */
     /* The host's settings before any agent changed them. */
     bool forwarding_was_off, redirects_were_off;
+    bool bridges_dirty; /* A bridge may have become an uplink, or stopped being one. */
 };
 
 /* Sets `error` from a libnl code. Returns -1. */
@@ -176,6 +177,22 @@ int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
 int podnet_note_forwarding(struct podnet *podnet, struct error *error);
 /* Applies the restrictive sysctls for a pod's host-side interface. */
 int podnet_restrict_link(const char *link, struct error *error);
+
+/* ---- forwarding_rules.c */
+/* One bridge per VLAN at most. Any further ones would count as internal. */
+#define PODNET_UPLINKS_MAX 4096
+/* The bridges of other programs. */
+struct podnet_bridges {
+    int uplinks[PODNET_UPLINKS_MAX]; /* Indexes of those that other hosts can send to. */
+    size_t uplinks_count;
+    bool has_internal; /* One has only containers or virtual machines, like docker0. */
+};
+int podnet_read_bridges(const struct podnet *podnet, struct podnet_bridges *ret_bridges,
+                        struct error *error);
+/* Writes the table if `forwarding_was_off`, and otherwise removes it. */
+int podnet_restrict_forwarding(struct podnet *podnet, struct error *error);
+int podnet_remove_forwarding_rules(struct podnet *podnet, struct error *error);
+bool podnet_is_forwarding_table(const struct podnet *podnet, const char *table);
 
 /* ---- attach.c */
 /* Configures, brings up and routes the host end of a pod's veth. Idempotent. */

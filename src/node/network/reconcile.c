@@ -127,6 +127,7 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     /* A newly created link (ifi_change is all ones) does not count as down. */
     bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX;
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
+    podnet->bridges_dirty |= enslaved || link->ifi_family == AF_BRIDGE;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
         mark_all_dirty(podnet);
     /* The kernel sends no events for the routes that disappear with a link. */
@@ -198,26 +199,23 @@ static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
         podnet->gateway_dirty = true;
 }
 
+static bool is_deletion(const struct nlmsghdr *header)
+{
+    const int type = NFNL_MSG_TYPE(header->nlmsg_type);
+    return type == NFT_MSG_DELTABLE || type == NFT_MSG_DELCHAIN || type == NFT_MSG_DELRULE ||
+           type == NFT_MSG_DELSET || type == NFT_MSG_DELSETELEM;
+}
+
 /* Handles an nf_tables event. Every such message has the table name as its first attribute. */
 static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
 {
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
-    if (table == NULL)
+    if (table == NULL || !is_deletion(header))
         return;
-    bool frontends = podnet_is_frontends_table(podnet, nla_data(table));
-    bool is_policy_table = podnet_is_policy_table(podnet, nla_data(table));
-    if (!frontends && !is_policy_table && strcmp(nla_data(table), podnet->name) != 0)
-        return;
-    switch (NFNL_MSG_TYPE(header->nlmsg_type)) {
-    case NFT_MSG_DELTABLE:
-    case NFT_MSG_DELCHAIN:
-    case NFT_MSG_DELRULE:
-    case NFT_MSG_DELSET:
-    case NFT_MSG_DELSETELEM:
-        podnet->rules_dirty |= !frontends && !is_policy_table;
-        podnet->policies_lost |= is_policy_table;
-        podnet->frontends_dirty |= frontends;
-    }
+    podnet->rules_dirty |= strcmp(nla_data(table), podnet->name) == 0;
+    podnet->policies_lost |= podnet_is_policy_table(podnet, nla_data(table));
+    podnet->frontends_dirty |= podnet_is_frontends_table(podnet, nla_data(table));
+    podnet->gateway_dirty |= podnet_is_forwarding_table(podnet, nla_data(table));
 }
 
 static void read_message(struct podnet *podnet, struct nlmsghdr *header,
@@ -287,6 +285,8 @@ int podnet_repair(struct podnet *podnet, struct error *error)
     if (podnet->gateway_dirty)
         result = podnet_create_gateway(podnet, error);
     podnet->gateway_dirty = result < 0;
+    if (podnet->bridges_dirty && podnet->forwarding_was_off && result == 0)
+        result = podnet_restrict_forwarding(podnet, error);
     for (size_t i = 0; i < podnet->attached_count && result == 0; i++)
         if (podnet->attached[i].dirty)
             result = repair_pod(podnet, &podnet->attached[i], error);
@@ -308,10 +308,11 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
         ret_changes->host_changed = true;
     }
     if (!read_all(podnet, podnet->rules_events, ret_changes)) {
-        podnet->rules_dirty = podnet->frontends_dirty = true;
+        podnet->gateway_dirty = podnet->rules_dirty = podnet->frontends_dirty = true;
         podnet->policies_lost |= podnet->has_policies;
     }
     ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty || podnet->frontends_dirty;
+    podnet->bridges_dirty |= ret_changes->host_changed;
     if (ret_changes->host_changed) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].dirty = true;

@@ -64,28 +64,26 @@ int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
         podnet->forwarding_was_off = true;
         podnet->redirects_were_off = is_off(REDIRECTS);
     }
-    return podnet_note_forwarding(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
+    if (podnet_note_forwarding(podnet, error) < 0 || podnet_restrict_forwarding(podnet, error) < 0)
+        return -1;
+    return write_setting(FORWARDING, "1", error);
 }
 
-/* Returns true if Docker, libvirt, a VPN or another agent may depend on IP forwarding. They are
- * detected by the types of their network devices. */
+/* Returns true if Docker, libvirt or another agent may depend on IP forwarding. Nothing else can,
+ * because forwarding_rules.c drops its packets. */
 static bool is_needed_by_others(const struct podnet *podnet)
 {
-    static const char *const types[] = {"bridge", "tun", "wireguard", "macvlan", "ipvlan"};
-    struct nl_cache *cache;
-    bool needed = false;
-    if (rtnl_link_alloc_cache(podnet->socket, AF_UNSPEC, &cache) < 0)
-        return true;
-    for (struct nl_object *object = nl_cache_get_first(cache); object != NULL;
-         object = nl_cache_get_next(object)) {
-        struct rtnl_link *link = (struct rtnl_link *)object;
-        const char *type = rtnl_link_get_type(link);
-        for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) && type != NULL; i++)
-            needed |=
-                strcmp(type, types[i]) == 0 && rtnl_link_get_ifindex(link) != podnet->gateway_index;
-    }
-    nl_cache_free(cache);
-    return needed;
+    struct podnet_bridges bridges;
+    struct error ignored = ERROR_INIT;
+    return podnet_read_bridges(podnet, &bridges, &ignored) < 0 || bridges.has_internal;
+}
+
+bool podnet_shares_forwarding(struct podnet *podnet)
+{
+    pthread_mutex_lock(&podnet->lock);
+    bool is_shared = podnet->forwarding_was_off && is_needed_by_others(podnet);
+    pthread_mutex_unlock(&podnet->lock);
+    return is_shared;
 }
 
 /* Also restores accept_redirects, which the kernel resets whenever forwarding changes

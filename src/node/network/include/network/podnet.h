@@ -52,8 +52,9 @@ struct podnet_config {
 int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret_prefix_bits,
                       struct error *error);
 
-/* Creates or adopts the gateway device and enables IPv4 forwarding. An existing device loses any
- * address from another subnet. A previous agent's table and routes stay unchanged until
+/* Creates or adopts the gateway device and enables IPv4 forwarding. If that was off, the host
+ * forwards only for pods, Services and its own bridges, such as Docker's. An existing device loses
+ * any address from another subnet. A previous agent's table and routes stay unchanged until
  * podnet_sync(). */
 int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                 struct error *error);
@@ -72,6 +73,9 @@ void podnet_close(struct podnet *podnet);
 /* Removes the devices, tables and routes that were added. Used when a node leaves the cluster, and
  * by tests. */
 int podnet_destroy(struct podnet *podnet, struct error *error);
+/* Returns true if forwarding was off at first, but another program may now depend on it. Then
+ * podnet_destroy() leaves it on and unrestricted, and the next podnet_open() finds a router. */
+bool podnet_shares_forwarding(struct podnet *podnet);
 /* Like podnet_destroy(), for whatever a stopped agent left under `name`. */
 int podnet_purge(const char *name, struct error *error);
 
