@@ -101,6 +101,27 @@ int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *err
     return 0;
 }
 
+WRAP(podnet_add_service_route);
+int __wrap_podnet_add_service_route(struct podnet *podnet, uint32_t ip, struct error *error)
+{
+    (void)podnet, (void)ip, (void)error;
+    return 0;
+}
+
+WRAP(podnet_remove_service_route);
+int __wrap_podnet_remove_service_route(struct podnet *podnet, uint32_t ip, struct error *error)
+{
+    (void)podnet, (void)ip, (void)error;
+    return 0;
+}
+
+WRAP(podnet_write_service_routes);
+int __wrap_podnet_write_service_routes(struct podnet *podnet, struct error *error)
+{
+    (void)podnet, (void)error;
+    return 0;
+}
+
 WRAP(podnet_is_port_held);
 bool __wrap_podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port)
 {

@@ -1,4 +1,4 @@
-/* Deletes stale UDP conntrack entries. A flow keeps the NAT of its first packet, so a client that
+/* Deletes stale conntrack entries. A flow keeps the NAT of its first packet, so a client that
  * keeps sending would never reach a new pod on that port. */
 #include <errno.h>
 #include <sys/socket.h>
@@ -22,7 +22,8 @@
 #define FILTER_PROTOCOL         (1u << 3)
 #define FILTER_DESTINATION_PORT (1u << 5)
 
-#define DUMP_BYTES_MAX 32768
+#define DUMP_BYTES_MAX  32768
+#define UNANSWERED_MASK ((uint32_t)IPS_SEEN_REPLY | (uint32_t)IPS_DST_NAT)
 
 static struct nl_msg *new_message(int type, int flags)
 {
@@ -116,14 +117,29 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
     return true;
 }
 
-/* Deletes a flow's conntrack entry if it is stale. `frontend` is NULL for a host port. */
-static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
-                        struct nlmsghdr *header)
+/* Returns true for a flow to a cluster IP that was neither translated nor answered. */
+static bool is_unanswered(const struct podnet *podnet, struct nlmsghdr *header,
+                          struct nlattr *original)
+{
+    struct nlattr *status = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_STATUS);
+    return status != NULL && (ntohl(nla_get_u32(status)) & UNANSWERED_MASK) == 0 &&
+           podnet_is_cluster_ip(podnet, address_in(original, CTA_IP_V4_DST));
+}
+
+/* Selects the stale flows of `frontend`, or else unanswered ones, or else those of a host port. */
+struct flow_query {
+    const struct frontend *frontend;
+    bool unanswered;
+};
+
+static void forget_flow(struct podnet *podnet, struct flow_query query, struct nlmsghdr *header)
 {
     struct nlattr *original = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_ORIG);
     struct nlattr *reply = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_REPLY);
-    if (original == NULL || !(frontend != NULL ? is_stale(podnet, frontend, original, reply)
-                                               : is_published(podnet, original, reply)))
+    if (original == NULL ||
+        !(query.frontend != NULL ? is_stale(podnet, query.frontend, original, reply)
+          : query.unanswered     ? is_unanswered(podnet, header, original)
+                                 : is_published(podnet, original, reply)))
         return;
     struct nl_msg *message = new_message(IPCTNL_MSG_CT_DELETE, 0);
     ASSERT(nla_put(message, CTA_TUPLE_ORIG | NLA_F_NESTED, nla_len(original), nla_data(original)) ==
@@ -134,7 +150,7 @@ static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
 
 /* Processes one part of the dump and returns false at its end. Errors from deleting expired flows
  * are ignored. */
-static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
+static bool read_flows(struct podnet *podnet, struct flow_query query)
 {
     _Alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
     ssize_t size_bytes =
@@ -145,7 +161,7 @@ static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
     for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
          nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
         if (NFNL_SUBSYS_ID(header->nlmsg_type) == NFNL_SUBSYS_CTNETLINK)
-            forget_flow(podnet, frontend, header);
+            forget_flow(podnet, query, header);
     return true;
 }
 
@@ -155,7 +171,21 @@ static void forget(struct podnet *podnet, uint16_t port, const struct frontend *
     if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, ip, port) < 0)
         return;
     /* No need to poll: each read makes the kernel queue the next part of the dump. */
-    while (read_flows(podnet, frontend)) {
+    while (read_flows(podnet, (struct flow_query){.frontend = frontend})) {
+    }
+}
+
+void podnet_forget_unanswered_flows(struct podnet *podnet)
+{
+    if (podnet->flows_socket == NULL)
+        return;
+    /* Kernels before 5.15 ignore this filter and send all flows. */
+    struct nl_msg *message = new_message(IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+    ASSERT(nla_put_u32(message, CTA_STATUS, 0) == 0 &&
+           nla_put_u32(message, CTA_STATUS_MASK, htonl(UNANSWERED_MASK)) == 0);
+    int code = nl_send_auto(podnet->flows_socket, message);
+    nlmsg_free(message);
+    while (code >= 0 && read_flows(podnet, (struct flow_query){.unanswered = true})) {
     }
 }
 

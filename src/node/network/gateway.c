@@ -74,15 +74,8 @@ int podnet_create_gateway(struct podnet *podnet, struct error *error)
         podnet_add_address(podnet->socket, podnet->gateway_index, podnet_gateway_ip(podnet),
                            error) < 0)
         return -1;
-    /* Route Service IPs from the host with the gateway IP as the source, so that pods can reply.
-     * The nftables rules reject connections to Services without backends. */
-    const struct podnet_route virtuals = {.network = podnet->virtual_network,
-                                          .prefix_bits = podnet->virtual_bits,
-                                          .index = podnet->gateway_index,
-                                          .source = podnet_gateway_ip(podnet),
-                                          .origin = PODNET_ROUTE_ORIGIN};
-    if (podnet_add_route(podnet->socket, &subnet, error) < 0 ||
-        (podnet->virtual_bits != 0 && podnet_add_route(podnet->socket, &virtuals, error) < 0))
+    podnet->service_routes_dirty = true; /* The kernel deletes them along with the address. */
+    if (podnet_add_route(podnet->socket, &subnet, error) < 0)
         return -1;
     return podnet_enable_forwarding(podnet, error);
 }

@@ -23,6 +23,7 @@ network_lib = static_library('network', combine ? units : files(
     'route_overlaps.c',
     'rtnetlink.c',
     'service_backends.c',
+    'service_routes.c',
     'service_rules.c',
     'stale_routes.c',
     'sysctl.c',

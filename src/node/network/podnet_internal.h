@@ -92,7 +92,7 @@ struct podnet {
     struct frontend *frontends; /* Sorted by owner. */
     size_t frontends_count, frontends_capacity;
     bool frontends_synced; /* The Services table matches `frontends`. */
-    bool frontends_dirty;
+    bool frontends_dirty, service_routes_dirty;
     bool has_policies; /* A policy table exists, possibly from a previous agent. */
     /* The NetworkPolicy table must be rewritten: another program changed it, or its node list is
      * outdated. */
@@ -205,6 +205,21 @@ void podnet_forget_flows(struct podnet *podnet, uint16_t port);
 
 /* Deletes the UDP conntrack entries whose backend has left the frontend. */
 void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend);
+
+/* Deletes the entries of connections that were sent elsewhere, without a response, before their
+ * destination became a cluster IP. The next retransmission then reaches the Service. */
+void podnet_forget_unanswered_flows(struct podnet *podnet);
+
+/* ---- service_routes.c */
+bool podnet_is_in_service_range(const struct podnet *podnet, uint32_t ip);
+bool podnet_has_frontend_at(const struct frontend *frontends, size_t count, uint32_t ip);
+/* Returns true if `ip` is in the Service range and has a frontend. O(frontends). */
+bool podnet_is_cluster_ip(const struct podnet *podnet, uint32_t ip);
+/* Both are idempotent. */
+int podnet_add_service_route(struct podnet *podnet, uint32_t ip, struct error *error);
+int podnet_remove_service_route(struct podnet *podnet, uint32_t ip, struct error *error);
+/* Makes the routes match `frontends`, including those of a previous agent. */
+int podnet_write_service_routes(struct podnet *podnet, struct error *error);
 
 /* ---- service_backends.c */
 void podnet_free_frontends(struct podnet *podnet);

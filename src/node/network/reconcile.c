@@ -179,8 +179,8 @@ static void read_route(struct podnet *podnet, struct nlmsghdr *header,
     podnet->overlap_dirty |= route->rtm_protocol != PODNET_ROUTE_ORIGIN;
     if (header->nlmsg_type != RTM_DELROUTE || route->rtm_table != PODNET_ROUTE_TABLE)
         return;
-    podnet->gateway_dirty |=
-        ip == podnet->network || (podnet->virtual_bits != 0 && ip == podnet->virtual_network);
+    podnet->gateway_dirty |= ip == podnet->network;
+    podnet->service_routes_dirty = podnet->service_routes_dirty || podnet_is_cluster_ip(podnet, ip);
     for (size_t i = 0; i < podnet->peers_count; i++)
         podnet->peers[i].dirty |=
             podnet->peers[i].prefix_bits != 0 && podnet->peers[i].network == ip;
@@ -296,6 +296,8 @@ int podnet_repair(struct podnet *podnet, struct error *error)
     if (podnet->frontends_dirty && podnet->frontends_synced && result == 0)
         result = podnet_write_frontends(podnet, error);
     podnet->frontends_dirty &= result < 0;
+    if (podnet->service_routes_dirty && podnet->frontends_synced && result == 0)
+        result = podnet_write_service_routes(podnet, error);
     return result == 0 ? podnet_repair_peers(podnet, error) : result;
 }
 
@@ -311,7 +313,9 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
         podnet->gateway_dirty = podnet->rules_dirty = podnet->frontends_dirty = true;
         podnet->policies_lost |= podnet->has_policies;
     }
-    ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty || podnet->frontends_dirty;
+    ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty ||
+                            podnet->frontends_dirty ||
+                            (podnet->service_routes_dirty && podnet->frontends_synced);
     podnet->bridges_dirty |= ret_changes->host_changed;
     if (ret_changes->host_changed) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)

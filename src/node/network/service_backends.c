@@ -245,6 +245,35 @@ static void forget_flows(struct podnet *podnet, const struct change *change)
     }
 }
 
+/* Routes the cluster IPs that the changes have added, and stops routing the removed ones. */
+static int route_changes(struct podnet *podnet, const struct change *changes, size_t count,
+                         struct error *error)
+{
+    bool has_added = false;
+    for (const struct change *change = changes; change < changes + count; change++) {
+        for (size_t i = 0; i < change->old_count; i++) {
+            const uint32_t ip = change->old[i].ip;
+            if (podnet_is_in_service_range(podnet, ip) &&
+                !podnet_has_frontend_at(change->new, change->new_count, ip) &&
+                !podnet_is_cluster_ip(podnet, ip) &&
+                podnet_remove_service_route(podnet, ip, error) < 0)
+                return -1;
+        }
+        for (size_t i = 0; i < change->new_count; i++) {
+            const uint32_t ip = change->new[i].ip;
+            if (!podnet_is_in_service_range(podnet, ip) ||
+                podnet_has_frontend_at(change->old, change->old_count, ip))
+                continue;
+            if (podnet_add_service_route(podnet, ip, error) < 0)
+                return -1;
+            has_added = true;
+        }
+    }
+    if (has_added)
+        podnet_forget_unanswered_flows(podnet);
+    return 0;
+}
+
 static void free_change(struct change *change)
 {
     for (size_t i = 0; i < change->old_count; i++)
@@ -272,6 +301,9 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
     /* If the update fails, another program has modified the table, so rewrite it. */
     else if (podnet_commit_frontends(podnet, &nft, error) < 0)
         result = podnet_write_frontends(podnet, error);
+    if (podnet->frontends_synced && result == 0)
+        result = route_changes(podnet, changes, owners_count, error);
+    podnet->service_routes_dirty |= result < 0;
     for (size_t i = 0; i < owners_count; i++) {
         if (podnet->frontends_synced && result == 0)
             forget_flows(podnet, &changes[i]);
@@ -297,6 +329,8 @@ int podnet_sync_frontends(struct podnet *podnet, struct error *error)
     pthread_mutex_lock(&podnet->lock);
     bool is_new = !podnet->frontends_synced;
     int result = is_new ? podnet_write_frontends(podnet, error) : 0;
+    if (is_new && result == 0)
+        result = podnet_write_service_routes(podnet, error);
     podnet->frontends_synced = result == 0;
     for (size_t i = 0; i < podnet->frontends_count && is_new && result == 0; i++)
         if (has_udp(&podnet->frontends[i]))

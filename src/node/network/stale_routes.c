@@ -6,8 +6,7 @@
 
 #include "podnet_internal.h"
 
-/* Returns true for routes to current peers, and for routes without a next hop (local pods and
- * Services). */
+/* Returns true for routes to current peers, and for routes without a next hop. */
 static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
 {
     struct nl_addr *to = rtnl_route_get_dst(route);

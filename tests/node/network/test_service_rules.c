@@ -68,6 +68,14 @@ static void tear_down(struct fixture *fixture)
     podnet_close(fixture->world_network);
 }
 
+/* Makes `world` a machine on the LAN whose address is in the Service range. */
+static void give_address_to_world(const struct fixture *fixture)
+{
+    netns_enter(fixture->world);
+    ck_assert_int_eq(system("ip link set lo up && ip address add 10.96.0.1/32 dev lo"), 0);
+    netns_enter(fixture->node);
+}
+
 static struct podnet_owner owner_of(uint8_t number, struct podnet_frontend *frontend)
 {
     return (struct podnet_owner){
@@ -201,8 +209,43 @@ START_TEST(a_service_without_backends_rejects_immediately)
     set(&fixture, 1, &frontend);
     ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), 0);
     ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8001), ECONNREFUSED);
-    set(&fixture, 1, NULL);
-    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), ECONNREFUSED);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(only_allocated_addresses_are_captured)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    give_address_to_world(&fixture);
+    netns_listen(fixture.world, &fixture.virtual_address, SOCK_STREAM, 8000);
+    struct podnet_frontend frontend = virtual_port(&fixture, 0);
+    for (int i = 0; i < 3; i++) {
+        const int expected = i == 1 ? ECONNREFUSED : 0;
+        set(&fixture, 1, i == 1 ? &frontend : NULL);
+        ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), expected);
+        ck_assert_int_eq(netns_connect(fixture.node, &fixture.virtual_address, 8000), expected);
+    }
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(a_connection_that_precedes_its_service_succeeds)
+{
+    struct fixture fixture;
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(8000), .sin_addr.s_addr = htonl(VIRTUAL_IP)};
+    set_up(&fixture, SOCK_STREAM);
+    netns_enter(fixture.world);
+    ck_assert_int_eq(system("ip route add blackhole 10.96.0.1"), 0);
+    netns_enter(fixture.client);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    ck_assert_int_eq(connect(fd, (const struct sockaddr *)&to, sizeof(to)), -1);
+    netns_enter(fixture.node);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = fixture.listeners[0], .events = POLLIN}, 1, 5000),
+                     1);
     tear_down(&fixture);
 }
 END_TEST
@@ -316,6 +359,9 @@ START_TEST(the_previous_table_stays_until_the_new_agent_is_ready)
     set(&fixture, 1, NULL);
     (void)share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 1);
     ck_assert_msg(podnet_sync_frontends(fixture.network, &error) == 0, "%s", error.message);
+    give_address_to_world(&fixture);
+    netns_listen(fixture.world, &fixture.virtual_address, SOCK_STREAM, 22);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 22), 0);
     ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), ECONNREFUSED);
     podnet_close(earlier);
     tear_down(&fixture);
@@ -367,6 +413,7 @@ START_TEST(udp_clients_follow_backend_changes)
     fixture.backends[1].port = 81;
     set(&fixture, 1, &frontend);
     expect_datagram(client, netns_listen(fixture.pods[1], &pod, SOCK_DGRAM, 81));
+    give_address_to_world(&fixture);
     set(&fixture, 1, NULL);
     (void)send(client, "x", 1, 0);
     ck_assert_int_eq(send(client, "x", 1, 0), -1);
@@ -523,6 +570,8 @@ int main(void)
     tcase_add_test(tcase, session_affinity);
     tcase_add_test(tcase, session_affinity_expires);
     tcase_add_test(tcase, a_service_without_backends_rejects_immediately);
+    tcase_add_test(tcase, only_allocated_addresses_are_captured);
+    tcase_add_test(tcase, a_connection_that_precedes_its_service_succeeds);
     tcase_add_test(tcase, node_port);
     tcase_add_test(tcase, a_port_can_be_limited_to_the_node_and_its_pods);
     tcase_add_test(tcase, external_backends_reply_through_the_node);

@@ -38,7 +38,8 @@ struct podnet_config {
     struct address subnet; /* IPv4 network address. The gateway gets the first host address. */
     uint8_t prefix_bits;   /* From PODNET_PREFIX_BITS_MIN to PODNET_PREFIX_BITS_MAX. */
     uint32_t mtu;          /* 0 for the kernel's default. */
-    /* The IPv4 range of Service IPs (podnet_set_frontends()); may be unset. */
+    /* The IPv4 range of Service IPs; may be unset. Only the addresses that have a frontend
+     * (podnet_set_frontends()) are taken from the host's routes. */
     struct address virtual_network;
     uint8_t virtual_bits;
     /* This agent's gossip port, which pods must not reach; 0 if none. */
