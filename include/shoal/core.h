@@ -59,8 +59,9 @@ struct core_config {
     /* Host ports for HTTP and HTTPS while any Ingress exists; 0 for none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
-    size_t objects_max;     /* 0 selects 100,000. */
-    size_t assignments_max; /* 0 selects 200,000. */
+    struct number_range service_range; /* Zero selects MODEL_SERVICE_RANGE_DEFAULT. */
+    size_t objects_max;                /* 0 selects 100,000. */
+    size_t assignments_max;            /* 0 selects 200,000. */
     /* Limit for recent tombstones and for old ones; 0 selects 100,000 and 65,536, respectively. */
     size_t tombstones_max;
     /* Pool of immutable records shared by the cores of one process. Must outlive them; may be
@@ -466,6 +467,7 @@ json_t *core_workload_status(struct core *core, const uint8_t workload_uid[stati
  * each call processes at most `steps_max` objects and workloads. */
 bool core_refresh_services(struct core *core, size_t steps_max);
 const struct services *core_services(struct core *core);
+struct number_range core_service_range(const struct core *core);
 /* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is allocated in
  * `arena`. */
 struct policy_result core_network_policies(struct core *core, struct arena *arena);

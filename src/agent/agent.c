@@ -36,6 +36,7 @@
 #include "network/https.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
+#include "network/service_range.h"
 #include "network/services.h"
 #include "pods/devices.h"
 #include "pods/pod_table.h"
@@ -202,6 +203,7 @@ static int open_core(struct agent *agent, struct error *error)
     config->joining = agent->options->join_count > 0;
     config->ingress_ports[0] = agent->options->http_port;
     config->ingress_ports[1] = agent->options->https_port;
+    config->service_range = agent->service_range;
     config->agent_ports =
         (struct service_agent_ports){.members = net_address(agent->net).port,
                                      .api = agent->options->api_port,
@@ -257,6 +259,7 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
+        service_range_check(agent, agent->service_range, error) < 0 ||
         labels_load(agent, error) < 0)
         return -1;
     seeds_load(agent);

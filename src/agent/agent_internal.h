@@ -11,6 +11,7 @@
 
 #include "agent/agent.h"
 #include "loop_stats.h"
+#include "model/decode/service_range.h"
 #include "seal/identity.h"
 
 struct agent {
@@ -21,6 +22,7 @@ struct agent {
     /* This node. */
     char name[254];
     char cluster_id[33];
+    struct number_range service_range; /* Part of the cluster ID (network/service_range.h). */
     struct seal_identity identity;
     uint64_t generation;
     struct address advertise;

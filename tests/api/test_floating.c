@@ -94,6 +94,7 @@ END_TEST
 START_TEST(an_allocated_address_is_stable)
 {
     expect("POST", SERVICES, SERVICE("early", "", ""), 201, "");
+    expect("POST", POOLS, POOL("a", RANGE("10.95.255.255-10.96.0.0")), 422, "Service range");
     expect("POST", POOLS, POOL("a", RANGE("192.0.2.1-192.0.2.3")), 201, "");
     expect("PUT", SERVICES "/early", SERVICE("early", "", ""), 200, "");
     expect_no_address();

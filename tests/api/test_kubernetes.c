@@ -394,6 +394,8 @@ START_TEST(the_name_and_address_of_the_api_are_rejected)
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"::ffff:10.96.0.1\","), 422);
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.2\","), 201);
     again("POST", SERVICES, SERVICE("b", "\"clusterIPs\":[\"10.96.0.2\"],"), 422);
+    again("POST", SERVICES, SERVICE("b", "\"clusterIP\":\"10.112.0.2\","), 422);
+    ck_assert_ptr_nonnull(strstr(response.text, "is not in the Service range 10.96.0.0/12"));
     again("POST", SERVICES, SERVICE("kubernetes", ""), 409);
     ck_assert_ptr_nonnull(strstr(response.text, "is built in"));
     again("POST", "/api/v1/namespaces/kube-system/services", SERVICE("kubernetes", ""), 201);

@@ -424,7 +424,7 @@ static struct podnet *new_podnet(void)
                               .watch_fd = -1,
                               .network = POD_NETWORK,
                               .prefix_bits = 16,
-                              .virtual_network = MODEL_API_SERVICE_IP & 0xffff0000,
+                              .virtual_network = MODEL_SERVICE_RANGE_DEFAULT.first,
                               .virtual_bits = 16};
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     return podnet;
@@ -462,6 +462,7 @@ void node_open(struct rig *rig)
     node.listeners.listening = true;
     node.pods.devices = &no_devices;
     podnet_address_of(0x0a000001, &node.agent.advertise);
+    node.agent.service_range = MODEL_SERVICE_RANGE_DEFAULT;
     copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);
     node.cache = table_cache_new();

@@ -152,10 +152,9 @@ END_TEST
 
 START_TEST(services_skip_dubious_endpoints)
 {
-    static const char text[] =
-        OBJECT("discovery.k8s.io/v1", "EndpointSlice",
-               "addressType: IPv4, ports: [{port: 65616}], endpoints: [{addresses: [10.96.0.1]}, "
-               "{addresses: [192.0.2.1, 192.0.2.2]}]");
+    static const char text[] = OBJECT("discovery.k8s.io/v1", "EndpointSlice",
+                                      "addressType: IPv4, ports: [{port: 65616}], endpoints: ["
+                                      "{addresses: [192.0.2.1, 192.0.2.2]}]");
     struct buf causes = BUF_INIT;
     struct model_object object;
     struct model_endpoints endpoints;

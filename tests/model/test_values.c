@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "model/decode/service_range.h"
 #include "model/kind.h"
 #include "model/pod/expand.h"
 #include "model/types.h"
@@ -355,6 +356,42 @@ START_TEST(variables_are_expanded_once)
 }
 END_TEST
 
+/* ---- The Service range */
+
+START_TEST(service_ranges_are_private_subnets)
+{
+    static const char *const valid[] = {"10.96.0.0/12", "172.16.0.0/12", "192.168.255.0/24",
+                                        "100.127.0.0/16"};
+    static const char *const invalid[] = {"",
+                                          "10.96.0.0",
+                                          "10.96.0.0/11",
+                                          "10.96.0.0/25",
+                                          "10.96.0.1/16",
+                                          "10.97.0.0/12",
+                                          "192.160.0.0/12",
+                                          "172.32.0.0/16",
+                                          "100.128.0.0/16",
+                                          "8.8.0.0/16",
+                                          "fd00::/108",
+                                          "::/0",
+                                          "::ffff:10.96.0.0/16"};
+    char text[MODEL_SERVICE_RANGE_TEXT_BYTES];
+    uint8_t encoded[MODEL_SERVICE_RANGE_ENCODED_BYTES];
+    struct number_range range;
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+        ck_assert_int_eq(model_service_range_parse(valid[i], &range, &ERROR_INIT), 0);
+        model_service_range_encode(range, encoded);
+        ck_assert_str_eq(model_service_range_format(model_service_range_decode(encoded), text),
+                         valid[i]);
+    }
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        ck_assert_msg(model_service_range_parse(invalid[i], &range, &ERROR_INIT) < 0, "%s",
+                      invalid[i]);
+    range = model_service_range_decode((const uint8_t[]){10, 1, 0, 255});
+    ck_assert_str_eq(model_service_range_format(range, text), "10.96.0.0/12");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/values");
@@ -369,6 +406,7 @@ int main(void)
     tcase_add_test(tcase, tolerations_match_as_in_kubernetes);
     tcase_add_test(tcase, host_ports_conflict_on_one_address);
     tcase_add_test(tcase, variables_are_expanded_once);
+    tcase_add_test(tcase, service_ranges_are_private_subnets);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

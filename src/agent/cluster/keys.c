@@ -11,6 +11,7 @@
 #include "cluster_internal.h"
 #include "key_ring_file.h"
 #include "listeners/api_port.h"
+#include "network/service_range.h"
 #include "pods/configs.h"
 #include "purpose_keys.h"
 #include "seal/random.h"
@@ -25,6 +26,7 @@ static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLU
 {
     memcpy(agent->cluster->keys.id, id, SEAL_CLUSTER_ID_BYTES);
     hex_encode(id, SEAL_CLUSTER_ID_BYTES, agent->cluster_id);
+    agent->service_range = service_range_of(id);
 }
 
 /* ---- The key ring */
@@ -219,6 +221,8 @@ static int create_cluster(struct agent *agent, struct error *error)
         .keys = &key, .keys_count = 1, .others = others, .others_count = AGENT_PURPOSES};
     struct buf encoded = BUF_INIT;
     seal_random_cluster(&cluster);
+    if (agent->cluster_id[0] == '\0' && service_range_choose(agent, cluster.id, error) < 0)
+        return -1;
     if (agent->cluster_id[0] == '\0')
         set_cluster_id(agent, cluster.id);
     else

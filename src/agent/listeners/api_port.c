@@ -8,6 +8,7 @@
 #include "api/api.h"
 #include "api_child.h"
 #include "base/assert.h"
+#include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "cluster/purpose_keys.h"
@@ -119,16 +120,16 @@ static uint64_t hash_floating(const struct agent *agent)
 
 static size_t list_addresses(const struct agent *agent, struct address ret_addresses[ADDRESSES_MAX])
 {
-    static const struct address fixed[] = {{.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}},
-                                           {.ip = {[15] = 1}},
-                                           {.ip = {[10] = 0xff, [11] = 0xff, 10, 96, 0, 1}}};
+    static const struct address loopback[] = {
+        {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}, {.ip = {[15] = 1}}};
     uv_interface_address_t *interfaces = NULL;
     int interfaces_count = 0;
     size_t count = 0;
     ret_addresses[count++] = agent->advertise;
-    /* Loopback and the API Service (api/api_service.h). */
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
-        ret_addresses[count++] = fixed[i];
+    ret_addresses[count] = (struct address){.ip = {[10] = 0xff, [11] = 0xff}};
+    store_be(ret_addresses[count++].ip + 12, model_api_service_ip(agent->service_range), 4);
+    for (size_t i = 0; i < sizeof(loopback) / sizeof(loopback[0]); i++)
+        ret_addresses[count++] = loopback[i];
     count = add_floating(agent, ret_addresses, count);
     if (uv_interface_addresses(&interfaces, &interfaces_count) != 0)
         return count;

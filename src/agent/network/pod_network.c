@@ -9,7 +9,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "floating.h"
-#include "model/decode/service.h"
 #include "network_internal.h"
 #include "network_watch.h"
 #include "policies.h"
@@ -33,13 +32,6 @@ void network_name(const char *data_dir, char name[static PODNET_NAME_BYTES_MAX])
                        (unsigned int)hash64(data_dir, strlen(data_dir), 0));
 }
 
-static struct address virtual_network(void)
-{
-    const uint32_t ip = MODEL_SERVICE_NETWORK;
-    return (struct address){
-        .ip = {[10] = 0xff, 0xff, (uint8_t)(ip >> 24), (uint8_t)(ip >> 16), (uint8_t)(ip >> 8)}};
-}
-
 int network_open(struct agent *agent, struct error *error)
 {
     char name[PODNET_NAME_BYTES_MAX];
@@ -50,8 +42,8 @@ int network_open(struct agent *agent, struct error *error)
     config.subnet = agent->network->pod_subnet.network;
     config.prefix_bits = agent->network->pod_subnet.prefix_bits;
     config.encrypts = agent->options->encrypts;
-    config.virtual_network = virtual_network();
-    config.virtual_bits = MODEL_SERVICE_PREFIX_BITS;
+    config.virtual_network = subnet_of_range(agent->service_range).network;
+    config.virtual_bits = model_service_range_bits(agent->service_range);
     if (podnet_open(&config, &agent->podnet, error) < 0)
         return -1;
     /* Pods must not reach the gossip port. */

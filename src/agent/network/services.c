@@ -14,6 +14,7 @@
 #include "dns/message.h"
 #include "floating.h"
 #include "listeners/connections.h"
+#include "model/decode/address_pool.h"
 #include "network_internal.h"
 #include "policies.h"
 #include "problems.h"
@@ -28,6 +29,14 @@
  * close it. */
 #define RETRY_SOON_MS 250
 
+/* The addresses of nodes in the Service range. The API gives no Service the address of a node, but
+ * a node can get the address of a Service. */
+struct spared {
+    struct number_range range;
+    uint32_t *ips;
+    size_t count, capacity;
+};
+
 /* `owners` points only into `arena`. The worker has exclusive use of both while `working`. */
 struct service_feed {
     struct agent *agent;
@@ -40,9 +49,11 @@ struct service_feed {
     uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
-    uint32_t dns_ip;    /* The backend of "kube-dns" in the last batch. */
-    bool has_api;       /* The last batch had the API Service, which a stored one can hide. */
-    bool was_installed; /* A batch has reached the kernel. */
+    struct spared spared;
+    uint64_t spared_hash; /* Hash of `spared` in the last batch. */
+    uint32_t dns_ip;      /* The backend of "kube-dns" in the last batch. */
+    bool has_api;         /* The last batch had the API Service, which a stored one can hide. */
+    bool was_installed;   /* A batch has reached the kernel. */
     /* Inputs and results of the worker: */
     struct arena arena;
     struct podnet_owner *owners;
@@ -277,7 +288,9 @@ static uint32_t find_dns_backend(const struct service_feed *feed, const struct s
 {
     struct address gateway;
     podnet_gateway(feed->agent->podnet, &gateway);
-    return services_at(services, MODEL_DNS_SERVICE_IP) == NULL ? load_be32(gateway.ip + 12) : 0;
+    return services_at(services, model_dns_service_ip(services_range(services))) == NULL
+               ? load_be32(gateway.ip + 12)
+               : 0;
 }
 
 /* Adds the frontends only if they changed, because that makes the worker scan all UDP flows. */
@@ -291,9 +304,69 @@ static void put_dns_frontends(struct service_feed *feed, const struct services *
     struct podnet_owner *owner = add_owner(feed, "", "dns", sizeof(protocols));
     for (size_t i = 0; i < sizeof(protocols) && ip != 0; i++) {
         struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
-        *frontend = (struct podnet_frontend){
-            .ip = MODEL_DNS_SERVICE_IP, .protocol = protocols[i], .port = DNS_PORT};
+        *frontend = (struct podnet_frontend){.ip = model_dns_service_ip(services_range(services)),
+                                             .protocol = protocols[i],
+                                             .port = DNS_PORT};
         put_single_backend(feed, ip, DNS_PORT, frontend);
+    }
+}
+
+/* ---- Nodes in the Service range */
+
+static bool add_spared(void *context, const struct core_member *member)
+{
+    struct spared *spared = context;
+    const uint32_t ip = load_be32(member->record->address.ip + 12);
+    if (member->status != CORE_MEMBER_LEFT && model_service_range_contains(spared->range, ip)) {
+        MEM_GROW(spared->ips, spared->count, spared->capacity);
+        spared->ips[spared->count++] = ip;
+    }
+    return true;
+}
+
+/* Lists the addresses, and forces a full update if they have changed. */
+static void find_spared(struct service_feed *feed)
+{
+    struct spared *spared = &feed->spared;
+    uint64_t hash = 0;
+    spared->range = feed->agent->service_range;
+    spared->count = 0;
+    core_each_member(feed->agent->core, add_spared, spared);
+    for (size_t i = 0; i < spared->count; i++)
+        hash += hash64_pair(spared->ips[i], 0);
+    if (hash != feed->spared_hash)
+        feed->revision = 0;
+    feed->spared_hash = hash;
+}
+
+static bool is_spared(const struct service_feed *feed, uint32_t ip)
+{
+    if (!model_service_range_contains(feed->spared.range, ip))
+        return false;
+    for (size_t i = 0; i < feed->spared.count; i++)
+        if (feed->spared.ips[i] == ip)
+            return true;
+    return false;
+}
+
+/* Removes the frontends that would take traffic from a node. */
+static void spare_nodes(struct service_feed *feed)
+{
+    char text[MODEL_IPV4_TEXT_BYTES];
+    for (size_t i = 0; i < feed->owners_count; i++) {
+        struct podnet_owner *owner = &feed->owners[i];
+        size_t kept = 0;
+        uint32_t taken = 0;
+        for (size_t j = 0; j < owner->frontends_count; j++)
+            if (is_spared(feed, owner->frontends[j].ip))
+                taken = owner->frontends[j].ip;
+            else
+                owner->frontends[kept++] = owner->frontends[j];
+        owner->frontends_count = kept;
+        if (taken != 0)
+            agent_log("Service %s: cluster IP %s is the address of a node and is not forwarded; "
+                      "delete the Service and create it again",
+                      feed->names[i], model_ipv4_format(taken, text));
     }
 }
 
@@ -387,6 +460,7 @@ static void on_timer(uv_timer_t *timer)
     floating_changed(feed->agent);
     arena_clear(&feed->arena);
     feed->owners_count = 0;
+    find_spared(feed);
     const uint64_t node_hash = put_node_frontends(feed, services);
     /* A pod that uses its own node reads its own writes, and its connections do not hang when
      * another node fails. */
@@ -406,6 +480,7 @@ static void on_timer(uv_timer_t *timer)
     if (feed->has_api)
         (void)visit(feed, api);
     put_dns_frontends(feed, services);
+    spare_nodes(feed);
     feed->revision = services_revision(services);
     feed->api_revision = api->revision;
     feed->node_hash = node_hash;
@@ -490,6 +565,7 @@ static void hand_over_api(struct service_feed *feed)
     const struct service *api = api_service_preferring(core, API_SERVICE_OTHER_NODES, &feed->arena);
     feed->owners_count = 0;
     (void)visit(feed, api);
+    spare_nodes(feed);
     if (podnet_set_frontends(feed->agent->podnet, feed->owners, feed->owners_count, &error) < 0)
         agent_log("pods cannot reach the API until the agent starts again: %s", error.message);
 }
@@ -504,6 +580,7 @@ void services_release(struct agent *agent)
     arena_fini(&feed->arena);
     mem_free(feed->owners);
     mem_free(feed->names);
+    mem_free(feed->spared.ips);
     mem_free(feed);
     agent->network->services = NULL;
 }

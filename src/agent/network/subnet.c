@@ -7,19 +7,24 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/integer.h"
-#include "model/decode/service.h"
+#include "cluster/seeds.h"
 #include "network/podnet.h"
 #include "os/file.h"
 #include "subnet.h"
 
-/* 10.128.0.0/9 contains 32,768 /24 subnets. */
-#define POD_NETWORKS_FIRST 128u
-#define SUBNETS_COUNT      32768u
-#define PREFIX_BITS        24
-/* Candidates to try before accepting a subnet that conflicts with a host route. */
-#define ATTEMPTS_MAX 256u
+#define PREFIX_BITS 24
+/* Candidates to try in each range before accepting a subnet that conflicts with a host route. */
+#define ATTEMPTS_MAX 128u
+
+static const struct {
+    uint32_t network, subnets_count;
+} pod_ranges[] = {
+    {0x0a800000, 32768}, /* 10.128.0.0/9 */
+    {0xac180000, 1024},  /* 172.24.0.0/14, for hosts that route all of the first range. */
+};
 
 struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5])
 {
@@ -51,6 +56,14 @@ bool subnet_overlaps(const struct subnet *a, const struct subnet *b)
     return number_of(a) >> (32 - common_bits) == number_of(b) >> (32 - common_bits);
 }
 
+struct subnet subnet_of_range(struct number_range range)
+{
+    struct subnet subnet = {.network.ip = {[10] = 0xff, [11] = 0xff},
+                            .prefix_bits = model_service_range_bits(range)};
+    store_be(subnet.network.ip + 12, range.first, 4);
+    return subnet;
+}
+
 struct search {
     const struct subnet *candidate;
     bool taken;
@@ -59,32 +72,42 @@ struct search {
 static bool visit(void *context, const struct core_member *member)
 {
     struct search *search = context;
-    struct subnet subnet;
+    struct subnet pods, node = {.prefix_bits = 32};
+    memcpy(node.network.ip, member->record->address.ip, sizeof(node.network.ip));
     search->taken = !member->self && member->status != CORE_MEMBER_LEFT &&
-                    subnet_decode(member->record->pod_subnet, &subnet) &&
-                    subnet_overlaps(&subnet, search->candidate);
+                    (subnet_overlaps(&node, search->candidate) ||
+                     (subnet_decode(member->record->pod_subnet, &pods) &&
+                      subnet_overlaps(&pods, search->candidate)));
     return !search->taken;
+}
+
+static bool is_subnet_free(const struct agent *agent, const struct subnet *subnet)
+{
+    const struct subnet services = subnet_of_range(agent->service_range);
+    struct search search = {.candidate = subnet};
+    size_t seeds_count = 0;
+    const struct address *seeds = seeds_list(agent, &seeds_count);
+    if (agent->core != NULL)
+        core_each_member(agent->core, visit, &search);
+    for (size_t i = 0; i < seeds_count; i++)
+        search.taken |= subnet_overlaps(subnet, &(struct subnet){seeds[i], 32});
+    return !search.taken && !subnet_overlaps(subnet, &services) &&
+           !podnet_is_routed(&subnet->network, subnet->prefix_bits);
 }
 
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
 {
-    for (uint32_t attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        uint32_t number = (uint32_t)(hash64_pair(agent->identity.id, attempt) % SUBNETS_COUNT);
-        struct subnet subnet = {.prefix_bits = PREFIX_BITS,
-                                .network.ip = {[10] = 0xff,
-                                               0xff,
-                                               10,
-                                               (uint8_t)(POD_NETWORKS_FIRST + (number >> 8)),
-                                               (uint8_t)number}};
-        struct search search = {.candidate = &subnet};
-        if (agent->core != NULL)
-            core_each_member(agent->core, visit, &search);
-        if (attempt == 0)
+    for (size_t i = 0; i < ATTEMPTS_MAX * sizeof(pod_ranges) / sizeof(pod_ranges[0]); i++) {
+        const size_t range = i / ATTEMPTS_MAX;
+        const uint32_t number =
+            (uint32_t)(hash64_pair(agent->identity.id, i) % pod_ranges[range].subnets_count);
+        const struct subnet subnet = subnet_of_range(ranges_of_subnet(
+            pod_ranges[range].network + (number << (32 - PREFIX_BITS)), PREFIX_BITS));
+        const bool is_free = is_subnet_free(agent, &subnet);
+        if (i == 0 || is_free)
             *ret_subnet = subnet;
-        if (search.taken || podnet_is_routed(&subnet.network, subnet.prefix_bits))
-            continue;
-        *ret_subnet = subnet;
-        return;
+        if (is_free)
+            return;
     }
 }
 
@@ -100,20 +123,29 @@ static int parse_given(const struct agent *agent, struct subnet *ret_subnet, str
 
 int subnet_check_given(const struct agent *agent, struct error *error)
 {
-    _Static_assert(MODEL_SERVICE_PREFIX_BITS <= PODNET_PREFIX_BITS_MIN, "no pod subnet is wider");
-    const unsigned host_bits = 32 - MODEL_SERVICE_PREFIX_BITS;
     struct subnet subnet;
     struct error conflict = ERROR_INIT;
     if (agent->options->pod_cidr == NULL)
         return 0;
     if (parse_given(agent, &subnet, error) < 0)
         return -1;
-    if (number_of(&subnet) >> host_bits == MODEL_SERVICE_NETWORK >> host_bits)
-        return error_set(error, ERROR_INVALID,
-                         "--pod-cidr: %s is in the Service range 10.96.0.0/12; " ADVICE,
-                         agent->options->pod_cidr);
     if (podnet_check_subnet(&subnet.network, subnet.prefix_bits, &conflict) < 0)
         return error_set(error, ERROR_INVALID, "--pod-cidr: %s; " ADVICE, conflict.message);
+    return 0;
+}
+
+int subnet_check_range(const struct agent *agent, struct number_range range, struct error *error)
+{
+    char text[MODEL_SERVICE_RANGE_TEXT_BYTES];
+    const struct subnet services = subnet_of_range(range);
+    struct subnet subnet;
+    if (agent->options->pod_cidr == NULL)
+        return 0;
+    if (parse_given(agent, &subnet, error) < 0)
+        return -1;
+    if (subnet_overlaps(&subnet, &services))
+        return error_set(error, ERROR_INVALID, "--pod-cidr: %s is in the Service range %s; " ADVICE,
+                         agent->options->pod_cidr, model_service_range_format(range, text));
     return 0;
 }
 

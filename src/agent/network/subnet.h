@@ -7,6 +7,7 @@
 
 #include "base/address.h"
 #include "base/buf.h"
+#include "base/ranges.h"
 
 struct agent;
 
@@ -15,11 +16,13 @@ struct subnet {
     uint8_t prefix_bits;    /* 0 if there is no subnet. */
 };
 
-/* Fails if --pod-cidr is malformed, or overlaps the Service range or a network of the host. */
+/* Fails if --pod-cidr is malformed or overlaps a network of the host. */
 int subnet_check_given(const struct agent *agent, struct error *error);
+/* Fails if --pod-cidr overlaps the Service range. */
+int subnet_check_range(const struct agent *agent, struct number_range range, struct error *error);
 /* Gets the subnet from --pod-cidr or from disk, or chooses a new one. */
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error);
-/* Chooses a subnet that no other node uses. */
+/* Chooses a subnet that contains no node, and that neither the host nor the cluster uses. */
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet);
 /* Saves the subnet for the next start. */
 void subnet_save(const struct agent *agent, const struct subnet *subnet);
@@ -28,6 +31,8 @@ void subnet_save(const struct agent *agent, const struct subnet *subnet);
  * subnet. */
 struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5]);
 bool subnet_decode(struct bytes record, struct subnet *ret_subnet);
+/* `range` must be a whole subnet. */
+struct subnet subnet_of_range(struct number_range range);
 bool subnet_overlaps(const struct subnet *a, const struct subnet *b);
 
 #endif

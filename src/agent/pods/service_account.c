@@ -9,6 +9,7 @@
 #include "base/base64.h"
 #include "cluster/purpose_keys.h"
 #include "listeners/api_port.h"
+#include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
@@ -125,11 +126,12 @@ static void add_mount(struct podspec *podspec, struct model_container *container
 }
 
 /* Prepends the API address variables, so that the container's own variables take precedence. */
-static void add_variables(struct podspec *podspec, struct model_container *container)
+static void add_variables(struct podspec *podspec, const char *api_ip,
+                          struct model_container *container)
 {
-    static const struct {
+    const struct {
         const char *name, *value;
-    } variables[] = {{"KUBERNETES_SERVICE_HOST", MODEL_API_SERVICE_IP_TEXT},
+    } variables[] = {{"KUBERNETES_SERVICE_HOST", api_ip},
                      {"KUBERNETES_SERVICE_PORT", "443"},
                      {"KUBERNETES_SERVICE_PORT_HTTPS", "443"}};
     const size_t count = sizeof(variables) / sizeof(variables[0]);
@@ -144,14 +146,14 @@ static void add_variables(struct podspec *podspec, struct model_container *conta
     container->env_count += count;
 }
 
-static const struct model_container *add_api_access(struct podspec *podspec,
+static const struct model_container *add_api_access(struct podspec *podspec, const char *api_ip,
                                                     const struct model_container *containers,
                                                     size_t count, bool mounted)
 {
     struct model_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
     for (size_t i = 0; i < count; i++) {
         changed[i] = containers[i];
-        add_variables(podspec, &changed[i]);
+        add_variables(podspec, api_ip, &changed[i]);
         if (mounted && is_path_free(&changed[i]))
             add_mount(podspec, &changed[i]);
     }
@@ -163,12 +165,16 @@ void service_account_add(const struct agent *agent, struct podspec *podspec)
     struct model_pod *spec = &podspec->spec;
     if (agent->options->api_port == 0)
         return;
+    char text[MODEL_IPV4_TEXT_BYTES];
+    const char *api_ip = podspec_strdup(
+        podspec, model_ipv4_format(model_api_service_ip(agent->service_range), text));
     bool mounted = wants_token(agent, spec);
     if (mounted)
         add_volume(podspec);
-    spec->init_containers =
-        add_api_access(podspec, spec->init_containers, spec->init_containers_count, mounted);
-    spec->containers = add_api_access(podspec, spec->containers, spec->containers_count, mounted);
+    spec->init_containers = add_api_access(podspec, api_ip, spec->init_containers,
+                                           spec->init_containers_count, mounted);
+    spec->containers =
+        add_api_access(podspec, api_ip, spec->containers, spec->containers_count, mounted);
 }
 
 /* ---- File contents */

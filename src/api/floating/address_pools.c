@@ -104,11 +104,35 @@ static bool tally_pool(void *context, const struct core_object *object)
     return true;
 }
 
+static bool overlaps_service_range(struct bytes body, struct number_range range)
+{
+    struct model_address_pool pool;
+    struct error ignored = ERROR_INIT;
+    if (model_address_pool_decode(body, &pool, &ignored) < 0)
+        return false;
+    bool found = model_service_range_contains(range, pool.ingress_ip) ||
+                 model_service_range_contains(range, pool.api_ip);
+    for (size_t i = 0; i < pool.addresses.count; i++)
+        found |= pool.addresses.ranges[i].first <= range.last &&
+                 range.first <= pool.addresses.ranges[i].last;
+    model_address_pool_fini(&pool);
+    return found;
+}
+
 bool addresspool_admit(struct api_connection *connection, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct tally tally = {.key = model_key_format(&object->key, key)};
-    size_t count = size_of((struct bytes){(const uint8_t *)object->canonical, object->size_bytes});
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct number_range range = core_service_range(connection->api->host.core);
+    size_t count = size_of(body);
+    if (overlaps_service_range(body, range)) {
+        char text[MODEL_SERVICE_RANGE_TEXT_BYTES];
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "spec: the addresses must be outside the Service range %s",
+                        model_service_range_format(range, text));
+        return false;
+    }
     core_each_object(connection->api->host.core,
                      model_key_prefix(&model_kind_addresspool, NULL, prefix), tally_pool, &tally);
     if (count <= tally.stored_count || count + tally.others_count <= MODEL_POOL_ADDRESSES_MAX)

@@ -6,6 +6,7 @@
 #include "base/integer.h"
 #include "implicit.h"
 #include "kinds.h"
+#include "model/decode/address_pool.h"
 
 /* Maximum number of nodes used as endpoints. */
 #define ENDPOINTS_MAX 16
@@ -58,12 +59,14 @@ const struct service *api_service_preferring(const struct core *core, enum api_s
                                                    .port = API_SERVICE_PORT,
                                                    .target_name = "",
                                                    .app_protocol = ""};
-    static const struct model_service spec = {.namespace_name = MODEL_API_SERVICE_NAMESPACE,
-                                              .name = MODEL_API_SERVICE_NAME,
-                                              .cluster_ip = MODEL_API_SERVICE_IP,
-                                              .external_name = "",
-                                              .ports = &port,
-                                              .ports_count = 1};
+    const uint32_t ip = model_api_service_ip(core_service_range(core));
+    struct model_service *spec = arena_alloc(arena, 1, sizeof(*spec));
+    *spec = (struct model_service){.namespace_name = MODEL_API_SERVICE_NAMESPACE,
+                                   .name = MODEL_API_SERVICE_NAME,
+                                   .cluster_ip = ip,
+                                   .external_name = "",
+                                   .ports = &port,
+                                   .ports_count = 1};
     static const uint16_t none = 0;
     struct collector collector = {
         .arena = arena,
@@ -75,10 +78,10 @@ const struct service *api_service_preferring(const struct core *core, enum api_s
         collector.nodes = API_SERVICE_ALL_NODES;
         core_each_member(core, visit, &collector);
     }
-    *service = (struct service){.spec = &spec,
-                                .namespace_name = spec.namespace_name,
-                                .name = spec.name,
-                                .cluster_ip = MODEL_API_SERVICE_IP,
+    *service = (struct service){.spec = spec,
+                                .namespace_name = spec->namespace_name,
+                                .name = spec->name,
+                                .cluster_ip = ip,
                                 .node_ports = &none,
                                 .balancer_ports = &none,
                                 .endpoints = collector.endpoints,
@@ -98,8 +101,10 @@ const struct service *api_service_build(const struct core *core, struct arena *a
 #define DNS_PORT 53
 
 /* Takes the references to `labels` and `ports`. */
-static void fill_service(json_t *object, json_t *labels, const char *ip, json_t *ports)
+static void fill_service(json_t *object, json_t *labels, uint32_t cluster_ip, json_t *ports)
 {
+    char ip[MODEL_IPV4_TEXT_BYTES];
+    (void)model_ipv4_format(cluster_ip, ip);
     (void)json_object_set_new(json_object_get(object, "metadata"), "labels", labels);
     (void)json_object_set_new(
         object, "spec",
@@ -120,18 +125,17 @@ static void fill(struct api *api, json_t *object)
     arena_fini(&arena);
     fill_service(object,
                  json_pack("{s:s, s:s}", "component", "apiserver", "provider", "kubernetes"),
-                 MODEL_API_SERVICE_IP_TEXT, ports);
+                 model_api_service_ip(core_service_range(api->host.core)), ports);
 }
 
 static void fill_dns(struct api *api, json_t *object)
 {
-    (void)api;
     json_t *ports =
         json_pack("[{s:s, s:s, s:i, s:i}, {s:s, s:s, s:i, s:i}]", "name", "dns", "protocol", "UDP",
                   "port", DNS_PORT, "targetPort", DNS_PORT, "name", "dns-tcp", "protocol", "TCP",
                   "port", DNS_PORT, "targetPort", DNS_PORT);
-    fill_service(object, json_pack("{s:s}", "k8s-app", "kube-dns"), MODEL_DNS_SERVICE_IP_TEXT,
-                 ports);
+    fill_service(object, json_pack("{s:s}", "k8s-app", "kube-dns"),
+                 model_dns_service_ip(core_service_range(api->host.core)), ports);
 }
 
 /* services.c rejects the writes that would store a Service under this name. */

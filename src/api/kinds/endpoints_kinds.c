@@ -8,8 +8,10 @@
 #include "aggregation/aggregation.h"
 #include "api/api_service.h"
 #include "base/hash.h"
+#include "base/json_text.h"
 #include "endpoints.h"
 #include "kinds.h"
+#include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 
 static const struct services *table_of(struct api *api)
@@ -229,10 +231,35 @@ json_t *endpointslices_find(struct api *api, const char *namespace_name, const c
 
 /* ---- Writes */
 
+/* Warns about the first address in the Service range, which the Service table skips. `groups` is
+ * the `subsets` of an Endpoints object or the `endpoints` of a slice. */
+static void check_endpoint_ips(struct api_connection *connection, const json_t *groups)
+{
+    char warning[128];
+    const struct number_range range = core_service_range(connection->api->host.core);
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *addresses = json_object_get(json_array_get(groups, i), "addresses");
+        for (size_t j = 0; j < json_array_size(addresses); j++) {
+            const json_t *address = json_array_get(addresses, j);
+            const char *text =
+                json_is_string(address) ? json_text(address) : field_text(address, "ip");
+            if (!model_service_range_contains(range, model_ipv4_parse(text)))
+                continue;
+            (void)snprintf(warning, sizeof(warning),
+                           "'%s' is in the Service range and gets no traffic; use the address of "
+                           "one of the Service's endpoints",
+                           text);
+            respond_warning(connection, warning);
+            return;
+        }
+    }
+}
+
 bool endpoints_choose(struct api_connection *connection, const struct resource_path *path,
                       json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
+    check_endpoint_ips(connection, json_object_get(json, "subsets"));
     if (!is_generated(connection->api, path->namespace_name, name))
         return true;
     if (model_service_is_api(path->namespace_name, name))
@@ -250,6 +277,7 @@ bool endpointslices_choose(struct api_connection *connection, const struct resou
                            json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
+    check_endpoint_ips(connection, json_object_get(json, "endpoints"));
     json_t *written =
         find_written(connection->api, &model_kind_endpointslice, path->namespace_name, name);
     json_t *generated =

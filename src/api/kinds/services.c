@@ -159,6 +159,7 @@ json_t *service_status(struct api *api, const struct core_object *object)
 /* ---- Writing */
 
 struct writing {
+    const struct core *core;
     const struct services *services;
     const struct service *current; /* NULL if not in the table, as in safe mode. */
     const char *namespace_name, *name;
@@ -266,6 +267,42 @@ static const char *wanted_address(const json_t *spec)
     return single[0] == '\0' && first != NULL ? first : single;
 }
 
+struct node_search {
+    uint32_t ip;
+    bool found;
+};
+
+static bool compare_node_address(void *context, const struct core_member *member)
+{
+    struct node_search *search = context;
+    search->found = member->status != CORE_MEMBER_LEFT &&
+                    load_be32(member->record->address.ip + 12) == search->ip;
+    return !search->found;
+}
+
+static bool is_node_address(const struct writing *writing, uint32_t ip)
+{
+    struct node_search search = {.ip = ip};
+    core_each_member(writing->core, compare_node_address, &search);
+    return search.found;
+}
+
+/* Returns a free cluster IP that no node has, or 0. Each attempt starts at another place. */
+static uint32_t choose_address(const struct writing *writing)
+{
+    enum { ATTEMPTS_MAX = 16 };
+    char name[MODEL_NAME_CHARS_MAX + 16];
+    uint32_t ip =
+        services_choose_address(writing->services, writing->namespace_name, writing->name);
+    for (int i = 0; i < ATTEMPTS_MAX && ip != 0; i++) {
+        if (!is_node_address(writing, ip))
+            return ip;
+        (void)snprintf(name, sizeof(name), "%d/%s", i, writing->name);
+        ip = services_choose_address(writing->services, writing->namespace_name, name);
+    }
+    return 0;
+}
+
 static void complete_address(const struct writing *writing, bool external, bool all_ports)
 {
     const char *given = wanted_address(writing->spec);
@@ -283,7 +320,7 @@ static void complete_address(const struct writing *writing, bool external, bool 
     (void)json_object_del(writing->spec, "clusterIPs");
     uint32_t ip = 0;
     if (!external && stored == NULL)
-        ip = services_choose_address(writing->services, writing->namespace_name, writing->name);
+        ip = choose_address(writing);
     if (!external && stored != NULL)
         (void)json_object_set(writing->spec, "clusterIP", stored);
     else if (ip != 0)
@@ -321,11 +358,30 @@ static bool reject(struct api_connection *connection, const char *field, const c
     return false;
 }
 
+static bool reject_address(struct api_connection *connection, const char *value,
+                           const char *problem, const char *detail)
+{
+    json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
+                               problem, "field", "spec.clusterIPs");
+    respond_failure(connection, 422, "Invalid", causes,
+                    "spec.clusterIP: %s %s%s; omit it to allocate a free one", value, problem,
+                    detail);
+    return false;
+}
+
 static bool check_address(struct api_connection *connection, const struct writing *writing)
 {
     const char *text = wanted_address(writing->spec);
     struct address address;
     struct error ignored = ERROR_INIT;
+    char range_text[MODEL_SERVICE_RANGE_TEXT_BYTES + 1] = " ";
+    const struct number_range range = services_range(writing->services);
+    (void)model_service_range_format(range, range_text + 1);
+    if (text[0] == '\0' && strcmp(field_text(writing->spec, "type"), "ExternalName") != 0) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "the Service range%s has no free address; delete a Service", range_text);
+        return false;
+    }
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
         return true; /* Leave a missing or invalid address to validation. */
     /* The Service may keep its stored address, even if another Service now uses it. */
@@ -333,10 +389,15 @@ static bool check_address(struct api_connection *connection, const struct writin
         return true;
     const uint8_t *bytes = address.ip + 12;
     uint32_t ip = load_be32(bytes);
-    if (ip == MODEL_API_SERVICE_IP)
+    if (!model_service_range_contains(range, ip))
+        return !model_service_range_may_contain(ip) || /* Validation rejects it. */
+               reject_address(connection, text, "is not in the Service range", range_text);
+    if (is_node_address(writing, ip))
+        return reject_address(connection, text, "is the address of a node", "");
+    if (ip == model_api_service_ip(range))
         return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
                       MODEL_API_SERVICE_NAME);
-    if (ip == MODEL_DNS_SERVICE_IP)
+    if (ip == model_dns_service_ip(range))
         return reject(connection, "spec.clusterIP", text, MODEL_DNS_SERVICE_NAMESPACE,
                       MODEL_DNS_SERVICE_NAME);
     const struct service *other = services_at(writing->services, ip);
@@ -462,7 +523,8 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
                     json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
-    struct writing writing = {.services = table_of(connection->api),
+    struct writing writing = {.core = connection->api->host.core,
+                              .services = table_of(connection->api),
                               .namespace_name = path->namespace_name,
                               .name = name,
                               .spec = json_object_get(json, "spec")};

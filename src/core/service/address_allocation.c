@@ -2,18 +2,15 @@
  * taken. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 
-/* Number of low addresses reserved for manual use, such as 10.96.0.1 and 10.96.0.10. The last
- * address is also skipped, because it looks like a broadcast address. */
-#define ADDRESSES_KEPT  256u
-#define ADDRESSES_COUNT ((UINT32_C(1) << (32 - MODEL_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
-#define PORTS_COUNT     (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1u)
-
-_Static_assert(MODEL_API_SERVICE_IP < MODEL_SERVICE_NETWORK + ADDRESSES_KEPT,
-               "the API's address is never chosen");
+/* The lowest sixteenth of the range, up to this many addresses, is reserved for manual use and the
+ * built-in Services (KEP-3070). */
+#define ADDRESSES_KEPT_MAX 256u
+#define PORTS_COUNT        (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1u)
 
 static uint64_t hash_of(const char *namespace_name, const char *name)
 {
@@ -58,7 +55,11 @@ static uint32_t finish(struct search *search)
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name)
 {
-    struct search search = begin(MODEL_SERVICE_NETWORK + ADDRESSES_KEPT, ADDRESSES_COUNT,
+    const uint32_t size = services->range.last - services->range.first + 1;
+    const uint32_t kept = size / 16 < ADDRESSES_KEPT_MAX ? size / 16 : ADDRESSES_KEPT_MAX;
+    ASSERT(services->range.first + kept > model_dns_service_ip(services->range));
+    /* The last address is skipped, because it looks like a broadcast address. */
+    struct search search = begin(services->range.first + kept, size - kept - 1,
                                  hash_of(namespace_name, name), 2 * services->entries_count);
     for (size_t i = 0; i < services->entries_count; i++) {
         mark(&search, services->entries[i]->value.cluster_ip);

@@ -116,11 +116,14 @@ static void grant(const struct request *request, uint32_t value)
 }
 
 /* Returns true if the requested address or port belongs to the API's Service or an older Service.
- * `requests` is sorted by value, then oldest first. */
-static bool is_taken(const struct request *requests, size_t index)
+ * An address outside the range, as in a backup of another cluster, counts as taken. `requests` is
+ * sorted by value, then oldest first. */
+static bool is_taken(const struct services *services, const struct request *requests, size_t index)
 {
     const struct request *request = &requests[index];
-    return (request->kind == REQUEST_ADDRESS && request->value == MODEL_API_SERVICE_IP) ||
+    return (request->kind == REQUEST_ADDRESS &&
+            (request->value == model_api_service_ip(services->range) ||
+             !model_service_range_contains(services->range, request->value))) ||
            (index > 0 && is_same(&requests[index - 1], request));
 }
 
@@ -147,7 +150,7 @@ static bool is_reserved(const struct services *services, const struct request *r
 static void grant_all(const struct services *services, const struct request *requests, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool taken = is_taken(requests, i) || is_reserved(services, &requests[i]);
+        bool taken = is_taken(services, requests, i) || is_reserved(services, &requests[i]);
         *requests[i].taken |= taken;
         if (!taken)
             grant(&requests[i], requests[i].value);
@@ -155,7 +158,7 @@ static void grant_all(const struct services *services, const struct request *req
     for (size_t i = 0; i < count; i++) {
         const struct request *request = &requests[i];
         const char *namespace_name = request->entry->namespace_name, *name = request->entry->name;
-        if (!is_taken(requests, i) || !request->replaced)
+        if (!is_taken(services, requests, i) || !request->replaced)
             continue;
         grant(request, request->kind == REQUEST_ADDRESS
                            ? services_choose_address(services, namespace_name, name)

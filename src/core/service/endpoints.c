@@ -20,6 +20,7 @@
 #define BUCKETS_MAX          1024
 
 struct gathering {
+    struct number_range range; /* The Service range. */
     const struct entry *entry;
     const struct workload *workload;
     struct arena *arena;
@@ -162,6 +163,9 @@ static void add_group(struct gathering *gathering, const struct model_endpoint_g
     const uint16_t *ports = manual_ports(gathering, group);
     for (size_t i = 0; i < group->endpoints_count; i++) {
         const struct model_endpoint *manual = &group->endpoints[i];
+        /* A cluster IP would need NAT twice. */
+        if (model_service_range_contains(gathering->range, manual->ip))
+            continue;
         MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
         struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
         *endpoint = (struct service_endpoint){.ip = manual->ip,
@@ -303,7 +307,7 @@ void services_read_endpoints(struct services *services, const struct services_so
                              struct entry *entry, size_t allowance)
 {
     struct arena arena;
-    struct gathering gathering = {.entry = entry, .arena = &arena};
+    struct gathering gathering = {.range = services->range, .entry = entry, .arena = &arena};
     /* No arena limit is needed; the namespace budget bounds the size. */
     arena_init(&arena, SIZE_MAX);
     if (allowance > 0)

@@ -122,6 +122,7 @@ struct services {
     struct ingress_table ingresses;
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
+    struct number_range range;
     wall_ms_t ingress_wall_ms; /* Creation time of the oldest served Ingress; 0 if there is none. */
 };
 

@@ -5,11 +5,17 @@
 #include "base/memory.h"
 #include "services_internal.h"
 
-struct services *services_new(void)
+struct services *services_new(struct number_range range)
 {
     struct services *services = MEM_NEW(struct services);
     services->all = services->ingresses_stale = services->pools_stale = true;
+    services->range = range;
     return services;
+}
+
+struct number_range services_range(const struct services *services)
+{
+    return services->range;
 }
 
 static void free_entry(struct entry *entry)

@@ -176,10 +176,9 @@ static bool choose_endpoint(const struct service *service, struct address *to)
     return false;
 }
 
-static bool is_virtual(const struct address *address)
+static bool is_virtual(const struct services *services, const struct address *address)
 {
-    return is_in(ip_of(address),
-                 (struct model_subnet){MODEL_SERVICE_NETWORK, MODEL_SERVICE_PREFIX_BITS});
+    return model_service_range_contains(services->range, ip_of(address));
 }
 
 /* Returns the Service that the kernel would forward the connection to, or NULL. */
@@ -187,7 +186,7 @@ static const struct service *service_behind(const struct services *services,
                                             const struct tenant_request *request,
                                             const struct address *to)
 {
-    if (is_virtual(to))
+    if (is_virtual(services, to))
         return services_at(services, ip_of(to));
     const struct floating_address *floating = services_floating_at(services, ip_of(to));
     if (floating != NULL && floating->service != NULL)
@@ -208,7 +207,7 @@ const char *services_route_request(const struct services *services, const struct
     const struct service *service = service_behind(services, request, to);
     if (service != NULL && !choose_endpoint(service, to))
         return "the Service has no ready endpoint for this port";
-    if (is_virtual(to) || service_behind(services, request, to) != NULL)
+    if (is_virtual(services, to) || service_behind(services, request, to) != NULL)
         return service != NULL ? "the Service forwards to another Service"
                                : "no Service has this address";
     if (!address_is_allowed(to, ADDRESS_SCOPES_TENANT))

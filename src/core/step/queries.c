@@ -307,6 +307,11 @@ bool core_refresh_services(struct core *core, size_t steps_max)
     return done;
 }
 
+struct number_range core_service_range(const struct core *core)
+{
+    return services_range(core->services);
+}
+
 const struct services *core_services(struct core *core)
 {
     (void)core_refresh_services(core, SIZE_MAX);

@@ -72,7 +72,8 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->store = new_store(config);
     core->control = new_control(config);
     core->registers = strong_new(config);
-    core->services = services_new();
+    core->services = services_new(config->service_range.last != 0 ? config->service_range
+                                                                  : MODEL_SERVICE_RANGE_DEFAULT);
     core->commits = commits_new(config, now);
     member_output_init(&core->member_output);
     resources_note_devices(core, &config->self.capacity);

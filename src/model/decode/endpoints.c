@@ -15,10 +15,6 @@ const char *model_endpoint_problem(const struct address *address)
 {
     if (!address_is_ipv4(address))
         return "must be an IPv4 address; Services do not support IPv6";
-    /* A cluster IP would need NAT twice. */
-    if (load_be32(address->ip + 12) >> (32 - MODEL_SERVICE_PREFIX_BITS) ==
-        MODEL_SERVICE_NETWORK >> (32 - MODEL_SERVICE_PREFIX_BITS))
-        return "is a cluster IP; use the address of one of the Service's endpoints";
     return NULL;
 }
 

@@ -102,16 +102,28 @@ static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, ui
 
 /* ---- Checks before choosing a subnet */
 
-bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
+static bool has_route_to(const struct address *subnet, uint8_t prefix_bits, bool counts_own)
 {
     ASSERT(prefix_bits > 0);
     struct nl_cache *cache = read_routes();
     struct host_route route;
     bool found = false;
     for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
-        found = decode(at, &route) && overlaps(&route, podnet_ip_of(subnet), prefix_bits);
+        found = (counts_own ||
+                 rtnl_route_get_protocol((struct rtnl_route *)at) != PODNET_ROUTE_ORIGIN) &&
+                decode(at, &route) && overlaps(&route, podnet_ip_of(subnet), prefix_bits);
     nl_cache_free(cache);
     return found;
+}
+
+bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
+{
+    return has_route_to(subnet, prefix_bits, true);
+}
+
+bool podnet_is_host_network(const struct address *subnet, uint8_t prefix_bits)
+{
+    return has_route_to(subnet, prefix_bits, false);
 }
 
 int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error)

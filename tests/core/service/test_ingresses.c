@@ -16,7 +16,7 @@ static uint64_t clock_ms;
 static void setup(void)
 {
     store = make_store(1);
-    services = services_new();
+    services = services_new(MODEL_SERVICE_RANGE_DEFAULT);
 }
 
 static void teardown(void)

@@ -80,7 +80,8 @@ static void put_policy(struct world *world, const char *name, const char *spec)
 
 static struct world begin(void)
 {
-    struct world world = {.store = make_store(1), .services = services_new()};
+    struct world world = {.store = make_store(1),
+                          .services = services_new(MODEL_SERVICE_RANGE_DEFAULT)};
     arena_init(&world.arena, 0);
     for (int i = 0; i < 3; i++) {
         const char *slash = strchr(workloads[i].key, '/') + 1;

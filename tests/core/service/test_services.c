@@ -49,7 +49,8 @@ static const struct services *look(struct world *world)
 
 static struct world begin(void)
 {
-    return (struct world){.store = make_store(1), .services = services_new()};
+    return (struct world){.store = make_store(1),
+                          .services = services_new(MODEL_SERVICE_RANGE_DEFAULT)};
 }
 
 static void end(struct world *world)
@@ -242,7 +243,8 @@ START_TEST(no_service_gets_the_address_of_the_api)
     struct world world = begin();
     put_service(&world, "old", 1, 10, spec);
     put_service(&world, "young", 2, 20, spec);
-    ck_assert_ptr_null(services_at(look(&world), MODEL_API_SERVICE_IP));
+    ck_assert_ptr_null(
+        services_at(look(&world), model_api_service_ip(MODEL_SERVICE_RANGE_DEFAULT)));
     const struct service *old = services_find(world.services, "default", "old");
     const struct service *young = services_find(world.services, "default", "young");
     ck_assert(old->address_taken && young->address_taken);
@@ -353,6 +355,27 @@ START_TEST(an_ingress_of_another_controller_has_no_port)
 }
 END_TEST
 
+START_TEST(addresses_stay_in_the_range_of_the_cluster)
+{
+    const struct number_range range = ranges_of_subnet(0xac1e0500, 24);
+    struct world world = {.store = make_store(1), .services = services_new(range)};
+    char name[16];
+    /* These addresses are from a backup of another cluster. The range has 239 to allocate. */
+    for (unsigned i = 0; i < 240; i++) {
+        char spec[100];
+        (void)snprintf(name, sizeof(name), "s%u", i);
+        (void)snprintf(spec, sizeof(spec), "'clusterIP':'10.96.1.%u','ports':[{'port':80}]", i);
+        put_service(&world, name, 1, 1 + i, spec);
+    }
+    for (unsigned i = 0; i < 240; i++) {
+        (void)snprintf(name, sizeof(name), "s%u", i);
+        const uint32_t ip = services_find(look(&world), "default", name)->cluster_ip;
+        ck_assert(i == 239 ? ip == 0 : ip > model_dns_service_ip(range) && ip < range.last);
+    }
+    end(&world);
+}
+END_TEST
+
 START_TEST(address_allocation_is_deterministic_per_name)
 {
     struct world world = begin();
@@ -440,7 +463,8 @@ START_TEST(manual_endpoints)
         &world, endpoints, 2, 1,
         "{'apiVersion':'v1','kind':'Endpoints','metadata':{'name':'db','namespace':"
         "'default'},'subsets':[{'addresses':[{'ip':'192.0.2.7'}],'notReadyAddresses':[{'ip':"
-        "'192.0.2.8'}],'ports':[{'name':'sql','port':5432,'protocol':'TCP'}]}]}");
+        "'192.0.2.8'},{'ip':'10.96.0.1'}],'ports':[{'name':'sql','port':5432,'protocol':'TCP'}]}]"
+        "}");
     put_service(&world, "db", 1, 1, "'ports':[{'name':'sql','port':5432}]");
     ck_assert_str_eq(tell_of(&world, "db"), "7:5432 ready serving, 8:5432");
     ck_assert(services_find(world.services, "default", "db")->generates_slices);
@@ -629,6 +653,7 @@ int main(void)
                         (int)(sizeof(agent_ports) / sizeof(agent_ports[0])));
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, missing_endpoints_are_explained);
+    tcase_add_test(tcase, addresses_stay_in_the_range_of_the_cluster);
     tcase_add_test(tcase, address_allocation_is_deterministic_per_name);
     tcase_add_test(tcase, each_namespace_has_its_own_budget);
     tcase_add_test(tcase, the_strictest_pool_decides);

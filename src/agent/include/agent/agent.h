@@ -58,6 +58,7 @@ struct agent_options {
     const char *token_file;    /* Join token; required the first time a joining node starts. */
     const char *cgroup_parent; /* Default: "shoal". */
     const char *pod_cidr;      /* Default: a /24 of 10.128.0.0/9, chosen by node ID. */
+    const char *service_cidr;  /* Of a new cluster. Default: 10.96.0.0/12, if it is unused. */
     /* File of registry mirrors, passwords and CAs. Default: AGENT_REGISTRIES_FILE_DEFAULT. */
     const char *registries_file;
     /* Disk space for prefetched images, as a size or as a share of the disk. If both are 0, no

@@ -13,7 +13,6 @@ static bool is_usable(struct number_range range)
         ranges_of_subnet(0x7f000000, 8),  /* Loopback */
         ranges_of_subnet(0xa9fe0000, 16), /* Link-local, with the metadata services of clouds */
         ranges_of_subnet(0xe0000000, 3),  /* Multicast and reserved */
-        ranges_of_subnet(MODEL_SERVICE_NETWORK, MODEL_SERVICE_PREFIX_BITS),
     };
     for (size_t i = 0; i < MODEL_COUNT(excluded); i++)
         if (range.first <= excluded[i].last && excluded[i].first <= range.last)
@@ -38,8 +37,8 @@ static void check_range(struct model_checker *checker, const json_t *value, bool
                            MODEL_POOL_ADDRESSES_MAX);
     else if (!is_usable(range))
         model_check_report(checker, path, MODEL_REASON_INVALID,
-                           "must be in a subnet of the nodes, and not a loopback, link-local, "
-                           "multicast or cluster IP address");
+                           "must be in a subnet of the nodes, and not a loopback, link-local or "
+                           "multicast address");
 }
 
 static void check_spec(struct model_checker *checker, json_t *spec, const struct model_path *path)

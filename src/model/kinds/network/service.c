@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/integer.h"
 #include "kinds/common.h"
 #include "model/decode/service.h"
+#include "model/decode/service_range.h"
 #include "validation/foreign_annotations.h"
 
 /* ---- cross-field validation */
@@ -97,8 +99,9 @@ static void check_address(struct model_checker *checker, const json_t *spec,
         return;
     }
     bool is_address = address_parse(text, 0, &address, &ignored) == 0 && address.port == 0;
-    bool fits = is_address && address_is_ipv4(&address) && address.ip[12] == 10 &&
-                (address.ip[13] & 0xf0) == 96;
+    /* The API knows the cluster's range and checks it. */
+    bool fits = is_address && address_is_ipv4(&address) &&
+                model_service_range_may_contain(load_be32(address.ip + 12));
     if (is(spec, "type", "ExternalName"))
         model_check_report_as(checker, MODEL_CAUSES(MODEL_AT("clusterIPs", FORBIDDEN, NULL)),
                               MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_FORBIDDEN,
@@ -108,8 +111,8 @@ static void check_address(struct model_checker *checker, const json_t *spec,
             checker,
             MODEL_CAUSES(MODEL_AT(is_address ? "clusterIPs" : "clusterIPs[0]", INVALID, NULL)),
             MODEL_PATH_KEY(path, "clusterIP"), MODEL_REASON_INVALID,
-            "'%.*s' must be None or an address in 10.96.0.0/12; omit it to allocate "
-            "one automatically",
+            "'%.*s' must be None or an address in the Service range; omit it to "
+            "allocate one automatically",
             MODEL_SHOWN_CHARS_MAX, text);
 }
 

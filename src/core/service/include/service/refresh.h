@@ -9,7 +9,8 @@
 #include "service/tenant_request.h"
 #include "store/store.h"
 
-struct services *services_new(void);
+/* `range` is the Service range. */
+struct services *services_new(struct number_range range);
 void services_free(struct services *services); /* Accepts NULL. */
 
 /* Marks an object as changed. Ignores irrelevant kinds. */

@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "model/decode/service.h"
+#include "model/decode/service_range.h"
 
 /* A pod, or a manual address from an Endpoints or EndpointSlice object. */
 struct service_endpoint {
@@ -48,8 +49,8 @@ struct service {
     const char *name;
     uint8_t uid[16];
     /* The cluster IP in host byte order; 0 for headless and ExternalName Services. `address_taken`
-     * means that an older Service or the API has the requested IP, so `cluster_ip` differs from the
-     * spec. */
+     * means that an older Service or the API has the requested IP, or that it is outside the
+     * Service range, so `cluster_ip` differs from the spec. */
     uint32_t cluster_ip;
     bool address_taken;
     /* The host port for each Service port, in host byte order, or 0. `balancer_ports` are for type
@@ -96,6 +97,8 @@ bool services_each_changed(const struct services *services, uint64_t revision, s
  * did you mean app=web?". O(workloads). */
 bool service_why(const struct services *services, const struct service *service, struct buf *text);
 
+/* Returns the range of cluster IPs. */
+struct number_range services_range(const struct services *services);
 /* Returns a free cluster IP for a new Service, or 0. The IP derives from the name, so all nodes
  * agree. O(n). */
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,

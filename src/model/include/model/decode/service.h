@@ -13,27 +13,20 @@
 #include "base/error.h"
 #include "model/types.h"
 
-/* The cluster IP range, 10.96.0.0/12, in host byte order. */
-#define MODEL_SERVICE_NETWORK     UINT32_C(0x0a600000)
-#define MODEL_SERVICE_PREFIX_BITS 12
-#define MODEL_NODE_PORT_MIN       30000
-#define MODEL_NODE_PORT_MAX       32767
-#define MODEL_SERVICE_PORTS_MAX   100
+#define MODEL_NODE_PORT_MIN     30000
+#define MODEL_NODE_PORT_MAX     32767
+#define MODEL_SERVICE_PORTS_MAX 100
 
 /* With "true", the cluster IP forwards every port to the same port of the selected pods. */
 #define MODEL_ANNOTATION_ALL_PORTS "shoal.dev/all-ports"
 
-/* The built-in Service for the API, at the address that most Kubernetes clusters use. No stored
- * Service may use its name or address, because pods send their tokens there. */
+/* The built-in Service for the API. No stored Service may use its name or address, because pods
+ * send their tokens there. */
 #define MODEL_API_SERVICE_NAMESPACE "default"
 #define MODEL_API_SERVICE_NAME      "kubernetes"
-#define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
-#define MODEL_API_SERVICE_IP_TEXT   "10.96.0.1"
 /* The built-in Service of the DNS server. */
 #define MODEL_DNS_SERVICE_NAMESPACE "kube-system"
 #define MODEL_DNS_SERVICE_NAME      "kube-dns"
-#define MODEL_DNS_SERVICE_IP        (MODEL_SERVICE_NETWORK + 10)
-#define MODEL_DNS_SERVICE_IP_TEXT   "10.96.0.10"
 
 /* Returns true if these are the namespace and name of the API's Service. */
 bool model_service_is_api(const char *namespace_name, const char *name);

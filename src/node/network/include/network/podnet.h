@@ -62,7 +62,9 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
 /* Returns true if the host has a route, other than the default, to any part of the subnet. Takes
  * milliseconds with thousands of routes. */
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
-/* Checks a user-specified pod subnet. Fails with ERROR_CONFLICT, naming the route, if the subnet
+/* Like podnet_is_routed(), but ignores the routes that agents have added. */
+bool podnet_is_host_network(const struct address *subnet, uint8_t prefix_bits);
+/* Checks a user-specified subnet. Fails with ERROR_CONFLICT, naming the route, if the subnet
  * overlaps a directly connected network or contains a route's destination. A wider route through a
  * router, such as 10.0.0.0/8, is allowed. Takes as long as podnet_is_routed(). */
 int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error);
