@@ -34,6 +34,7 @@
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/https.h"
+#include "network/node_address.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
 #include "network/service_range.h"
@@ -103,6 +104,7 @@ static void on_stream_message(void *context, const struct net_origin *from, stru
 {
     if (!identity_admits_stream(context, from->id))
         return;
+    node_address_contacted(context, &from->local);
     agent_step(context, &(struct event){.kind = EVENT_STREAM,
                                         .node = from->id,
                                         .address = from->address,
@@ -255,7 +257,10 @@ static int open_workloads(struct agent *agent, struct error *error)
 
 static int open_all(struct agent *agent, struct error *error)
 {
-    if (subnet_check_given(agent, error) < 0) /* Validate --pod-cidr before joining a cluster. */
+    /* Check the options and the host before creating or joining a cluster. */
+    struct address listen;
+    if (subnet_check_given(agent, error) < 0 || parse_listen(agent, &listen, error) < 0 ||
+        node_address_choose(agent, &listen, error) < 0)
         return -1;
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
@@ -263,10 +268,7 @@ static int open_all(struct agent *agent, struct error *error)
         labels_load(agent, error) < 0)
         return -1;
     seeds_load(agent);
-    if (!agent->closing && join_run(agent, error) < 0)
-        return -1;
-    struct address listen;
-    if (parse_listen(agent, &listen, error) < 0 ||
+    if ((!agent->closing && join_run(agent, error) < 0) ||
         (!agent->closing && identity_open(agent, &listen, error) < 0))
         return -1;
     if (agent->closing)
@@ -274,7 +276,7 @@ static int open_all(struct agent *agent, struct error *error)
     if (open_net(agent, &listen, error) < 0)
         return -1;
     struct address bound = net_address(agent->net);
-    if (host_advertise(agent, &bound, error) < 0 || images_open_store(agent, error) < 0 ||
+    if (node_address_choose(agent, &bound, error) < 0 || images_open_store(agent, error) < 0 ||
         network_open(agent, error) < 0 || open_core(agent, error) < 0)
         return -1;
     quarantine_open(agent);

@@ -25,8 +25,8 @@ struct agent {
     struct number_range service_range; /* Part of the cluster ID (network/service_range.h). */
     struct seal_identity identity;
     uint64_t generation;
-    struct address advertise;
-    struct address lost_address; /* Previously advertised address that the host no longer has. */
+    struct address advertise;     /* Where peers reach this node. */
+    struct address local_address; /* On this host. Differs from `advertise` behind NAT. */
 
     /* The modules that the agent connects. Each is NULL until startup reaches it. */
     struct core *core;

@@ -1,13 +1,10 @@
 #include "host_info.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <net/if.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
@@ -15,13 +12,9 @@
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "cluster/seeds.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
-#include "network/floating_addresses.h"
-#include "os/sockaddr.h"
 #include "pods/devices.h"
-#include "transport/net.h"
 
 #define PODS_DEFAULT 250
 /* Memory reserved for the system and the agent: 5% of the total, within these bounds. */
@@ -157,160 +150,4 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
     devices_advertise(agent, &capacity);
     *ret_capacity = capacity;
     return 0;
-}
-
-/* ---- The advertised address */
-
-/* Replaces a floating address with the host's own. The kernel chooses one as the source to reach
- * that same address, which may be a seed, and on an interface that has lost its own address.
- * Returns false if there is no replacement. */
-static bool avoid_floating(struct address *address)
-{
-    if (!address_is_ipv4(address))
-        return true;
-    const uint32_t own = htonl(podnet_own_address(load_be32(address->ip + 12)));
-    memcpy(address->ip + 12, &own, sizeof(own));
-    return own != 0;
-}
-
-/* Gets the source address that the kernel would use to reach `peer`. Sends nothing. */
-static bool address_towards(const struct address *peer, struct address *ret_address)
-{
-    union sockaddr_any sockaddr;
-    socklen_t size_bytes = sizeof(sockaddr);
-    int fd = sockaddr_socket(peer, SOCK_DGRAM, &sockaddr);
-    if (fd < 0)
-        return false;
-    bool has_route = connect(fd, &sockaddr.sa, size_bytes) == 0 &&
-                     getsockname(fd, &sockaddr.sa, &size_bytes) == 0;
-    (void)close(fd);
-    struct address from = sockaddr_to_address(&sockaddr.sa);
-    if (!has_route || !avoid_floating(&from))
-        return false;
-    memcpy(ret_address->ip, from.ip, sizeof(ret_address->ip));
-    return true;
-}
-
-/* Used to look up the default route. The address is reserved for documentation (RFC 5737). */
-static const struct address default_route_probe = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 1},
-                                                   .port = 9};
-
-static bool first_of_host(struct address *ret_address)
-{
-    uv_interface_address_t *interfaces = NULL;
-    int count = 0;
-    bool found = false;
-    if (uv_interface_addresses(&interfaces, &count) != 0)
-        return false;
-    for (int i = 0; i < count && !found; i++) {
-        if (interfaces[i].is_internal || interfaces[i].address.address4.sin_family != AF_INET ||
-            strncmp(interfaces[i].name, "shoal", 5) == 0)
-            continue;
-        memset(ret_address->ip, 0, 10);
-        memset(ret_address->ip + 10, 0xff, 2);
-        memcpy(ret_address->ip + 12, &interfaces[i].address.address4.sin_addr, 4);
-        found = true;
-    }
-    uv_free_interface_addresses(interfaces, count);
-    return found;
-}
-
-static bool is_wildcard(const struct address *address)
-{
-    static const uint8_t any6[16];
-    static const uint8_t any4[16] = {[10] = 0xff, [11] = 0xff};
-    return memcmp(address->ip, any6, 16) == 0 || memcmp(address->ip, any4, 16) == 0;
-}
-
-static bool is_loopback(const struct address *address)
-{
-    static const uint8_t loopback6[16] = {[15] = 1};
-    return address_is_ipv4(address) ? address->ip[12] == IN_LOOPBACKNET
-                                    : memcmp(address->ip, loopback6, 16) == 0;
-}
-
-/* Tests whether the host has the address by binding to it. */
-static bool is_local(const struct address *address)
-{
-    union sockaddr_any at;
-    struct address any_port = *address;
-    any_port.port = 0;
-    int fd = sockaddr_socket(&any_port, SOCK_DGRAM, &at);
-    bool here = fd >= 0 && bind(fd, &at.sa, sizeof(at)) == 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return here;
-}
-
-/* Returns true if peers could use the address. Excludes the pod gateway, which the kernel may pick
- * for an interface that lost its address. */
-static bool is_external(const struct agent *agent, const struct address *address)
-{
-    struct address gateway;
-    podnet_gateway(agent->podnet, &gateway);
-    return address_is_set(address) && !is_loopback(address) &&
-           memcmp(address->ip, gateway.ip, sizeof(gateway.ip)) != 0;
-}
-
-struct search {
-    const struct agent *agent;
-    struct address found;
-};
-
-/* Stops at the first peer that has a route. */
-static bool visit_member(void *context, const struct core_member *member)
-{
-    struct search *search = context;
-    struct address peer = {.port = member->record->address.port};
-    memcpy(peer.ip, member->record->address.ip, sizeof(peer.ip));
-    return member->self || member->status == CORE_MEMBER_LEFT ||
-           !address_towards(&peer, &search->found) || !is_external(search->agent, &search->found);
-}
-
-/* Infers from the routing table the address at which peers reach this node. */
-static bool find_own_address(const struct agent *agent, struct address *ret_address)
-{
-    struct search search = {.agent = agent};
-    core_each_member(agent->core, visit_member, &search);
-    if (!is_external(agent, &search.found))
-        (void)address_towards(&default_route_probe, &search.found);
-    if (!is_external(agent, &search.found) &&
-        !(is_loopback(&agent->advertise) && first_of_host(&search.found)))
-        return false;
-    *ret_address = search.found;
-    ret_address->port = agent->advertise.port;
-    return is_external(agent, ret_address);
-}
-
-bool host_address_changed(const struct agent *agent, struct address *ret_address)
-{
-    struct address bound = net_address(agent->net);
-    if (agent->options->advertise != NULL || !is_wildcard(&bound) ||
-        !find_own_address(agent, ret_address))
-        return false;
-    /* Keep the advertised address while the host still has it, unless a previously lost address has
-     * come back. */
-    bool kept = !is_loopback(&agent->advertise) && is_local(&agent->advertise) &&
-                !address_equal(ret_address, &agent->lost_address);
-    return !kept && !address_equal(ret_address, &agent->advertise);
-}
-
-int host_advertise(struct agent *agent, const struct address *bound, struct error *error)
-{
-    agent->advertise = *bound;
-    if (agent->options->advertise != NULL)
-        return address_parse(agent->options->advertise, bound->port, &agent->advertise, error) < 0
-                   ? error_prefix(error, "--advertise")
-                   : 0;
-    if (!is_wildcard(bound))
-        return 0;
-    size_t seeds_count = 0;
-    const struct address *seeds = seeds_list(agent, &seeds_count);
-    for (size_t i = 0; i < seeds_count; i++)
-        if (address_towards(&seeds[i], &agent->advertise))
-            return 0;
-    if (address_towards(&default_route_probe, &agent->advertise) ||
-        first_of_host(&agent->advertise))
-        return 0;
-    return address_parse("127.0.0.1", bound->port, &agent->advertise, error);
 }

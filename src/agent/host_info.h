@@ -1,8 +1,8 @@
-/* Detects the host's capacity and the address to advertise. */
+/* Detects the host's capacity. */
 #ifndef SHOAL_AGENT_HOST_INFO_H
 #define SHOAL_AGENT_HOST_INFO_H
 
-#include "base/address.h"
+#include "base/error.h"
 #include "model/types.h"
 #include "wire/wire.h"
 
@@ -15,9 +15,5 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
 int host_forbidden(const char *list, model_privileges_t *ret_forbidden, struct error *error);
 uint64_t host_pods_memory_bytes(void);
 uint64_t host_pods_pids(void);
-int host_advertise(struct agent *agent, const struct address *bound, struct error *error);
-/* Returns true if the host has lost the advertised address and is reachable at another. Returns
- * false if it has no address or the user specified one. */
-bool host_address_changed(const struct agent *agent, struct address *ret_address);
 
 #endif

@@ -19,6 +19,7 @@
 #include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
+#include "network/host_address.h"
 #include "network/podnet.h"
 #include "os/sockaddr.h"
 
@@ -148,6 +149,21 @@ static int try_network(struct error *error)
     return result;
 }
 
+static enum finding check_address(struct report *report)
+{
+    struct address address;
+    struct error error = ERROR_INIT;
+    if (podnet_find_host_address(NULL, &address, &error) == 0) {
+        buf_append_text(&report->text, "pod networking is supported");
+        return FINDING_OK;
+    }
+    buf_append_text(&report->text, error.message);
+    buf_append_text(&report->advice, error.code == ERROR_NOT_FOUND
+                                         ? "connect it to a network; until then, no node can join"
+                                         : AGENT_IPV4_ADVICE);
+    return error.code == ERROR_NOT_FOUND ? FINDING_WARNING : FINDING_FAILURE;
+}
+
 static enum finding check_network(struct report *report)
 {
     int ends[2];
@@ -166,10 +182,8 @@ static enum finding check_network(struct report *report)
     if (read(ends[0], message, sizeof(message) - 1) < 0 || waitpid(child, &status, 0) < 0)
         status = 1;
     (void)close(ends[0]);
-    if (status == 0) {
-        buf_append_text(&report->text, "pod networking is supported");
-        return FINDING_OK;
-    }
+    if (status == 0)
+        return check_address(report);
     buf_printf(&report->text, "%s", message);
     advise_modules(report, "bridge veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct");
     return FINDING_FAILURE;

@@ -462,6 +462,7 @@ void node_open(struct rig *rig)
     node.listeners.listening = true;
     node.pods.devices = &no_devices;
     podnet_address_of(0x0a000001, &node.agent.advertise);
+    node.agent.local_address = node.agent.advertise;
     node.agent.service_range = MODEL_SERVICE_RANGE_DEFAULT;
     copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);

@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
-#include "host_info.h"
+#include "network/node_address.h"
 #include "pods/pod_vault.h"
 #include "seal/random.h"
 #include "transport/net.h"
@@ -251,7 +251,7 @@ static int raise_generation(struct agent *agent, uint64_t known, struct error *e
 
 int identity_open(struct agent *agent, const struct address *listen, struct error *error)
 {
-    if (host_advertise(agent, listen, error) < 0 || begin(agent, error) < 0)
+    if (node_address_choose(agent, listen, error) < 0 || begin(agent, error) < 0)
         return -1;
     struct identity_result result = await_result(agent);
     if (result.verdict == IDENTITY_UNDECIDED)

@@ -13,7 +13,6 @@
 #include "transport/net.h"
 
 #define LEFT_LINE      "left\n"
-#define PEERS_MAX      8
 #define PATH_BYTES_MAX 4096
 #define FILE_BYTES_MAX 1024
 
@@ -53,22 +52,31 @@ static bool count_member(void *context, struct bytes key, struct bytes value)
     return ++*count < 2;
 }
 
-void peer_file_load(struct agent *agent)
+size_t peer_file_list(const struct agent *agent,
+                      struct address ret_peers[static PEER_FILE_PEERS_MAX])
 {
     char text[FILE_BYTES_MAX], *rest = NULL;
+    struct error ignored = ERROR_INIT;
+    size_t count = 0;
+    read_peers(agent, text);
+    const char *line = strtok_r(text, "\n", &rest);
+    if (line == NULL || strcmp(line, agent->cluster_id) != 0)
+        return 0;
+    while (count < PEER_FILE_PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
+        if (address_parse(line, NET_PORT_DEFAULT, &ret_peers[count], &ignored) == 0)
+            count++;
+    return count;
+}
+
+void peer_file_load(struct agent *agent)
+{
+    _Static_assert(PEER_FILE_PEERS_MAX <= CORE_SEEDS_MAX, "every peer can be a seed");
     struct error ignored = ERROR_INIT;
     size_t members_count = 0;
     (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);
     if (agent->options->join_count > 0 || members_count > 1)
         return;
-    read_peers(agent, text);
-    const char *line = strtok_r(text, "\n", &rest);
-    if (line == NULL || strcmp(line, agent->cluster_id) != 0)
-        return;
-    while (agent->cluster->seeds_count < PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
-        if (address_parse(line, NET_PORT_DEFAULT,
-                          &agent->cluster->seeds[agent->cluster->seeds_count], &ignored) == 0)
-            agent->cluster->seeds_count++;
+    agent->cluster->seeds_count = peer_file_list(agent, agent->cluster->seeds);
     if (agent->cluster->seeds_count > 0)
         agent_log("the state lists no other node, but %s/peers does; joining them. If they are all "
                   "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
@@ -88,14 +96,14 @@ static bool list_member(void *context, const struct core_member *member)
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct address address = {.port = member->record->address.port};
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    if (listing->count < PEERS_MAX && !member->self && !member->banned &&
+    if (listing->count < PEER_FILE_PEERS_MAX && !member->self && !member->banned &&
         member->status != CORE_MEMBER_LEFT &&
         (member->status == CORE_MEMBER_DEAD) == listing->wants_dead &&
         !address_equal(&address, &listing->agent->advertise)) {
         buf_printf(&listing->text, "%s\n", address_format(&address, text));
         listing->count++;
     }
-    return listing->count < PEERS_MAX;
+    return listing->count < PEER_FILE_PEERS_MAX;
 }
 
 void peer_file_update(const struct agent *agent)

@@ -5,10 +5,21 @@
 #ifndef SHOAL_AGENT_CLUSTER_PEER_FILE_H
 #define SHOAL_AGENT_CLUSTER_PEER_FILE_H
 
+#include <stddef.h>
+
+#include "base/address.h"
+
+/* A few peers are enough to find the others. */
+#define PEER_FILE_PEERS_MAX 8
+
 struct agent;
 
+/* Gets the stored addresses and returns their number. Ignores a missing file or one from another
+ * cluster, and therefore returns 0 before the state is open. */
+size_t peer_file_list(const struct agent *agent,
+                      struct address ret_peers[static PEER_FILE_PEERS_MAX]);
 /* Uses the stored addresses as seeds if the agent has no --join and its state lists no other node.
- * Call it after opening the state. Ignores a missing file or one from another cluster. */
+ * Call it after opening the state. */
 void peer_file_load(struct agent *agent);
 /* Updates the file. If that fails, the next call tries again. */
 void peer_file_update(const struct agent *agent);

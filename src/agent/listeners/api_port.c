@@ -17,9 +17,11 @@
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
 #include "network/floating_addresses.h"
+#include "network/node_address.h"
 #include "os/sockaddr.h"
 #include "problems.h"
 #include "tls/authority.h"
+#include "transport/net.h"
 
 /* Interval between checks of the listeners and the certificate. */
 #define RECONCILE_MS 10000
@@ -40,14 +42,15 @@ struct api_port {
     struct agent *agent;
     uv_timer_t timer;
     struct api_child *proxy;
-    /* One for the advertised address, and one for loopback. */
+    /* One for all addresses, or else one for the local address and one for loopback. */
     struct listener listeners[API_PROXY_LISTENERS_COUNT];
     struct tls_authority *authority;
     uint64_t authority_fingerprint, authority_wall_s;
     uint64_t issued_wall_s; /* 0 if there is no certificate. */
     /* The node's advertised address at the time the certificate was issued. */
     struct address issued_to;
-    uint64_t floating_hash; /* Of the floating addresses in the certificate. */
+    uint64_t floating_hash;  /* Of the floating addresses in the certificate. */
+    uint64_t addresses_hash; /* Of all its addresses. */
 };
 
 /* ---- The certificate */
@@ -136,7 +139,9 @@ static size_t list_addresses(const struct agent *agent, struct address ret_addre
     for (int i = 0; i < interfaces_count && count < ADDRESSES_MAX; i++) {
         struct address *address = &ret_addresses[count];
         /* A Service's floating address must not pass for the API. */
-        if (interfaces[i].is_internal || podnet_is_floating_label(interfaces[i].name))
+        if (interfaces[i].is_internal || podnet_is_floating_label(interfaces[i].name) ||
+            (interfaces[i].address.address6.sin6_family == AF_INET6 &&
+             IN6_IS_ADDR_LINKLOCAL(&interfaces[i].address.address6.sin6_addr)))
             continue;
         *address = (struct address){.port = 0};
         if (interfaces[i].address.address4.sin_family == AF_INET6) {
@@ -175,6 +180,7 @@ static void issue(struct api_port *api_port, uint64_t now_wall_s)
     buf_fini(&key);
     api_port->issued_wall_s = now_wall_s;
     api_port->issued_to = agent->advertise;
+    api_port->addresses_hash = hash64(addresses, all.addresses_count * sizeof(addresses[0]), 0);
     api_port->floating_hash = hash_floating(agent);
 }
 
@@ -231,23 +237,27 @@ static void open_listener(struct api_port *api_port, size_t index, const struct 
     api_port->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
     if (fd >= 0)
         api_child_set_listener(api_port->proxy, index, fd);
+    struct address shown = index == 0 ? api_port->agent->advertise : *address;
+    shown.port = address->port;
     if (fd < 0)
         (void)error_set(error, ERROR_UNAVAILABLE,
                         "cannot listen on %s: %s; free the port, or choose another with --api-port",
-                        address_format(address, text), strerror(-fd));
+                        address_format(&shown, text), strerror(-fd));
     else if (index == 0)
         agent_log("serving the Kubernetes API at https://%s (shoal kubeconfig)",
-                  address_format(address, text));
+                  address_format(&shown, text));
 }
 
 static void reconcile_port(struct api_port *api_port)
 {
     struct error error = ERROR_INIT;
-    struct address wanted[2] = {api_port->agent->advertise,
+    const struct agent *agent = api_port->agent;
+    const bool is_everywhere = node_address_serves_api_everywhere(agent);
+    struct address wanted[2] = {is_everywhere ? net_address(agent->net) : agent->local_address,
                                 {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}};
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < (is_everywhere ? 1 : 2); i++) {
         const struct listener *listener = &api_port->listeners[i];
-        wanted[i].port = api_port->agent->options->api_port;
+        wanted[i].port = agent->options->api_port;
         if (i == 1 && address_equal(&wanted[0], &wanted[1]))
             continue;
         if (listener->is_open && !address_equal(&listener->address, &wanted[i]))
@@ -282,6 +292,18 @@ void api_port_reconcile(struct agent *agent)
 {
     if (agent->listeners->api_port != NULL)
         (void)uv_timer_start(&agent->listeners->api_port->timer, reconcile, 0, RECONCILE_MS);
+}
+
+void api_port_host_changed(struct agent *agent)
+{
+    struct api_port *api_port = agent->listeners->api_port;
+    struct address addresses[ADDRESSES_MAX];
+    if (api_port == NULL ||
+        api_port->addresses_hash ==
+            hash64(addresses, list_addresses(agent, addresses) * sizeof(addresses[0]), 0))
+        return;
+    api_port->issued_wall_s = 0;
+    api_port_reconcile(agent);
 }
 
 void api_port_close(struct agent *agent)

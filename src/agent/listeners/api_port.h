@@ -9,6 +9,8 @@ struct agent;
 void api_port_open(struct agent *agent);
 /* Reconciles the API listeners and certificate now, and periodically afterward. */
 void api_port_reconcile(struct agent *agent);
+/* Reissues the certificate if the host's addresses differ from those that it names. */
+void api_port_host_changed(struct agent *agent);
 /* Implements `struct api_host_node`. `context` is the agent. */
 bool api_port_authority(void *context, struct buf *text);
 /* Call `api_port_free` after the event loop has stopped. */

@@ -136,7 +136,7 @@ static bool add_service(void *context, const struct service *service)
         (void)snprintf(probe->to, sizeof(probe->to), "%s/%s", service->namespace_name,
                        service->name);
         if (service->node_ports[i] != 0 && !spec->external_local) {
-            probe = add(check, "node port", number_of(check->agent->advertise.ip),
+            probe = add(check, "node port", number_of(check->agent->local_address.ip),
                         service->node_ports[i]);
             (void)snprintf(probe->to, sizeof(probe->to), "%s/%s", service->namespace_name,
                            service->name);

@@ -10,6 +10,8 @@ struct network {
     struct service_feed *services;
     struct policy_feed *policies;
     struct floating *floating;
+    struct address lost_address; /* The previous local address, which the host no longer has. */
+    bool is_address_settled;     /* A peer has confirmed or changed the local address. */
 };
 
 #endif

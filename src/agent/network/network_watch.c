@@ -7,9 +7,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "floating.h"
-#include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "listeners/api_port.h"
 #include "network_internal.h"
+#include "node_address.h"
 #include "policies.h"
 #include "problems.h"
 #include "runtime/runtime.h"
@@ -93,17 +94,8 @@ static void work(uv_work_t *request)
 static void on_moved(uv_timer_t *timer)
 {
     struct agent *agent = ((struct network_watch *)timer->data)->agent;
-    struct address old = agent->advertise;
-    struct address new;
-    char text[ADDRESS_TEXT_BYTES_MAX];
-    if (!host_address_changed(agent, &new))
-        return;
-    agent->lost_address = old;
-    agent->advertise = new;
-    agent_log("the host's address has changed; advertising %s", address_format(&new, text));
-    runtime_set_host_address(agent->runtime, &new);
-    net_leave_address(agent->net, &old);
-    agent_step(agent, &(struct event){.kind = EVENT_MOVED, .address = new});
+    node_address_host_changed(agent);
+    api_port_host_changed(agent);
 }
 
 /* ---- On the event loop */
@@ -278,8 +270,10 @@ static void on_timer(uv_timer_t *timer)
     watch->set_nodes = watch->nodes_changed;
     watch->check = watch->check_due;
     watch->nodes_changed = watch->check_due = false;
-    if (watch->set_nodes)
+    if (watch->set_nodes) {
+        node_address_members_changed(watch->agent);
         gather_nodes(watch);
+    }
     watch->changes = (struct podnet_changes){.repaired = false};
     watch->error = ERROR_INIT;
     watch->working = true;

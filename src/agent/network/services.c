@@ -94,6 +94,16 @@ static bool is_local(const struct service_feed *feed, const struct service_endpo
            strcmp(endpoint->node_name, feed->agent->name) == 0;
 }
 
+/* Behind NAT, the node may not reach its own advertised address. */
+static uint32_t backend_ip_of(const struct service_feed *feed,
+                              const struct service_endpoint *endpoint)
+{
+    const struct agent *agent = feed->agent;
+    return endpoint->ip == load_be32(agent->advertise.ip + 12) && is_local(feed, endpoint)
+               ? load_be32(agent->local_address.ip + 12)
+               : endpoint->ip;
+}
+
 enum selection {
     SELECT_READY,
     /* Only this node's pods, which preserves the client's address and avoids a second hop. */
@@ -111,8 +121,8 @@ static void put_backends(struct service_feed *feed, const struct service *servic
         if (!(selection == SELECT_LOCAL_SERVING ? endpoint->serving : endpoint->ready) ||
             endpoint->ports[port] == 0 || (selection != SELECT_READY && !is_local(feed, endpoint)))
             continue;
-        backends[frontend->backends_count++] =
-            (struct podnet_backend){.ip = endpoint->ip, .port = endpoint->ports[port]};
+        backends[frontend->backends_count++] = (struct podnet_backend){
+            .ip = backend_ip_of(feed, endpoint), .port = endpoint->ports[port]};
         frontend->masqueraded = frontend->masqueraded || is_outside_pod_network(feed, endpoint);
     }
     frontend->backends = backends;
@@ -197,7 +207,8 @@ static void put_all_ports(struct service_feed *feed, const struct service *servi
             if ((pass == 0 && !endpoint->ready) || endpoint->pod_name[0] == '\0' ||
                 (service->spec->internal_local && !is_local(feed, endpoint)))
                 continue;
-            backends[frontend->backends_count++] = (struct podnet_backend){.ip = endpoint->ip};
+            backends[frontend->backends_count++] =
+                (struct podnet_backend){.ip = backend_ip_of(feed, endpoint)};
             frontend->masqueraded = frontend->masqueraded || is_outside_pod_network(feed, endpoint);
         }
 }
@@ -270,8 +281,8 @@ static uint64_t put_node_frontends(struct service_feed *feed, const struct servi
     podnet_gateway(agent->podnet, &gateway);
     for (size_t i = 0; i < count; i++) {
         if (addresses[i].api)
-            hash = put_node_port(feed, addresses[i].ip, agent->options->api_port, &agent->advertise,
-                                 owner, hash);
+            hash = put_node_port(feed, addresses[i].ip, agent->options->api_port,
+                                 &agent->local_address, owner, hash);
         /* A Service that has taken an Ingress port has it on this address too. */
         for (size_t j = 0; j < 2 && addresses[i].ingress; j++)
             if (services_at_port(services, MODEL_PROTOCOL_TCP, ports[j]) == NULL)
@@ -313,14 +324,18 @@ static void put_dns_frontends(struct service_feed *feed, const struct services *
 
 /* ---- Nodes in the Service range */
 
-static bool add_spared(void *context, const struct core_member *member)
+static void add_spared(struct spared *spared, uint32_t ip)
 {
-    struct spared *spared = context;
-    const uint32_t ip = load_be32(member->record->address.ip + 12);
-    if (member->status != CORE_MEMBER_LEFT && model_service_range_contains(spared->range, ip)) {
-        MEM_GROW(spared->ips, spared->count, spared->capacity);
-        spared->ips[spared->count++] = ip;
-    }
+    if (!model_service_range_contains(spared->range, ip))
+        return;
+    MEM_GROW(spared->ips, spared->count, spared->capacity);
+    spared->ips[spared->count++] = ip;
+}
+
+static bool spare_member(void *context, const struct core_member *member)
+{
+    if (member->status != CORE_MEMBER_LEFT)
+        add_spared(context, load_be32(member->record->address.ip + 12));
     return true;
 }
 
@@ -331,7 +346,8 @@ static void find_spared(struct service_feed *feed)
     uint64_t hash = 0;
     spared->range = feed->agent->service_range;
     spared->count = 0;
-    core_each_member(feed->agent->core, add_spared, spared);
+    core_each_member(feed->agent->core, spare_member, spared);
+    add_spared(spared, load_be32(feed->agent->local_address.ip + 12));
     for (size_t i = 0; i < spared->count; i++)
         hash += hash64_pair(spared->ips[i], 0);
     if (hash != feed->spared_hash)

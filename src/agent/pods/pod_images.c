@@ -211,7 +211,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
     struct error ignored = ERROR_INIT;
     /* Cannot fail, because --capacity was validated at startup. */
     (void)host_capacity(agent, &capacity, &ignored);
-    (void)address_format_ip(agent->advertise.ip, host_ip);
+    (void)address_format_ip(agent->local_address.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
     *ret_place = (struct podspec_place){

@@ -452,7 +452,7 @@ int pods_open(struct agent *agent, struct error *error)
         .log_file_bytes_max = agent->options->log_file_bytes,
         .cgroup_parent = agent->options->cgroup_parent,
         .node_name = agent->name,
-        .host_address = agent->advertise,
+        .host_address = agent->local_address,
         .pods_memory_bytes_max = host_pods_memory_bytes(),
         .pods_pids_max = host_pods_pids(),
         .network = network_of_runtime(agent),

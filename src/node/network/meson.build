@@ -11,6 +11,7 @@ network_lib = static_library('network', combine ? units : files(
     'forwarding_rules.c',
     'gateway.c',
     'guard_rules.c',
+    'host_address.c',
     'host_ports.c',
     'ip_pool.c',
     'network_policy_rules.c',

@@ -176,7 +176,11 @@ static void read_route(struct podnet *podnet, struct nlmsghdr *header,
         return;
     }
     uint32_t ip = ntohl(nla_get_u32(to));
-    podnet->overlap_dirty |= route->rtm_protocol != PODNET_ROUTE_ORIGIN;
+    const bool is_from_host = route->rtm_protocol != PODNET_ROUTE_ORIGIN;
+    podnet->overlap_dirty |= is_from_host;
+    /* An overlay such as Tailscale adds the routes to the peers some time after its address. */
+    ret_changes->host_changed |=
+        is_from_host && header->nlmsg_type == RTM_NEWROUTE && route->rtm_type == RTN_UNICAST;
     if (header->nlmsg_type != RTM_DELROUTE || route->rtm_table != PODNET_ROUTE_TABLE)
         return;
     podnet->gateway_dirty |= ip == podnet->network;

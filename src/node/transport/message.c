@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "net_internal.h"
+#include "os/sockaddr.h"
 
 /* A message queued until its connection opens. */
 struct waiting {
@@ -81,11 +82,21 @@ static void on_timer(struct connection *connection)
     }
 }
 
+static struct address local_address_of(const struct connection *connection)
+{
+    union sockaddr_any own;
+    int own_bytes = sizeof(own);
+    if (uv_tcp_getsockname(&connection->tcp, &own.sa, &own_bytes) != 0)
+        return (struct address){.port = 0};
+    return sockaddr_to_address(&own.sa);
+}
+
 static void deliver(struct connection *connection, struct bytes message)
 {
     struct net *net = connection->net;
     const struct net_origin origin = {.id = connection->peer.id,
                                       .address = connection->address,
+                                      .local = local_address_of(connection),
                                       .key_id = connection->peer.key_id,
                                       .by_token = connection->peer.by_token};
     net->stats.messages_in++;

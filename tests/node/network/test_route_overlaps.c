@@ -1,10 +1,12 @@
-/* Tests cluster subnets that overlap the host's routes. The host's LAN is 10.77.0.0/24. */
+/* Tests cluster subnets that overlap the host's routes, and the choice of the host's address. The
+ * host's LAN is 10.77.0.0/24. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "netns.h"
+#include "network/host_address.h"
 
 #define OWN_SUBNET  "10.200.1.0/24"
 #define PEER_SUBNET "10.200.2.0/24"
@@ -132,6 +134,52 @@ START_TEST(pod_subnets_avoid_host_routes)
 }
 END_TEST
 
+#define NO_LAN "ip address flush dev lan && "
+#define DOCKER "ip link add docker0 up type bridge && ip address add 172.17.0.1/16 dev docker0"
+
+static const struct {
+    const char *command, *interface;
+    const char *expected; /* An address, or a part of the error. */
+} addresses[] = {
+    {"ip address add 192.168.9.1/24 dev cable", "cable", "192.168.9.1"},
+    {":", "cable", "cable has no IPv4 address"},
+    {":", "eth7", "no interface eth7"},
+    {NO_LAN DOCKER, NULL, "this host has no IPv4 address"},
+    {NO_LAN "ip address add 169.254.1.1/16 dev lan", "lan", "lan has no IPv4 address"},
+    {NO_LAN "ip address add fd77::1/64 dev lan nodad", "lan", "cannot use IPv6 alone"},
+};
+
+START_TEST(only_a_usable_address_is_found)
+{
+    struct address address;
+    struct error error = ERROR_INIT;
+    enter_node();
+    run(addresses[_i].command);
+    if (podnet_find_host_address(addresses[_i].interface, &address, &error) == 0)
+        (void)address_format_ip(address.ip, error.message);
+    ck_assert_msg(strstr(error.message, addresses[_i].expected) != NULL, "%s", error.message);
+}
+END_TEST
+
+/* The agent then checks whether another of its addresses leads to the peers. */
+START_TEST(only_a_route_of_another_program_is_a_change_of_the_host)
+{
+    struct podnet_changes changes;
+    struct address address;
+    struct error error = ERROR_INIT;
+    enter_node();
+    struct podnet *podnet = start();
+    ck_assert_int_eq(podnet_reconcile(podnet, &changes, &error), 0);
+    netns_attach(podnet, netns_new(), 1, NULL, 0, &address);
+    ck_assert_int_eq(podnet_reconcile(podnet, &changes, &error), 0);
+    ck_assert(!changes.host_changed);
+    change_route("add", "100.64.0.2 dev cable table 52");
+    ck_assert_int_eq(podnet_reconcile(podnet, &changes, &error), 0);
+    ck_assert(changes.host_changed);
+    podnet_close(podnet);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/route_overlaps");
@@ -142,6 +190,9 @@ int main(void)
                         (int)(sizeof(overlaps) / sizeof(overlaps[0])));
     tcase_add_loop_test(tcase, pod_subnets_avoid_host_routes, 0,
                         (int)(sizeof(choices) / sizeof(choices[0])));
+    tcase_add_loop_test(tcase, only_a_usable_address_is_found, 0,
+                        (int)(sizeof(addresses) / sizeof(addresses[0])));
+    tcase_add_test(tcase, only_a_route_of_another_program_is_a_change_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -10,6 +10,8 @@
 #include "base/error.h"
 #include "shoal/core.h"
 
+#define AGENT_IPV4_ADVICE "add a private IPv4 network, or an overlay such as Tailscale or WireGuard"
+
 #define AGENT_DATA_DIR_DEFAULT        "/var/lib/shoal"
 #define AGENT_RUN_DIR_DEFAULT         "/run/shoal"
 #define AGENT_LOG_DIR_DEFAULT         "/var/log"
@@ -55,6 +57,7 @@ struct agent_options {
     /* IP[:PORT] that peers connect to. Default: the local address that reaches the first seed, or
      * else the host's first address. */
     const char *advertise;
+    const char *interface;     /* The interface of the cluster's network. Default: detected. */
     const char *token_file;    /* Join token; required the first time a joining node starts. */
     const char *cgroup_parent; /* Default: "shoal". */
     const char *pod_cidr;      /* Default: a /24 of 10.128.0.0/9, chosen by node ID. */

@@ -116,7 +116,7 @@ int podnet_sync(struct podnet *podnet, struct error *error);
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_changes {
     bool repaired;      /* Part of the pod network had to be restored. */
-    bool host_changed;  /* The host's addresses or default route changed. */
+    bool host_changed;  /* The host's addresses or default route changed, or it has a new route. */
     bool policies_lost; /* The caller must call podnet_set_policies() again. */
     bool overlap_changed;
     /* Describes a host route that overlaps a cluster subnet; "" if there is none. */

@@ -52,6 +52,7 @@ struct net_config {
 struct net_origin {
     uint64_t id;
     struct address address; /* For an incoming stream the port is ephemeral, so reply by node ID. */
+    struct address local;   /* This end of a stream; unset for a datagram. */
     uint8_t key_id;         /* The cluster key that the sender used. */
     bool to_anyone;         /* A datagram from a joining node that does not know our ID. */
     bool by_token;          /* A stream from a node that has a join token but no cluster key. */
