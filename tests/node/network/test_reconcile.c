@@ -33,11 +33,11 @@ static bool reconcile_all(struct podnet *podnet)
     struct podnet_changes changes;
     struct error error = ERROR_INIT;
     bool repaired = false;
-    for (int i = 0; i < 20 && has_changes(podnet); i++) {
+    for (int i = 0; has_changes(podnet); i++) {
+        ck_assert_msg(i < 20, "its own changes trigger endless repairs");
         ck_assert_msg(podnet_reconcile(podnet, &changes, &error) == 0, "%s", error.message);
         repaired |= changes.repaired;
     }
-    ck_assert_msg(!has_changes(podnet), "its own changes trigger endless repairs");
     return repaired;
 }
 
