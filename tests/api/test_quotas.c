@@ -182,6 +182,21 @@ START_TEST(quotas_count_objects_and_honor_scopes)
 }
 END_TEST
 
+START_TEST(each_quota_has_its_own_usage)
+{
+    again("POST", QUOTAS,
+          "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"hard\":{\"pods\":\"0\"},"
+          "\"scopes\":[\"BestEffort\"]}}",
+          201);
+    again("POST", QUOTAS, QUOTA("\"hard\":{\"pods\":\"3\"}"), 201);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("api", 2), 403);
+    expect_text("exceeded quota: q: requested: pods=2, used: 2, limited: 3");
+    again("POST", PODS, POD("silent", ""), 403);
+    expect_text("exceeded quota: a: requested: pods=1, used: 0, limited: 0");
+}
+END_TEST
+
 /* Creates a Service with `ports_count` node ports, and returns the status. */
 static int create_node_ports(const char *namespace_name, int number, int ports_count)
 {
@@ -244,6 +259,7 @@ int main(void)
     tcase_add_test(c, a_quota_counts_the_autoscaler_maximum);
     tcase_add_test(c, a_quota_counts_claim_templates);
     tcase_add_test(c, quotas_count_objects_and_honor_scopes);
+    tcase_add_test(c, each_quota_has_its_own_usage);
     tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
     tcase_add_test(c, an_oversized_namespace_accepts_only_deletions);
     suite_add_tcase(suite, c);

@@ -33,17 +33,19 @@ static void add_implicit(struct api *api, const json_t *quota, const struct mode
 }
 
 /* Like `core_quota_usage`, but includes the implicit objects. */
-static json_t *used_of(struct api *api, const json_t *quota, const char *key, struct bytes body)
+static json_t *used_of(struct api *api, const json_t *quotas, const char *key, struct bytes body)
 {
-    json_t *used = core_quota_usage(api->host.core, quota, key, body);
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++)
-        add_implicit(api, quota, model_kind_info((enum model_kind)kind), key, used);
+    json_t *used = core_quota_usage(api->host.core, quotas, key, body);
+    for (size_t i = 0; i < json_array_size(quotas); i++)
+        for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+            add_implicit(api, json_array_get(quotas, i), model_kind_info((enum model_kind)kind),
+                         key, json_array_get(used, i));
     return used;
 }
 
-static json_t *used_now(struct api *api, const json_t *quota)
+static json_t *used_now(struct api *api, const json_t *quotas)
 {
-    return used_of(api, quota, NULL, (struct bytes){.data = NULL});
+    return used_of(api, quotas, NULL, (struct bytes){.data = NULL});
 }
 
 static bool is_too_large(struct api *api, const char *namespace_name)
@@ -57,7 +59,8 @@ struct quota_check {
     struct api *api;
     const struct model_object *object;
     const char *key;
-    json_t *json;
+    json_t *json, *quotas;
+    json_t *before, *after; /* The usage of `quotas`, or NULL until it is needed. */
     struct buf rejection;
     bool raises_usage;
 };
@@ -104,25 +107,18 @@ static void reject_excess(struct quota_check *quota_check, const json_t *quota,
     }
 }
 
-static bool exceeds(const json_t *quota, const json_t *used)
+static bool add_quota(void *context, const struct core_object *stored)
 {
-    const char *resource = NULL;
-    json_t *hard = NULL;
-    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
-    {
-        if ((uint64_t)json_integer_value(json_object_get(used, resource)) > model_quota_milli(hard))
-            return true;
-    }
-    return false;
+    (void)json_array_append_new(context, model_body_parse(stored->body));
+    return true;
 }
 
-static bool check_quota(void *context, const struct core_object *stored)
+static void check_quota(struct quota_check *quota_check, size_t index)
 {
-    struct quota_check *quota_check = context;
     const struct model_key *key = &quota_check->object->key;
     const struct bytes body = {(const uint8_t *)quota_check->object->canonical,
                                quota_check->object->size_bytes};
-    json_t *quota = model_stored_parse(stored->body.data, stored->body.size_bytes);
+    const json_t *quota = json_array_get(quota_check->quotas, index);
     if (quota_check->json == NULL)
         quota_check->json = model_body_parse(body);
     if (!model_kind_info(key->kind)->standalone || !model_pod_is_mirror(body))
@@ -134,16 +130,13 @@ static bool check_quota(void *context, const struct core_object *stored)
                    "number of quotas; delete some",
                    MODEL_QUOTA_COST_BYTES_MAX >> 20);
     bool unspecified = quota_check->rejection.size_bytes > 0;
-    if (!unspecified) {
-        json_t *then = used_of(quota_check->api, quota, quota_check->key, body);
-        /* A second pass over the namespace, which is skipped if it cannot change the outcome. */
-        json_t *now = quota_check->raises_usage && !exceeds(quota, then)
-                          ? json_incref(then)
-                          : used_now(quota_check->api, quota);
-        reject_excess(quota_check, quota, now, then);
-        json_decref(now);
-        json_decref(then);
+    if (!unspecified && quota_check->after == NULL) {
+        quota_check->after = used_of(quota_check->api, quota_check->quotas, quota_check->key, body);
+        quota_check->before = used_now(quota_check->api, quota_check->quotas);
     }
+    if (!unspecified)
+        reject_excess(quota_check, quota, json_array_get(quota_check->before, index),
+                      json_array_get(quota_check->after, index));
     if (quota_check->rejection.size_bytes > 0) {
         struct buf text = BUF_INIT;
         buf_printf(&text, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
@@ -151,8 +144,6 @@ static bool check_quota(void *context, const struct core_object *stored)
         buf_fini(&quota_check->rejection);
         quota_check->rejection = text;
     }
-    json_decref(quota);
-    return quota_check->rejection.size_bytes == 0;
 }
 
 bool quotas_allow(struct api_connection *connection, const char *key,
@@ -165,10 +156,14 @@ bool quotas_allow(struct api_connection *connection, const char *key,
     if (!info->namespaced)
         return true;
 
+    quota_check.quotas = json_array();
     core_each_object(
         connection->api->host.core,
-        model_key_prefix(&model_kind_resourcequota, object->key.namespace_name, prefix),
-        check_quota, &quota_check);
+        model_key_prefix(&model_kind_resourcequota, object->key.namespace_name, prefix), add_quota,
+        quota_check.quotas);
+    for (size_t i = 0;
+         i < json_array_size(quota_check.quotas) && quota_check.rejection.size_bytes == 0; i++)
+        check_quota(&quota_check, i);
     bool allowed = quota_check.rejection.size_bytes == 0;
     if (!allowed)
         respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
@@ -177,6 +172,9 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         connection->request.attempt.charges_quota = true;
     buf_fini(&quota_check.rejection);
     json_decref(quota_check.json);
+    json_decref(quota_check.quotas);
+    json_decref(quota_check.before);
+    json_decref(quota_check.after);
     return allowed;
 }
 
@@ -189,8 +187,8 @@ json_t *quota_status(struct api *api, const struct core_object *object)
     json_t *hard = field_at(quota, "spec.hard"), *texts = json_object(), *amount = NULL;
     const char *resource = NULL;
     if (model_key_parse(object->key, &key) && !is_too_large(api, key.namespace_name)) {
-        json_t *used = used_now(api, quota);
-        json_object_foreach(used, resource, amount)
+        json_t *quotas = json_pack("[O]", quota), *used = used_now(api, quotas);
+        json_object_foreach(json_array_get(used, 0), resource, amount)
         {
             char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
             (void)json_object_set_new(texts, resource,
@@ -198,6 +196,7 @@ json_t *quota_status(struct api *api, const struct core_object *object)
                                           resource, (uint64_t)json_integer_value(amount), text)));
         }
         json_decref(used);
+        json_decref(quotas);
     }
     json_t *status =
         json_pack("{s:O, s:o}", "hard", hard != NULL ? hard : json_null(), "used", texts);

@@ -271,10 +271,11 @@ void core_each_scrape(const struct core *core, core_scrape_visit visit, void *co
     control_each_scrape(core->control, core->store, visit, context);
 }
 
-json_t *core_quota_usage(struct core *core, const json_t *quota, const char *key, struct bytes body)
+json_t *core_quota_usage(struct core *core, const json_t *quotas, const char *key,
+                         struct bytes body)
 {
     struct control_view view = control_view_of(core);
-    return control_quota_usage(core->control, &view, quota, key, body);
+    return control_quota_usage(core->control, &view, quotas, key, body);
 }
 
 size_t core_quota_cost_bytes(const struct core *core, const char *namespace_name)

@@ -115,9 +115,11 @@ static void check_resource(const struct check *check, const json_t *quota, const
     if (*used == NULL) {
         ctx->control->run_bytes +=
             control_quota_cost_bytes(ctx->view->store, field_text(quota, "metadata.namespace"));
-        *used = control_quota_usage(ctx->control, ctx->view, quota, NULL, (struct bytes){0});
+        json_t *quotas = json_pack("[O]", quota);
+        *used = control_quota_usage(ctx->control, ctx->view, quotas, NULL, (struct bytes){0});
+        json_decref(quotas);
     }
-    const uint64_t before = (uint64_t)amount_of(*used, resource);
+    const uint64_t before = (uint64_t)amount_of(json_array_get(*used, 0), resource);
     if (before + (uint64_t)more > hard)
         buf_printf(check->message,
                    "exceeded quota: %s, requested: %s=%s, used: %s=%s, limited: %s=%s",

@@ -18,19 +18,19 @@
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000
 
-/* A namespace's usage of one quota. */
+/* A namespace's usage of some of its quotas. */
 struct tally {
     const struct control *control;
     const struct control_view *view;
     const char *namespace_name;
-    const json_t *quota;
+    const json_t *quotas; /* A list, so that each object is parsed once for all of them. */
     /* A client's write must leave quota for one Job of each CronJob. A controller's write competes
      * only with the workloads that exist, and other kinds are not counted for it. */
     bool is_for_client;
     const char *key; /* The object that counts with `body` instead of its stored one, or NULL. */
     struct bytes body;
 
-    json_t *used;    /* Maps each resource to its usage in thousandths. */
+    json_t *used;    /* For each quota, maps each resource to its usage in thousandths. */
     json_t *scaled;  /* Maps "Deployment/web" to the largest maxReplicas of its autoscalers. */
     json_t *running; /* The names of the CronJobs whose room a Job has taken. */
     const struct model_kind_info *info; /* The kind being scanned. */
@@ -179,13 +179,21 @@ static bool pvc_exists(const struct tally *tally, const char *name)
            store_object(tally->view->store, text) != NULL;
 }
 
-/* Counts the object toward the quota, along with the PVCs that its templates have yet to create. */
+static void add_copies(struct tally *tally, const struct model_quota_object *object, uint64_t count)
+{
+    for (size_t i = 0; i < json_array_size(tally->quotas); i++)
+        model_quota_add(json_array_get(tally->quotas, i), object, count,
+                        json_array_get(tally->used, i));
+}
+
+/* Counts the object toward the quotas, along with the PVCs that its templates have yet to create.
+ */
 static void add(struct tally *tally, const struct model_quota_object *object)
 {
     const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
     long long first = field_number(object->json, "spec.ordinals.start", 0);
     size_t left = PVCS_COUNTED_MAX;
-    model_quota_add(tally->quota, object, 1, tally->used);
+    add_copies(tally, object, 1);
     for (size_t i = 0; i < json_array_size(templates); i++) {
         const struct model_quota_object pvc = {.info = &model_kind_persistentvolumeclaim,
                                                .json = json_array_get(templates, i)};
@@ -197,7 +205,7 @@ static void add(struct tally *tally, const struct model_quota_object *object)
             missing_count += !pvc_exists(tally, name);
         }
         if (missing_count > 0)
-            model_quota_add(tally->quota, &pvc, missing_count, tally->used);
+            add_copies(tally, &pvc, missing_count);
     }
 }
 
@@ -236,9 +244,10 @@ static void add_body(struct tally *tally, const char *key, struct bytes body,
     if (info->autoscales)
         note_autoscaler(tally, json);
     add(tally, &object);
-    if (stored != NULL && !finished && info->pod_keys != NULL)
-        admission_add_usage(tally->control, tally->view->store, stored->uid, tally->quota,
-                            tally->used);
+    bool has_pods = stored != NULL && !finished && info->pod_keys != NULL;
+    for (size_t i = 0; has_pods && i < json_array_size(tally->quotas); i++)
+        admission_add_usage(tally->control, tally->view->store, stored->uid,
+                            json_array_get(tally->quotas, i), json_array_get(tally->used, i));
     json_decref(json);
 }
 
@@ -267,27 +276,27 @@ static void add_kind(struct tally *tally, const struct model_kind_info *info)
         add_body(tally, tally->key, tally->body, store_object(store, tally->key));
 }
 
-static void add_custom_objects(const struct tally *tally)
+static void add_custom_objects(const struct tally *tally, const json_t *quota, json_t *used)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
-    json_object_foreach(field_at(tally->quota, "spec.hard"), resource, hard)
+    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
     {
         const char *name = model_quota_definition(resource);
         if (name == NULL)
             continue;
         size_t count =
             custom_objects_count(tally->view->store, name, tally->namespace_name, tally->key);
-        (void)json_object_set_new(tally->used, resource, json_integer(1000 * (json_int_t)count));
+        (void)json_object_set_new(used, resource, json_integer(1000 * (json_int_t)count));
     }
 }
 
 /* Returns the usage as a new reference. */
 static json_t *add_up(struct tally tally)
 {
-    tally.used = json_object();
-    if (json_object_size(field_at(tally.quota, "spec.hard")) == 0)
-        return tally.used;
+    tally.used = json_array();
+    for (size_t i = 0; i < json_array_size(tally.quotas); i++)
+        (void)json_array_append_new(tally.used, json_object());
     tally.scaled = json_object();
     tally.running = json_object();
     add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */
@@ -296,20 +305,21 @@ static json_t *add_up(struct tally tally)
         if (!info->autoscales && is_counted(info, tally.is_for_client))
             add_kind(&tally, info);
     }
-    if (tally.is_for_client)
-        add_custom_objects(&tally);
+    for (size_t i = 0; tally.is_for_client && i < json_array_size(tally.quotas); i++)
+        add_custom_objects(&tally, json_array_get(tally.quotas, i), json_array_get(tally.used, i));
     json_decref(tally.scaled);
     json_decref(tally.running);
     return tally.used;
 }
 
 json_t *control_quota_usage(const struct control *control, const struct control_view *view,
-                            const json_t *quota, const char *key, struct bytes body)
+                            const json_t *quotas, const char *key, struct bytes body)
 {
+    const json_t *first = json_array_get(quotas, 0);
     return add_up((struct tally){.control = control,
                                  .view = view,
-                                 .namespace_name = field_text(quota, "metadata.namespace"),
-                                 .quota = quota,
+                                 .namespace_name = field_text(first, "metadata.namespace"),
+                                 .quotas = quotas,
                                  .is_for_client = true,
                                  .key = key,
                                  .body = body});
@@ -347,32 +357,34 @@ size_t control_quota_cost_bytes(const struct store *store, const char *namespace
 
 /* ---- The writes of controllers */
 
-struct check {
-    struct tally tally;
-    bool fits;
-};
-
-static bool check_quota(void *context, const struct store_object *stored)
+static bool add_quota(void *context, const struct store_object *stored)
 {
-    struct check *check = context;
-    struct tally tally = check->tally;
-    json_t *quota = model_body_parse(stored->body), *before = NULL, *hard = NULL;
+    (void)json_array_append_new(context, model_body_parse(stored->body));
+    return true;
+}
+
+/* Returns false if the write raises the usage of a resource above its limit. */
+static bool fits(struct tally tally)
+{
+    json_t *after = add_up(tally), *before = NULL, *hard = NULL;
     const char *resource = NULL;
-    tally.quota = quota;
-    json_t *after = add_up(tally);
+    bool has_room = true;
     tally.key = NULL;
-    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
-    {
-        json_int_t used = json_integer_value(json_object_get(after, resource));
-        if ((uint64_t)used <= model_quota_milli(hard))
-            continue;
-        before = before != NULL ? before : add_up(tally);
-        check->fits = check->fits && used <= json_integer_value(json_object_get(before, resource));
-    }
+    for (size_t i = 0; i < json_array_size(tally.quotas); i++)
+        json_object_foreach(field_at(json_array_get(tally.quotas, i), "spec.hard"), resource, hard)
+        {
+            json_int_t used =
+                json_integer_value(json_object_get(json_array_get(after, i), resource));
+            if ((uint64_t)used <= model_quota_milli(hard))
+                continue;
+            before = before != NULL ? before : add_up(tally);
+            has_room =
+                has_room &&
+                used <= json_integer_value(json_object_get(json_array_get(before, i), resource));
+        }
     json_decref(before);
     json_decref(after);
-    json_decref(quota);
-    return check->fits;
+    return has_room;
 }
 
 bool control_quota_has_room(const struct control *control, const struct control_view *view,
@@ -383,14 +395,17 @@ bool control_quota_has_room(const struct control *control, const struct control_
     if (!model_key_parse(key, &parsed) ||
         control_quota_cost_bytes(view->store, parsed.namespace_name) > MODEL_QUOTA_COST_BYTES_MAX)
         return false;
-    struct check check = {.tally = {.control = control,
-                                    .view = view,
-                                    .namespace_name = parsed.namespace_name,
-                                    .key = key,
-                                    .body = body},
-                          .fits = true};
+    json_t *quotas = json_array();
     store_each_object(view->store,
                       model_key_prefix(&model_kind_resourcequota, parsed.namespace_name, prefix),
-                      check_quota, &check);
-    return check.fits;
+                      add_quota, quotas);
+    bool has_room =
+        json_array_size(quotas) == 0 || fits((struct tally){.control = control,
+                                                            .view = view,
+                                                            .namespace_name = parsed.namespace_name,
+                                                            .quotas = quotas,
+                                                            .key = key,
+                                                            .body = body});
+    json_decref(quotas);
+    return has_room;
 }

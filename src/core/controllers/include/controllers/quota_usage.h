@@ -6,7 +6,7 @@
 
 /* These implement shoal/quota_usage.h. The cost is 0 only for a namespace without quotas. */
 json_t *control_quota_usage(const struct control *control, const struct control_view *view,
-                            const json_t *quota, const char *key, struct bytes body);
+                            const json_t *quotas, const char *key, struct bytes body);
 size_t control_quota_cost_bytes(const struct store *store, const char *namespace_name);
 
 /* Returns false if a controller's write of the workload `key` would raise a usage above its quota,
