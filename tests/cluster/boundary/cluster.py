@@ -100,6 +100,9 @@ class Cluster:
     def send(self, client, method, path, body=None, headers=None):
         """Returns the status and the body of the response."""
         status, text = self.guarded(self.agents[0], lambda: client.call(method, path, body, headers))
+        # If a controller deletes the object at the same moment, the agent may be unable to tell whose deletion won.
+        if (method, status) == ("DELETE", 504) and client.call("GET", path)[0] == 404:
+            return status, text
         if status >= 500 or not text:
             self.fail(f"{method} returned {status}: {text[:300]}")
         if len(text) > 20000:
