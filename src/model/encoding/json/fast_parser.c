@@ -109,13 +109,31 @@ static json_t *take_integer(struct parser *parser)
 
 static json_t *take_value(struct parser *parser, int depth);
 
+static bool is_detail(struct bytes key)
+{
+    static const char *const details[] = {"args",
+                                          "command",
+                                          "env",
+                                          "envFrom",
+                                          "hostAliases",
+                                          "httpHeaders",
+                                          "managedFields",
+                                          "preferredDuringSchedulingIgnoredDuringExecution",
+                                          "requiredDuringSchedulingIgnoredDuringExecution",
+                                          "tolerations",
+                                          "topologySpreadConstraints",
+                                          "volumeMounts",
+                                          "volumes"};
+    for (size_t i = 0; i < sizeof(details) / sizeof(details[0]); i++)
+        if (bytes_equal_string(key, details[i]))
+            return true;
+    return false;
+}
+
 static json_t *take_member_value(struct parser *parser, struct bytes key, int depth)
 {
     const struct bytes rest = {(const uint8_t *)parser->at, (size_t)(parser->end - parser->at)};
-    bool skips = parser->is_outline && bytes_have_prefix(rest, "[") &&
-                 (bytes_equal_string(key, "args") || bytes_equal_string(key, "command") ||
-                  bytes_equal_string(key, "env"));
-    if (!skips)
+    if (!parser->is_outline || !bytes_have_prefix(rest, "[") || !is_detail(key))
         return take_value(parser, depth);
     parser->at += slice_first(rest).size_bytes;
     return json_array();

@@ -16,8 +16,9 @@ static inline json_t *model_body_parse(struct bytes body)
     return model_stored_parse(body.data, body.size_bytes);
 }
 
-/* Like `model_body_parse`, but may leave the lists `args`, `command` and `env` empty. These are the
- * longest lists of a pod, and code that reads every pod of a namespace cannot afford them. */
+/* Like `model_body_parse`, but may leave empty the lists that affect neither a pod's resource usage
+ * nor its readiness, such as `args`, `env` and `volumes`. They make up most of a large pod, and
+ * code that reads every pod of a namespace cannot afford them. */
 json_t *model_outline_parse(struct bytes body);
 
 #endif
