@@ -113,6 +113,8 @@ static const struct {
         &command_volume_snapshot,
         &command_volume_snapshots}},
     {"Nodes", {
+        &command_node_add,
+        &command_node_upgrade,
         &command_cordon,
         &command_uncordon,
         &command_drain,

@@ -19,9 +19,6 @@
 #include "client/client.h"
 #include "client/kubeconfig_file.h"
 
-/* The name that the certificate of every node contains; see API_COMMON_NAME. */
-#define COMMON_NAME "shoal.internal"
-
 struct cli_target {
     json_t *config; /* NULL unless the agent comes from a kubeconfig. */
     struct kubeconfig_context context;
@@ -81,7 +78,7 @@ static void choose(const struct cli *cli, const struct cli_arguments *arguments,
             server->urls_count = 1;
     } else if (prefers_kubeconfig(cli, arguments, buf_text(&paths))) {
         (void)use_kubeconfig(target, buf_text(&paths), NULL);
-        server->tls_name = COMMON_NAME;
+        server->tls_name = KUBECONFIG_COMMON_NAME;
         server->skip_verify = false;
     } else {
         const char *address = cli_value(arguments, "server");

@@ -99,7 +99,7 @@ static int format_flags(const struct cli_arguments *arguments, struct buf *text,
     for (const struct cli_option *option = agent_command_options; option->name != NULL; option++)
         for (size_t i = 0; i < cli_values_count(arguments, option->name); i++) {
             const char *value = cli_value_at(arguments, option->name, i);
-            if (value != NULL && strpbrk(value, " \t\n\"\\$") != NULL)
+            if (value != NULL && strpbrk(value, " \t\r\n\"'`\\$") != NULL)
                 return error_set(error, ERROR_INVALID,
                                  "--%s '%.100s': spaces, quotes and $ are not allowed in " FLAGS,
                                  option->name, value);

@@ -610,8 +610,17 @@ static void report_metric(void *context, const json_t *report)
     step(context, &(struct event){.kind = EVENT_METRIC, .metric = report});
 }
 
+static bool host_has_outdated_shim(void *context)
+{
+    (void)context;
+    return false;
+}
+
 static const struct rig_host fakes = {
-    .node = {.set_metadata = host_mark, .authority = host_authority, .left = host_ignore},
+    .node = {.set_metadata = host_mark,
+             .authority = host_authority,
+             .has_outdated_shim = host_has_outdated_shim,
+             .left = host_ignore},
     .peers = {.open = peer_open, .write = peer_write, .pause = peer_pause, .close = peer_close},
     .keys = {.generate = key_make, .find = rig_key_secret, .each = key_each},
     .logs = {.open = log_open,

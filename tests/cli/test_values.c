@@ -8,6 +8,7 @@
 #include "model/units/timestamp.h"
 #include "output/table.h"
 #include "pods/service_port.h"
+#include "ssh/remote.h"
 
 #define S ((uint64_t)1000)
 #define M (60 * S)
@@ -265,6 +266,61 @@ START_TEST(test_ports_of_services)
 }
 END_TEST
 
+/* ---- shoal node add and upgrade */
+
+static const struct {
+    const char *agent, *binary, *says;
+} upgrades[] = {
+    {"shoal/0.2.0", "shoal 0.2.0\n", NULL},
+    {"shoal/0.2.9", "shoal 0.2.10\n", NULL},
+    {"shoal/0.9.3", "shoal 0.10.0\n", NULL},
+    {"shoal/0.9.3", "shoal 1.0.2\n", NULL},
+    {"shoal/0.2.0", "shoal 0.4.0\n", "one minor release at a time"},
+    {"shoal/0.9.0", "shoal 1.1.0\n", "one minor release at a time"},
+    {"shoal/0.2.1", "shoal 0.2.0\n", "downgrades"},
+    {"shoal/1.0.0", "shoal 0.9.9\n", "downgrades"},
+    {"shoal/0.2.0", "", "cannot compare"},
+    {"shoal/0.2", "shoal 0.2.0\n", "cannot compare"},
+};
+
+START_TEST(test_upgrade_versions)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(remote_check_version(upgrades[_i].agent, upgrades[_i].binary, &error),
+                     upgrades[_i].says != NULL ? -1 : 0);
+    ck_assert(upgrades[_i].says == NULL || strstr(error.message, upgrades[_i].says) != NULL);
+}
+END_TEST
+
+START_TEST(test_binary_architectures)
+{
+    uint8_t header[64] = {0x7f, 'E', 'L', 'F', [18] = 183};
+    const struct bytes arm64 = {header, sizeof(header)};
+    ck_assert(remote_binary_fits(arm64, "Linux aarch64"));
+    ck_assert(!remote_binary_fits(arm64, "Linux x86_64"));
+    ck_assert(!remote_binary_fits(arm64, "Linux armv7l"));
+    ck_assert(!remote_binary_fits(arm64, "FreeBSD aarch64"));
+    ck_assert(!remote_binary_fits((struct bytes){header, 19}, "Linux aarch64"));
+    header[0] = '#';
+    ck_assert(!remote_binary_fits(arm64, "Linux aarch64"));
+}
+END_TEST
+
+START_TEST(test_ssh_words)
+{
+    static const char *const valid[] = {"host", "a.b@10.0.0.1", "ssh://me@[fe80::1%eth0]:2222"};
+    static const char *const invalid[] = {"", "-oProxyCommand", "me@-x", "a b", "$(id)", "a;b"};
+    struct buf script = BUF_INIT;
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+        ck_assert(ssh_destination_is_valid(valid[i]));
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        ck_assert(!ssh_destination_is_valid(invalid[i]));
+    ssh_quote(&script, "it's $x\\");
+    ck_assert_str_eq(buf_text(&script), "'it'\\''s $x'\\\\''");
+    buf_fini(&script);
+}
+END_TEST
+
 #define ADD(name, table)                                                                           \
     tcase_add_loop_test(tcase, name, 0, (int)(sizeof(table) / sizeof((table)[0])))
 
@@ -279,6 +335,9 @@ int main(void)
     ADD(test_sizes, sizes);
     ADD(test_usage, used);
     ADD(test_ports_of_services, service_ports);
+    ADD(test_upgrade_versions, upgrades);
+    tcase_add_test(tcase, test_binary_architectures);
+    tcase_add_test(tcase, test_ssh_words);
     tcase_add_test(tcase, test_ages);
     tcase_add_test(tcase, test_fields);
     tcase_add_test(tcase, test_tables);

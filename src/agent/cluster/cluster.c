@@ -9,6 +9,7 @@
 #include "listeners/api_port.h"
 #include "network/net_check.h"
 #include "peer_file.h"
+#include "runtime/runtime.h"
 #include "webhook.h"
 
 /* Delay between the response to `shoal leave` and the agent's exit. */
@@ -47,10 +48,17 @@ static void host_left(void *context)
     (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
 }
 
+static bool host_has_outdated_shim(void *context)
+{
+    const struct agent *agent = context;
+    return agent->runtime != NULL && runtime_has_outdated_shim(agent->runtime);
+}
+
 const struct api_host_node host_node = {
     .set_metadata = labels_set,
     .authority = api_port_authority,
     .net_check = net_check_begin,
     .post = webhook_post,
+    .has_outdated_shim = host_has_outdated_shim,
     .left = host_left,
 };

@@ -7,6 +7,7 @@
 #include "admin.h"
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
+#include "api/host/node.h"
 #include "kinds/kinds.h"
 #include "metrics/core_stats.h"
 #include "offsite.h"
@@ -181,12 +182,13 @@ void gossip_handle(struct api_connection *connection)
         connection, 200,
         json_pack(
             "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
-            " s:o*}",
+            " s:o*, s:b}",
             "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
             "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
             "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
             "hasState", (int)core_has_synchronized(host->core), "members", members.items,
             "protocol", protocol_of(&stats), "net", net, "rejected", rejected_of(host, &stats),
             "keys", keys, "coordinate", coordinate_json(&coordinate), "clock", clock_of(host->core),
-            "limits", limits_of(host), "backup", offsite_summary(api)));
+            "limits", limits_of(host), "backup", offsite_summary(api), "shimOutdated",
+            (int)host->node->has_outdated_shim(host->context)));
 }

@@ -11,8 +11,9 @@
 #include "model/encoding/yaml_reader.h"
 #include "os/file.h"
 
-#define CA_DATA "certificate-authority-data"
-#define CA_FILE "certificate-authority"
+#define CA_DATA       "certificate-authority-data"
+#define CA_FILE       "certificate-authority"
+#define SSH_EXTENSION "shoal.dev/ssh"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
 #define LISTS_COUNT (sizeof(lists) / sizeof(lists[0]))
@@ -244,8 +245,15 @@ static void remove_entry(json_t *config, const char *list, const char *name)
             (void)json_array_remove(entries, i);
 }
 
-/* Removes what an earlier merge added. Other tools put slashes in names too, so the name of a
- * context does not prove that. */
+/* Returns true if a merge added this context for a node. Other tools put slashes in names too, so
+ * the name does not prove that. */
+static bool is_node_context(const json_t *entry, const char *name)
+{
+    return is_named_below(entry, name) && strcmp(field_text(entry, "context.user"), name) == 0 &&
+           strcmp(field_text(entry, "context.cluster"), field_text(entry, "name")) == 0;
+}
+
+/* Removes what an earlier merge added. */
 static void remove_merged(json_t *config, const char *name)
 {
     json_t *contexts = json_copy(json_object_get(config, "contexts")), *entry = NULL;
@@ -253,8 +261,7 @@ static void remove_merged(json_t *config, const char *name)
     json_array_foreach(contexts, index, entry)
     {
         const char *node = field_text(entry, "name");
-        if (is_named_below(entry, name) && strcmp(field_text(entry, "context.user"), name) == 0 &&
-            strcmp(field_text(entry, "context.cluster"), node) == 0) {
+        if (is_node_context(entry, name)) {
             remove_entry(config, "clusters", node);
             remove_entry(config, "contexts", node);
         }
@@ -299,6 +306,27 @@ static bool is_taken(const json_t *config, const char *name, const json_t *clust
     return is_used && !has_same_authority(cluster, find(config, "clusters", name, "cluster"));
 }
 
+bool kubeconfig_is_merged(const json_t *config, const char *name)
+{
+    const json_t *contexts = json_object_get(config, "contexts");
+    for (size_t i = 0; i < json_array_size(contexts); i++)
+        if (is_node_context(json_array_get(contexts, i), name))
+            return true;
+    return false;
+}
+
+json_t *kubeconfig_ssh_hosts(const json_t *config, const char *name)
+{
+    return find(find(config, "clusters", name, "cluster"), "extensions", SSH_EXTENSION,
+                "extension");
+}
+
+void kubeconfig_set_ssh_hosts(json_t *config, const char *name, json_t *hosts)
+{
+    (void)json_object_set_new(find(config, "clusters", name, "cluster"), "extensions",
+                              json_pack("[{s:s, s:O}]", "name", SSH_EXTENSION, "extension", hosts));
+}
+
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
                      struct error *error)
 {
@@ -320,8 +348,13 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
     const char *namespace_name = optional_text(context, "namespace");
     if (namespace_name == NULL && !replace)
         namespace_name = optional_text(previous, "namespace");
+    json_t *hosts =
+        is_taken(config, name, cluster) ? NULL : json_incref(kubeconfig_ssh_hosts(config, name));
     remove_merged(config, name);
     add_context(config, json_string(name), cluster, name, namespace_name);
+    if (hosts != NULL)
+        kubeconfig_set_ssh_hosts(config, name, hosts);
+    json_decref(hosts);
     json_array_foreach(json_object_get(added, "clusters"), index, entry)
     {
         const json_t *node = json_object_get(entry, "cluster");

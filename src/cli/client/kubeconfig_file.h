@@ -11,6 +11,8 @@
 #define KUBECONFIG_BYTES_MAX ((size_t)8 << 20)
 /* The context in the output of `shoal kubeconfig` that is not a particular node. */
 #define KUBECONFIG_SHARED_CONTEXT "shoal"
+/* The name that the certificate of every node contains; see API_COMMON_NAME. */
+#define KUBECONFIG_COMMON_NAME "shoal.internal"
 
 /* Parses one file's text. Empty text is an empty kubeconfig. `ret_config` receives a new reference
  * in which "clusters", "contexts" and "users" are arrays. Fails with ERROR_INVALID. */
@@ -42,5 +44,13 @@ void kubeconfig_context_fini(struct kubeconfig_context *context);
  * `replace` is false. */
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
                      struct error *error);
+
+/* Returns true if kubeconfig_merge() added a cluster under this name. */
+bool kubeconfig_is_merged(const json_t *config, const char *name);
+
+/* Returns the borrowed map from node IDs to ssh destinations that is stored as an extension of the
+ * cluster `name`, or NULL. kubeconfig_merge() keeps it for the same cluster. */
+json_t *kubeconfig_ssh_hosts(const json_t *config, const char *name);
+void kubeconfig_set_ssh_hosts(json_t *config, const char *name, json_t *hosts);
 
 #endif

@@ -1,5 +1,7 @@
 /* shoal kubeconfig: generates a kubeconfig for shoal, kubectl and Kubernetes client libraries, and
  * merges it into an existing file. */
+#include "kubeconfig.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -185,21 +187,24 @@ static int read_input(struct cli *cli, const char *file, json_t **ret_config, st
     return result;
 }
 
-/* Finds the file to change, following symbolic links, and creates its directory if necessary. */
-static int find_destination(struct cli *cli, const struct cli_arguments *arguments,
-                            struct buf *path, struct error *error)
+bool kubeconfig_name_is_valid(const char *name)
+{
+    return name[0] != '\0' && name[strspn(name, NAME_CHARACTERS)] == '\0';
+}
+
+int kubeconfig_find_destination(struct cli *cli, const char *into, struct buf *path)
 {
     char resolved[PATH_MAX];
     struct buf paths = BUF_INIT;
-    if (cli_value(arguments, "into") != NULL) {
-        buf_append_text(path, cli_value(arguments, "into"));
+    if (into != NULL) {
+        buf_append_text(path, into);
     } else if (cli_default_kubeconfig(cli, &paths)) {
         const char *first = buf_text(&paths) + strspn(buf_text(&paths), ":");
         buf_append(path, first, strcspn(first, ":"));
     }
     buf_fini(&paths);
     if (path->size_bytes == 0)
-        return error_set(error, ERROR_INVALID, "$HOME is not set; name the file with --into");
+        return -1;
     const char *slash = strrchr(buf_text(path), '/');
     if (realpath(buf_text(path), resolved) != NULL) {
         buf_clear(path);
@@ -213,15 +218,16 @@ static int find_destination(struct cli *cli, const struct cli_arguments *argumen
 }
 
 /* Writes the merged kubeconfig to `fd`. */
-static int write_merged(const struct cli_arguments *arguments, const char *path, const char *name,
-                        const json_t *added, int fd, struct error *error)
+static int write_merged(const char *path, const struct kubeconfig_change *change, int fd,
+                        struct error *error)
 {
     struct buf text = BUF_INIT;
     json_t *config = NULL;
     int result = kubeconfig_read(path, &config, error);
     if (result == 0)
-        result =
-            kubeconfig_merge(config, added, name, cli_flag(arguments, "replace", false), error);
+        result = kubeconfig_merge(config, change->added, change->name, change->replace, error);
+    if (result == 0 && change->ssh_hosts != NULL)
+        kubeconfig_set_ssh_hosts(config, change->name, change->ssh_hosts);
     if (result == 0)
         result = model_yaml_write(config, &text, error);
     if (result == 0 && (fd_write_all(fd, text.data, text.size_bytes) < 0 || fsync(fd) < 0))
@@ -233,8 +239,8 @@ static int write_merged(const struct cli_arguments *arguments, const char *path,
 
 /* kubectl holds PATH.lock while it changes a file. Writing the new content to that file and
  * renaming it both replaces the kubeconfig atomically and releases the lock. */
-static int merge_into(const struct cli_arguments *arguments, const char *path, const char *name,
-                      const json_t *added, struct error *error)
+int kubeconfig_merge_file(const char *path, const struct kubeconfig_change *change,
+                          struct error *error)
 {
     struct buf lock = BUF_INIT;
     struct stat old;
@@ -244,7 +250,7 @@ static int merge_into(const struct cli_arguments *arguments, const char *path, c
     buf_printf(&lock, "%s.lock", path);
     int fd = open(buf_text(&lock), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int result = fd < 0 ? error_set_errno(error, errno, "cannot create %s", buf_text(&lock))
-                        : write_merged(arguments, path, name, added, fd, error);
+                        : write_merged(path, change, fd, error);
     /* Under sudo, the user would lose access to their own file. */
     if (result == 0 && exists && geteuid() == 0 && fchown(fd, old.st_uid, old.st_gid) < 0)
         result = error_set_errno(error, errno, "cannot keep the owner of %s", path);
@@ -272,14 +278,18 @@ static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "--access and --dns-name do not apply to a file");
     if (has_file && cli_value(arguments, "kubeconfig") != NULL)
         return cli_usage_error(cli, arguments, "name the file to change with --into");
-    if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
+    if (!kubeconfig_name_is_valid(name))
         return cli_usage_error(cli, arguments, "--name may contain only letters, digits and .-_@");
-    int result = find_destination(cli, arguments, &path, &error);
-    if (result == 0)
+    int result = kubeconfig_find_destination(cli, cli_value(arguments, "into"), &path);
+    if (result < 0)
+        (void)error_set(&error, ERROR_INVALID, "$HOME is not set; name the file with --into");
+    else
         result = has_file ? read_input(cli, cli_operand(arguments, 0), &added, &error)
                           : generate(cli, arguments, &added, &error);
+    const struct kubeconfig_change change = {
+        .name = name, .added = added, .replace = cli_flag(arguments, "replace", false)};
     if (result == 0)
-        result = merge_into(arguments, buf_text(&path), name, added, &error);
+        result = kubeconfig_merge_file(buf_text(&path), &change, &error);
     if (result == 0)
         (void)fprintf(cli->io.out, "The current context of %s is now \"%s\".\n", buf_text(&path),
                       name);

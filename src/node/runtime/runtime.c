@@ -68,7 +68,7 @@ static void report_other_build(struct runtime *runtime)
     struct error error = ERROR_INIT;
     (void)error_set(&error, ERROR_CONFLICT,
                     "the shim is from another build and still starts all containers; to replace "
-                    "it, reboot the node, or run `shoal leave` and start the agent again");
+                    "it, reboot the node, or run `shoal node upgrade --replace-shims`");
     runtime_problem(runtime, NULL, &error);
 }
 
@@ -82,9 +82,15 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->client = shim_client_new(runtime->loop, link->fd, &callbacks);
     runtime->open_handles++;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
-    if (strcmp(link->build, link->own_build) != 0)
+    runtime->is_shim_outdated = strcmp(link->build, link->own_build) != 0;
+    if (runtime->is_shim_outdated)
         report_other_build(runtime);
     ingress_proxy_send_config(runtime);
+}
+
+bool runtime_has_outdated_shim(const struct runtime *runtime)
+{
+    return runtime->client != NULL && runtime->is_shim_outdated;
 }
 
 /* ---- Opening */

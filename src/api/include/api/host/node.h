@@ -20,6 +20,8 @@ struct api_host_node {
      * `done` exactly once, possibly before returning. `error` is NULL for a 2xx response. */
     void (*post)(void *context, const char *url, struct bytes body,
                  void (*done)(void *user, const struct error *error), void *user);
+    /* Returns true if containers are started by a shim from another build. */
+    bool (*has_outdated_shim)(void *context);
     /* Signals that this node has left the cluster. The agent exits after the response is sent. */
     void (*left)(void *context);
 };

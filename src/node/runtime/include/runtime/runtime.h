@@ -121,6 +121,9 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
  * until the runtime's handles are closed, so the loop must still be usable. */
 void runtime_close(struct runtime *runtime);
 
+/* Returns true if the running shim is from another build than the agent. */
+bool runtime_has_outdated_shim(const struct runtime *runtime);
+
 /* Sets the IP of host-network pods that start from now on. */
 void runtime_set_host_address(struct runtime *runtime, const struct address *address);
 

@@ -1,0 +1,165 @@
+#include "remote.h"
+
+#include <elf.h>
+#include <sodium.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "model/encoding/json_field.h"
+#include "os/file.h"
+
+/* Leaves room for a build with debug information. */
+#define REMOTE_BINARY_BYTES_MAX ((size_t)512 << 20)
+
+/* ---- Decisions */
+
+bool remote_binary_fits(struct bytes binary, const char *system)
+{
+    static const struct {
+        const char *system;
+        unsigned architecture;
+    } systems[] = {{"Linux x86_64", EM_X86_64}, {"Linux aarch64", EM_AARCH64}};
+    if (binary.size_bytes < sizeof(Elf64_Ehdr) || memcmp(binary.data, ELFMAG, SELFMAG) != 0)
+        return false;
+    const uint8_t *field = binary.data + offsetof(Elf64_Ehdr, e_machine);
+    for (size_t i = 0; i < sizeof(systems) / sizeof(systems[0]); i++)
+        if (strcmp(system, systems[i].system) == 0)
+            return (field[0] | (unsigned)field[1] << 8) == systems[i].architecture;
+    return false;
+}
+
+static bool parse_release(const char *text, unsigned long ret_parts[static 3])
+{
+    text += strcspn(text, "0123456789");
+    for (size_t i = 0; i < 3; i++) {
+        char *end = NULL;
+        if (!is_digit(*text))
+            return false;
+        ret_parts[i] = strtoul(text, &end, 10);
+        text = end + (*end == '.');
+    }
+    return true;
+}
+
+int remote_check_version(const char *agent, const char *binary, struct error *error)
+{
+    unsigned long from[3], to[3];
+    if (!parse_release(agent, from) || !parse_release(binary, to))
+        return error_set(error, ERROR_CONFLICT, "cannot compare the versions '%.40s' and '%.40s'",
+                         agent, binary);
+    size_t first = from[0] != to[0] ? 0 : from[1] != to[1] ? 1 : 2; /* The first difference. */
+    bool is_older = to[first] < from[first];
+    if (!is_older && (first == 2 || (to[first] == from[first] + 1 && (first == 1 || to[1] == 0))))
+        return 0;
+    return error_set(error, ERROR_CONFLICT,
+                     "the cluster runs %lu.%lu.%lu and the binary is %lu.%lu.%lu; %s", from[0],
+                     from[1], from[2], to[0], to[1], to[2],
+                     is_older ? "downgrades are not supported, so use a newer binary"
+                              : "upgrade the cluster one minor release at a time");
+}
+
+/* ---- The binary */
+
+static int read_binary(const struct ssh *ssh, struct buf *binary, struct error *error)
+{
+    size_t count = cli_values_count(ssh->arguments, "binary");
+    /* Falling back to this binary could install another version than the user named. */
+    for (size_t i = 0; i < (count > 0 ? count : 1); i++) {
+        const char *path = count > 0 ? cli_value_at(ssh->arguments, "binary", i) : "/proc/self/exe";
+        buf_clear(binary);
+        if (file_read(AT_FDCWD, path, 0, REMOTE_BINARY_BYTES_MAX, binary, error) < 0)
+            return -1;
+        if (remote_binary_fits((struct bytes){binary->data, binary->size_bytes}, ssh->system))
+            return 0;
+    }
+    return error_set(error, ERROR_UNSUPPORTED,
+                     "the host runs %s, which the binary is not built for; pass the release for "
+                     "Linux on x86-64 or ARM64 that fits it with --binary FILE",
+                     ssh->system);
+}
+
+static int check_versions(const json_t *view, const char *binary, struct error *error)
+{
+    const json_t *members = field_at(view, "members");
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        if (remote_is_alive(member) &&
+            remote_check_version(field_text(member, "software"), binary, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int remote_upload(struct ssh *ssh, const json_t *view, struct error *error)
+{
+    struct buf binary, script = BUF_INIT, version = BUF_INIT;
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    char hex[2 * sizeof(digest) + 1] = "";
+    if (ssh_test(ssh, "[ -e /usr/bin/shoal ] && [ -e /lib/systemd/system/shoal.service ]"))
+        return error_set(error, ERROR_CONFLICT,
+                         "Shoal is installed from a package; use the package manager on this host");
+    buf_init(&binary, REMOTE_BINARY_BYTES_MAX);
+    int result = read_binary(ssh, &binary, error);
+    if (result == 0) {
+        ssh_report(ssh, "copying the binary");
+        (void)crypto_hash_sha256(digest, binary.data, binary.size_bytes);
+        hex_encode(digest, sizeof(digest), hex);
+        buf_printf(&script,
+                   "set -e; f=" REMOTE_UPLOAD "; mkdir -p ${f%%/*}; rm -f $f; cat >$f; "
+                   "echo \"%s  $f\" | sha256sum -c >/dev/null; chmod 755 $f; $f --version",
+                   hex);
+        result = ssh_run(ssh, buf_text(&script), (struct bytes){binary.data, binary.size_bytes},
+                         &version, error);
+        result = result < 0 ? error_prefix(error, "cannot copy and run " REMOTE_UPLOAD)
+                            : check_versions(view, buf_text(&version), error);
+        if (result < 0)
+            remote_remove_upload(ssh);
+    }
+    buf_fini(&binary);
+    buf_fini(&script);
+    buf_fini(&version);
+    return result;
+}
+
+void remote_remove_upload(struct ssh *ssh)
+{
+    (void)ssh_test(ssh, "rm -f " REMOTE_UPLOAD);
+}
+
+/* ---- The agent */
+
+json_t *remote_query(struct ssh *ssh, const char *script)
+{
+    struct error ignored = ERROR_INIT;
+    struct buf out = BUF_INIT;
+    json_t *json = ssh_run(ssh, script, (struct bytes){.data = NULL}, &out, &ignored) == 0
+                       ? json_loadb(buf_text(&out), out.size_bytes, 0, NULL)
+                       : NULL;
+    buf_fini(&out);
+    return json;
+}
+
+json_t *remote_view(struct ssh *ssh)
+{
+    json_t *view = remote_query(ssh, "shoal gossip status -o json 2>/dev/null");
+    if (remote_self(view) != NULL)
+        return view;
+    json_decref(view);
+    return NULL;
+}
+
+const json_t *remote_self(const json_t *view)
+{
+    const json_t *members = field_at(view, "members");
+    for (size_t i = 0; i < json_array_size(members); i++)
+        if (field_true(json_array_get(members, i), "self"))
+            return json_array_get(members, i);
+    return NULL;
+}
+
+bool remote_is_alive(const json_t *member)
+{
+    return strcmp(field_text(member, "state"), "alive") == 0;
+}
