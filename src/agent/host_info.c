@@ -23,6 +23,10 @@
 #define RESERVE_MEMORY_BYTES_MAX ((uint64_t)1 << 30)
 /* The kubelet's threshold: pods are evicted when less than 10% of the disk is free. */
 #define EVICTION_DISK_PERCENT 10
+/* The kubelet's threshold for available memory. On a tiny host it would leave nothing for pods, so
+ * it is at most a quarter of their memory. */
+#define EVICTION_MEMORY_BYTES ((uint64_t)100 << 20)
+#define EVICTION_MEMORY_SHARE 4
 
 static int set_amount(struct wire_resources *capacity, const char *name, const char *value,
                       struct error *error)
@@ -111,6 +115,12 @@ uint64_t host_pods_memory_bytes(void)
     return total_bytes > 2 * reserve_bytes ? total_bytes - reserve_bytes : total_bytes / 2;
 }
 
+uint64_t host_eviction_memory_bytes(void)
+{
+    const uint64_t share_bytes = host_pods_memory_bytes() / EVICTION_MEMORY_SHARE;
+    return share_bytes < EVICTION_MEMORY_BYTES ? share_bytes : EVICTION_MEMORY_BYTES;
+}
+
 static uint64_t read_number(const char *path)
 {
     unsigned long long number = 0;
@@ -133,8 +143,10 @@ uint64_t host_pods_pids(void)
 int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
                   struct error *error)
 {
+    /* Pods that stay within their requests must not reach the eviction threshold. */
     struct wire_resources capacity = {.pods = PODS_DEFAULT,
-                                      .memory_bytes = host_pods_memory_bytes()};
+                                      .memory_bytes =
+                                          host_pods_memory_bytes() - host_eviction_memory_bytes()};
     struct statvfs disk;
     cpu_set_t cpus;
     long online = sysconf(_SC_NPROCESSORS_ONLN);

@@ -14,6 +14,8 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
  * the empty set. */
 int host_forbidden(const char *list, model_privileges_t *ret_forbidden, struct error *error);
 uint64_t host_pods_memory_bytes(void);
+/* Pods are evicted while less memory than this is available. */
+uint64_t host_eviction_memory_bytes(void);
 uint64_t host_pods_pids(void);
 
 #endif

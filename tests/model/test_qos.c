@@ -47,11 +47,31 @@ START_TEST(follows_requests_and_limits)
 }
 END_TEST
 
+START_TEST(a_pod_requests_its_largest_phase)
+{
+    struct model_container init[] = {{.resources.memory_request_bytes = 1, .sidecar = true},
+                                     {.resources.memory_request_bytes = 20},
+                                     {.resources.memory_request_bytes = 2, .sidecar = true}};
+    struct model_container containers[] = {{.resources.memory_request_bytes = 4},
+                                           {.resources.memory_request_bytes = 8}};
+    const struct model_pod pod = {.init_containers = init,
+                                  .init_containers_count = 3,
+                                  .containers = containers,
+                                  .containers_count = 2};
+    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), 21);
+    init[1].resources.memory_request_bytes = 10;
+    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), 15);
+    containers[0].resources.memory_request_bytes = UINT64_MAX;
+    ck_assert_uint_eq(model_pod_memory_request_bytes(&pod), UINT64_MAX);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/qos");
     TCase *cases = tcase_create("qos");
     tcase_add_loop_test(cases, follows_requests_and_limits, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_test(cases, a_pod_requests_its_largest_phase);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -11,7 +11,9 @@
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/qos.h"
 #include "pods/devices.h"
+#include "runtime/runtime.h"
 #include "state/persistence.h"
 #include "step.h"
 
@@ -72,6 +74,29 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
     return changes;
 }
 
+/* Lists the taints that users have set, and the one for memory pressure. A client that changes a
+ * Node sends that one back, so a stored copy of it is ignored. */
+static size_t fill_taints(const struct agent *agent,
+                          struct wire_taint taints[static WIRE_MEMBER_TAINTS_COUNT_MAX])
+{
+    const json_t *stored = json_object_get(agent->cluster->labels, "taints");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(stored) && count < WIRE_MEMBER_TAINTS_COUNT_MAX; i++) {
+        const json_t *taint = json_array_get(stored, i);
+        if (strcmp(field_text(taint, "key"), MODEL_TAINT_MEMORY_PRESSURE) != 0)
+            taints[count++] =
+                (struct wire_taint){.name = bytes_of_string(field_text(taint, "key")),
+                                    .value = bytes_of_string(field_text(taint, "value")),
+                                    .effect = bytes_of_string(field_text(taint, "effect"))};
+    }
+    if (agent->runtime != NULL && runtime_has_memory_pressure(agent->runtime) &&
+        count < WIRE_MEMBER_TAINTS_COUNT_MAX)
+        taints[count++] = (struct wire_taint){.name = bytes_of_string(MODEL_TAINT_MEMORY_PRESSURE),
+                                              .value = bytes_of_string(""),
+                                              .effect = bytes_of_string("NoSchedule")};
+    return count;
+}
+
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record)
 {
     json_t *value = NULL;
@@ -88,21 +113,10 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
             count += at == count;
         }
     }
-    const json_t *taints = json_object_get(agent->cluster->labels, "taints");
-    size_t taints_count = json_array_size(taints);
-    if (taints_count > WIRE_MEMBER_TAINTS_COUNT_MAX)
-        taints_count = WIRE_MEMBER_TAINTS_COUNT_MAX;
-    for (size_t i = 0; i < taints_count; i++) {
-        const json_t *taint = json_array_get(taints, i);
-        labels->taints[i] =
-            (struct wire_taint){.name = bytes_of_string(field_text(taint, "key")),
-                                .value = bytes_of_string(field_text(taint, "value")),
-                                .effect = bytes_of_string(field_text(taint, "effect"))};
-    }
     ret_record->labels = labels->labels;
     ret_record->labels_count = count;
     ret_record->taints = labels->taints;
-    ret_record->taints_count = taints_count;
+    ret_record->taints_count = fill_taints(agent, labels->taints);
     ret_record->unschedulable = field_true(agent->cluster->labels, "unschedulable");
 }
 

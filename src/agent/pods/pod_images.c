@@ -23,6 +23,7 @@
 #include "pods_internal.h"
 #include "service_account.h"
 #include "service_links.h"
+#include "shoal/priority.h"
 #include "volumes/nfs_servers.h"
 #include "volumes/pvc.h"
 
@@ -292,6 +293,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         devices_grant(agent, podspec, wait, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
+        podspec->pod.priority = core_priority(agent->core, podspec->spec.priority_class);
         compose_settings_apply(podspec);
         compose_settings_warn(podspec, pod->warning, sizeof(pod->warning));
         if (configs_write(agent, pod, &podspec, error) == 0) {

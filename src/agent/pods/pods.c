@@ -10,6 +10,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "builds/builds.h"
+#include "cluster/labels.h"
 #include "configs.h"
 #include "devices.h"
 #include "host_info.h"
@@ -20,6 +21,7 @@
 #include "images/tenant_tags.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
+#include "model/pod/qos.h"
 #include "network/network_watch.h"
 #include "network/pod_network.h"
 #include "network/podnet.h"
@@ -33,6 +35,7 @@
 #include "pod_vault.h"
 #include "pods_internal.h"
 #include "podspec.h"
+#include "problems.h"
 #include "secret_dir.h"
 #include "service/service.h"
 #include "state/crash_quarantine.h"
@@ -402,6 +405,16 @@ static void on_disk_low(void *user, const char *reason)
     agent_step(agent, &event);
 }
 
+static void on_memory_pressure(void *user, bool is_active)
+{
+    agent_problem(user, MODEL_CONDITION_MEMORY_PRESSURE, PROBLEM_ERROR,
+                  is_active
+                      ? "memory ran low in the last 5 minutes, so the node takes no pods without "
+                        "resource requests; see `shoal top pods`, and set memory limits"
+                      : NULL);
+    labels_report(user);
+}
+
 static void on_ingress_proxy(void *user, const char *problem)
 {
     ingress_proxy_serving(user, problem);
@@ -439,6 +452,7 @@ int pods_open(struct agent *agent, struct error *error)
         .on_adoption_done = on_adoption_done,
         .on_problem = on_problem,
         .on_disk_low = on_disk_low,
+        .on_memory_pressure = on_memory_pressure,
         .on_unusable = on_unusable,
         .on_ingress_proxy = on_ingress_proxy,
     };
@@ -454,6 +468,7 @@ int pods_open(struct agent *agent, struct error *error)
         .node_name = agent->name,
         .host_address = agent->local_address,
         .pods_memory_bytes_max = host_pods_memory_bytes(),
+        .memory_threshold_bytes = host_eviction_memory_bytes(),
         .pods_pids_max = host_pods_pids(),
         .network = network_of_runtime(agent),
         .cipher = pod_vault_of(agent),

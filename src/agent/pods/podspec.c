@@ -488,6 +488,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .hosts_extra = spec->hosts[0] != '\0' ? spec->hosts : NULL,
         .restart_policy = policies[spec->restart_policy],
         .grace_ms = ms_of(spec->grace_seconds),
+        .memory_request_bytes = model_pod_memory_request_bytes(spec),
         .active_ms_max = (uint64_t)spec->active_deadline_seconds * 1000,
     };
 }

@@ -8,6 +8,7 @@
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/qos.h"
 #include "model/units/quantity.h"
 #include "status/status.h"
 #include "write/quarantine.h"
@@ -105,14 +106,22 @@ static json_t *conditions(const struct core_member *member, struct instant now)
     json_t *overlap =
         condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
     json_t *list = json_pack("[o, o, o, o]", ready, disk, network, overlap);
+    struct bytes low_memory = {.data = NULL};
     for (size_t i = 0; i < member->problems_count; i++) {
         const struct wire_problem *problem = &member->problems[i];
+        if (bytes_equal_string(problem->reason, MODEL_CONDITION_MEMORY_PRESSURE)) {
+            low_memory = problem->message;
+            continue;
+        }
         json_t *type = present_text(problem->reason);
         (void)json_array_append_new(list, condition(json_text(type), problem->message,
                                                     problem->warning ? "Warning" : "Error",
                                                     "Resolved", ready));
         json_decref(type);
     }
+    (void)json_array_append_new(list, condition(MODEL_CONDITION_MEMORY_PRESSURE, low_memory,
+                                                "NodeHasInsufficientMemory",
+                                                "NodeHasSufficientMemory", ready));
     return list;
 }
 

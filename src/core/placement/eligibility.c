@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "model/pod/qos.h"
 #include "shortage.h"
 
 #define TAINT_TEXT_BYTES_MAX 320
@@ -134,7 +135,9 @@ static const struct model_toleration *toleration_of(const struct model_workload 
 
 static bool tolerated(const struct model_workload *workload, const struct wire_taint *taint)
 {
-    return toleration_of(workload, taint) != NULL;
+    return toleration_of(workload, taint) != NULL ||
+           (!workload->best_effort && effect_of(taint->effect) == MODEL_TAINT_NO_SCHEDULE &&
+            bytes_equal_string(taint->name, MODEL_TAINT_MEMORY_PRESSURE));
 }
 
 /* Returns true if the requests exceed the node's total capacity. `reason` may be NULL. */

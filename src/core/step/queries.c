@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
@@ -8,6 +9,7 @@
 #include "shoal/autoscaling.h"
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
+#include "shoal/priority.h"
 #include "shoal/quota_usage.h"
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
@@ -459,4 +461,9 @@ void core_validate(struct core *core)
                core->replies[i].sequence <= core->persist_sequence);
     acks_validate(core);
     commits_validate(core);
+}
+
+int32_t core_priority(const struct core *core, const char *class_name)
+{
+    return control_priority(core->store, class_name).value;
 }

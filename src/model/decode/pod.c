@@ -211,6 +211,7 @@ static void decode_spec(struct model_decoder *decoder, const json_t *spec, struc
     pod->hostname = model_decode_text(decoder, spec, "hostname");
     pod->subdomain = model_decode_text(decoder, spec, "subdomain");
     pod->runtime_class = model_decode_text(decoder, spec, "runtimeClassName");
+    pod->priority_class = model_decode_text(decoder, spec, "priorityClassName");
     pod->service_account = model_decode_text(decoder, spec, "serviceAccountName");
     if (pod->service_account[0] == '\0')
         pod->service_account = "default";

@@ -12,6 +12,7 @@
 #include "encoding/json/json.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
+#include "model/pod/qos.h"
 #include "model/pod/status.h"
 #include "pod/pvc_templates.h"
 
@@ -321,6 +322,7 @@ static void decode_pod(struct model_decoder *decoder, const json_t *template,
     workload->user_namespace = !model_decode_boolean(decoder, spec, "hostUsers", true);
     workload->privileges = model_pod_privileges(template);
     workload->requests = pod_requests(decoder, spec);
+    workload->best_effort = strcmp(model_qos_class(spec), "BestEffort") == 0;
     decode_host_ports(decoder, spec, workload);
     decode_tolerations(decoder, spec, workload);
     workload->node_selector = model_decode_pairs(decoder, spec, "nodeSelector");

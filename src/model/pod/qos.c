@@ -78,6 +78,26 @@ const char *model_qos_class(const json_t *spec)
     return best_effort ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
 }
 
+static uint64_t add_request(uint64_t sum_bytes, const struct model_container *container)
+{
+    const uint64_t bytes = container->resources.memory_request_bytes;
+    return bytes > UINT64_MAX - sum_bytes ? UINT64_MAX : sum_bytes + bytes;
+}
+
+uint64_t model_pod_memory_request_bytes(const struct model_pod *pod)
+{
+    uint64_t running_bytes = 0, largest_bytes = 0;
+    for (size_t i = 0; i < pod->init_containers_count; i++) {
+        const uint64_t bytes = add_request(running_bytes, &pod->init_containers[i]);
+        largest_bytes = bytes > largest_bytes ? bytes : largest_bytes;
+        if (pod->init_containers[i].sidecar)
+            running_bytes = bytes;
+    }
+    for (size_t i = 0; i < pod->containers_count; i++)
+        running_bytes = add_request(running_bytes, &pod->containers[i]);
+    return running_bytes > largest_bytes ? running_bytes : largest_bytes;
+}
+
 int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_container *container,
                             uint64_t memory_bytes)
 {

@@ -24,7 +24,7 @@
     (UINT64_C(32) << 10) /* Must fit a record, which can be up to 17 KiB.                          \
                           */
 #define LOG_FILES_DEFAULT       5
-#define DISK_CHECK_DEFAULT      5000
+#define EVICTION_CHECK_DEFAULT  5000
 #define BACKOFF_INITIAL_DEFAULT 10000
 #define BACKOFF_MAX_DEFAULT     300000
 #define BACKOFF_RESET_DEFAULT   600000
@@ -299,8 +299,9 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
         config->log_file_bytes_max ? config->log_file_bytes_max : LOG_FILE_BYTES_DEFAULT;
     if (runtime->log_file_bytes_max < LOG_FILE_BYTES_MIN)
         runtime->log_file_bytes_max = LOG_FILE_BYTES_MIN;
-    runtime->disk_interval_ms =
-        config->disk_interval_ms ? config->disk_interval_ms : DISK_CHECK_DEFAULT;
+    runtime->memory_threshold_bytes = config->memory_threshold_bytes;
+    runtime->eviction_interval_ms =
+        config->eviction_interval_ms ? config->eviction_interval_ms : EVICTION_CHECK_DEFAULT;
     runtime->usage_interval_ms =
         config->usage_interval_ms ? config->usage_interval_ms : METER_STEP_MS;
     runtime->log_files_max = config->log_files_max ? config->log_files_max : LOG_FILES_DEFAULT;
@@ -317,6 +318,7 @@ static void on_adopt_timer(void *user)
     struct runtime *runtime = user;
     adopt_first(runtime);
     eviction_begin(runtime);
+    deadline_set(&runtime->deadlines, &runtime->memory_timer, runtime->eviction_interval_ms);
     usage_on_timer(runtime);
     runtime_empty_trash(runtime);
 }
@@ -347,6 +349,7 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     deadline_init(&runtime->quit_timer, on_quit_timer, runtime);
     deadline_init(&runtime->warm_up_timer, on_warm_up_timer, runtime);
     deadline_init(&runtime->eviction_timer, eviction_on_timer, runtime);
+    deadline_init(&runtime->memory_timer, memory_pressure_on_timer, runtime);
     deadline_init(&runtime->usage_timer, usage_on_timer, runtime);
     deadline_init(&runtime->ingress_proxy_retry, ingress_proxy_send_config, runtime);
     runtime->seccomp = seccomp_cache_new();
@@ -443,6 +446,7 @@ void runtime_close(struct runtime *runtime)
     deadline_cancel(&runtime->deadlines, &runtime->quit_timer);
     deadline_cancel(&runtime->deadlines, &runtime->warm_up_timer);
     deadline_cancel(&runtime->deadlines, &runtime->eviction_timer);
+    deadline_cancel(&runtime->deadlines, &runtime->memory_timer);
     deadline_cancel(&runtime->deadlines, &runtime->usage_timer);
     deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
     log_history_close(runtime);

@@ -26,6 +26,7 @@
 #include "pod/pod_store.h"
 #include "pod/record.h"
 #include "policy/backoff.h"
+#include "policy/evict.h"
 #include "policy/probe_count.h"
 #include "runtime/runtime.h"
 #include "shim_client/client.h"
@@ -139,6 +140,7 @@ struct managed_pod {
     bool adopting; /* Found at startup and not yet reported. */
     bool is_frozen;
     bool pause_started;
+    bool is_grace_cut; /* Set by managed_pod_cut_grace(). */
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
      * only the worker thread may access it. */
     struct address worker_address;
@@ -219,8 +221,11 @@ struct runtime {
     struct worker background; /* Runs slow disk work that nothing waits for. */
     struct worker volume_worker;
     struct deadline eviction_timer;
-    uint32_t disk_interval_ms;
+    uint32_t eviction_interval_ms;
     struct eviction eviction;
+    struct deadline memory_timer;
+    uint64_t memory_threshold_bytes;
+    struct evict_pressure memory_pressure;
     struct deadline usage_timer;
     uint32_t usage_interval_ms;
     struct meter meter;                        /* Node usage. */
@@ -272,6 +277,8 @@ void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *re
 void managed_pod_evict(struct managed_pod *pod, const char *why);
 /* Stops the containers of an evicted pod and prevents restarts. */
 void managed_pod_stop_evicted(struct managed_pod *pod);
+/* Shortens the grace period of a terminating pod to that of an eviction. */
+void managed_pod_cut_grace(struct managed_pod *pod);
 /* Arms the timer that enforces `active_ms_max`. */
 void managed_pod_arm_deadline(struct managed_pod *pod);
 /* Returns RUNTIME_EVICTED or RUNTIME_DEADLINE_EXCEEDED. */
@@ -410,6 +417,9 @@ void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PA
 /* storage/eviction.c: monitors disk usage while there are pods or log archives. */
 void eviction_on_timer(void *user);
 void eviction_begin(struct runtime *runtime);
+
+/* metrics/memory_pressure.c: checks the available memory and reschedules itself. */
+void memory_pressure_on_timer(void *user);
 
 /* metrics/usage.c: samples a batch of pods and reschedules itself. */
 void usage_on_timer(void *user);

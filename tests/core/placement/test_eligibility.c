@@ -22,6 +22,9 @@ static struct wire_taint executing[] = {
     {.name = BYTES("dedicated"), .value = BYTES("db"), .effect = BYTES("NoExecute")}};
 static struct wire_taint leaving[] = {
     {.name = BYTES(PLACE_TAINT_LEAVING), .value = BYTES(""), .effect = BYTES("NoExecute")}};
+static struct wire_taint low_memory[] = {{.name = BYTES("node.kubernetes.io/memory-pressure"),
+                                          .value = BYTES(""),
+                                          .effect = BYTES("NoSchedule")}};
 static struct wire_taint soft[] = {
     {.name = BYTES("dedicated"), .value = BYTES("db"), .effect = BYTES("PreferNoSchedule")}};
 static struct wire_taint strange[] = {
@@ -136,6 +139,12 @@ static const struct {
     {"NoExecute", {.node_name = ""}, {"n1", false, executing, 1}, PLACE_TAINT, false},
     {"PreferNoSchedule", {.node_name = ""}, {"n1", false, soft, 1}, PLACE_ELIGIBLE, true},
     {"an effect of the future", {.node_name = ""}, {"n1", false, strange, 1}, PLACE_TAINT, false},
+    {"memory pressure", {.node_name = ""}, {"n1", false, low_memory, 1}, PLACE_ELIGIBLE, false},
+    {"memory pressure, BestEffort",
+     {.node_name = "", .best_effort = true},
+     {"n1", false, low_memory, 1},
+     PLACE_TAINT,
+     false},
     {"NoSchedule, tolerated by value",
      {.node_name = "", TOLERATIONS(EQUAL("dedicated", "db"))},
      {"n1", false, hard, 1},

@@ -104,6 +104,8 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         .restart_policy = RUNTIME_RESTART_NEVER,
         .grace_ms = 5,
         .active_ms_max = UINT64_C(1) << 33,
+        .memory_request_bytes = UINT64_C(1) << 34,
+        .priority = -7,
         .resolv_conf = "resolv",
         .hosts_extra = "hosts",
         LIST(ports, struct runtime_port, {{.ip = IPV4(1), .port = 53}, 80, 17}),

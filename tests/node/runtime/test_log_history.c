@@ -22,7 +22,7 @@ static void set_up(void)
     rig.config.log_dir = log_dir;
     rig.config.log_retention_ms = 3600000;
     rig.config.log_budget_bytes = 1024 * KIB;
-    rig.config.disk_interval_ms = 20;
+    rig.config.eviction_interval_ms = 20;
     /* On a file system of their own, archives do not depend on how full the host's disk is. */
     ck_assert_int_eq(fs_create_dirs(log_dir, 0755), 0);
     ck_assert_int_eq(mount("logs", log_dir, "tmpfs", 0, "size=2m"), 0);

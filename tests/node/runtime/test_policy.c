@@ -573,6 +573,61 @@ START_TEST(the_pod_that_fills_the_disk_is_evicted)
 }
 END_TEST
 
+/* The threshold is 100 MiB. */
+static const struct {
+    const char *name;
+    uint64_t available_mi;
+    struct {
+        uint64_t used_mi, request_mi;
+        int32_t priority;
+        bool is_evicted;
+    } pods[2];
+    size_t evicted; /* 2 if no pod is evicted. */
+} shortages[] = {
+    {"enough memory", 100, {{500, 0, 0, false}, {10, 0, 0, false}}, 2},
+    {"above its request", 99, {{500, 500, -5, false}, {11, 10, 9, false}}, 1},
+    {"lower priority", 99, {{500, 0, 1, false}, {10, 0, 0, false}}, 1},
+    {"further above its request", 99, {{500, 450, 0, false}, {60, 0, 0, false}}, 1},
+    {"all within requests: lower priority", 0, {{50, 50, 1, false}, {1, 50, 0, false}}, 1},
+    {"all within requests: closer to it", 0, {{500, 600, 0, false}, {10, 20, 0, false}}, 1},
+    {"a critical pod is spared", 0, {{500, 0, 2000000000, false}, {1, 50, 1999999999, false}}, 1},
+    {"only critical pods", 0, {{500, 0, 2000000000, false}, {500, 0, 2000001000, false}}, 2},
+    {"the last eviction is enough", 50, {{50, 0, 0, true}, {500, 0, 0, false}}, 2},
+    {"the last eviction is not enough", 50, {{49, 0, 0, true}, {10, 20, 0, false}}, 1},
+};
+
+START_TEST(pods_are_ranked_as_by_the_kubelet)
+{
+    /* The order of the list must not matter. */
+    for (size_t flip = 0; flip < 2; flip++) {
+        struct evict_memory_pod pods[2];
+        char why[512] = "";
+        for (size_t i = 0; i < 2; i++)
+            pods[i ^ flip] =
+                (struct evict_memory_pod){.used_bytes = shortages[_i].pods[i].used_mi * MI,
+                                          .request_bytes = shortages[_i].pods[i].request_mi * MI,
+                                          .priority = shortages[_i].pods[i].priority,
+                                          .is_evicted = shortages[_i].pods[i].is_evicted};
+        size_t chosen = evict_choose_for_memory(shortages[_i].available_mi * MI, 100 * MI, pods, 2,
+                                                why, sizeof(why));
+        ck_assert_msg((chosen < 2 ? chosen ^ flip : 2) == shortages[_i].evicted, "%s",
+                      shortages[_i].name);
+        ck_assert_int_eq(strstr(why, "The node was low on resource: memory.") != NULL, chosen < 2);
+    }
+}
+END_TEST
+
+START_TEST(pressure_ends_five_minutes_after_the_last_shortage)
+{
+    struct evict_pressure pressure = {.is_active = false};
+    ck_assert(!evict_pressure_update(&pressure, false, 1000));
+    ck_assert(evict_pressure_update(&pressure, true, 2000) && pressure.is_active);
+    ck_assert(!evict_pressure_update(&pressure, true, 100000));
+    ck_assert(!evict_pressure_update(&pressure, false, 399999) && pressure.is_active);
+    ck_assert(evict_pressure_update(&pressure, false, 400000) && !pressure.is_active);
+}
+END_TEST
+
 START_TEST(usage_is_metered)
 {
     struct meter meter = {.last_ms = 0};
@@ -690,6 +745,8 @@ int main(void)
     tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
+    tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, COUNT(shortages));
+    tcase_add_test(tcase, pressure_ends_five_minutes_after_the_last_shortage);
     tcase_add_loop_test(tcase, output_becomes_lines, 0, COUNT(lines));
     tcase_add_loop_test(tcase, long_lines_are_split, 0, COUNT(long_lines));
     tcase_add_loop_test(tcase, timestamps_survive_a_round_trip, 0, COUNT(stamps));

@@ -377,7 +377,7 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
     static const struct runtime_mount mounts[] = {{.volume = "scratch", .target = "/data"}};
     char path[512];
     rig_close(&rig);
-    rig.config.disk_interval_ms = 50;
+    rig.config.eviction_interval_ms = 50;
     rig_open(&rig);
     rig_script(&rig, &spec, 1, "dd if=/dev/zero of=/data/x bs=1M count=3; echo full; sleep 77");
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
@@ -402,6 +402,52 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
     rig_open(&rig);
     ck_assert_int_eq(rig_pod(&rig, 1)->status.phase, RUNTIME_PHASE_FAILED);
     ck_assert_str_eq(rig_pod(&rig, 1)->status.reason, "Evicted");
+}
+END_TEST
+
+/* dd blocks on the pipe while it holds its buffer. */
+#define HOLD(size) "dd if=/dev/zero bs=" size " | (head -c 1 >/dev/null; echo holding; sleep 777)"
+
+static void start_ranked(unsigned number, const char *script, uint64_t request_mi, int32_t priority)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, number, script);
+    spec.pod.memory_request_bytes = request_mi << 20;
+    spec.pod.priority = priority;
+    rig_start(&rig, &spec);
+}
+
+START_TEST(low_memory_evicts_only_the_lowest_ranked_pod)
+{
+    rig_close(&rig);
+    rig.config.pods_memory_bytes_max = 256 << 20;
+    rig.config.memory_threshold_bytes = 156 << 20;
+    rig.config.eviction_interval_ms = 50;
+    rig_open(&rig);
+    start_ranked(1, HOLD("40M"), 80, -5);
+    rig_wait_log(&rig, 1, "holding");
+    /* Repeated reads fill the active page cache, which is not a shortage. */
+    start_ranked(2,
+                 "dd of=/tmp/f bs=1M seek=120 count=0; cat /tmp/f /tmp/f /tmp/f >/dev/null; "
+                 "sleep 0.3; " HOLD("5M"),
+                 0, 100);
+    rig_wait_log(&rig, 2, "holding");
+    ck_assert(!runtime_has_memory_pressure(rig.runtime));
+    /* The ranking survives an agent restart. */
+    rig_close(&rig);
+    rig_open(&rig);
+    start_ranked(3, HOLD("70M"), 0, 0);
+    rig_wait_phase(&rig, 3, RUNTIME_PHASE_FAILED);
+    ck_assert_str_eq(rig_pod(&rig, 3)->status.reason, "Evicted");
+    ck_assert_ptr_nonnull(strstr(rig_pod(&rig, 3)->status.message, "low on resource: memory"));
+    ck_assert(runtime_has_memory_pressure(rig.runtime));
+    /* A terminating pod loses the rest of its grace period. */
+    start_ranked(4, "trap '" HOLD("70M") "' TERM; echo waiting; sleep 777 & wait", 0, 0);
+    rig_wait_log(&rig, 4, "waiting");
+    rig_stop(&rig, 4, 10 * RIG_WAIT_MS);
+    rig_wait_gone(&rig, 4);
+    ck_assert_int_eq(rig_pod(&rig, 1)->status.phase, RUNTIME_PHASE_RUNNING);
+    ck_assert_int_eq(rig_pod(&rig, 2)->status.phase, RUNTIME_PHASE_RUNNING);
 }
 END_TEST
 
@@ -532,6 +578,7 @@ static Suite *suite(void)
     tcase_add_test(c, fork_bombs_end_at_the_limit);
     tcase_add_test(c, all_pods_together_are_limited);
     tcase_add_test(c, a_volume_beyond_its_limit_evicts_the_pod);
+    tcase_add_test(c, low_memory_evicts_only_the_lowest_ranked_pod);
     tcase_add_test(c, usage_is_read);
     tcase_add_test(c, the_last_hour_is_kept);
     tcase_add_test(c, read_only_root_and_volumes);

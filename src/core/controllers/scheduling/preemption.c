@@ -9,7 +9,7 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "control_internal.h"
-#include "model/decode/priority.h"
+#include "controllers/priority.h"
 #include "placement/preemption.h"
 #include "scheduling.h"
 
@@ -45,7 +45,7 @@ static bool note_default(void *context, const struct store_object *object)
     return true;
 }
 
-static struct model_priority priority_of(const struct store *store, const char *class_name)
+struct model_priority control_priority(const struct store *store, const char *class_name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -68,7 +68,7 @@ static struct model_priority priority_of(const struct store *store, const char *
 void priority_take(struct control *control, const struct store *store,
                    struct control_workload *workload)
 {
-    const struct model_priority priority = priority_of(store, workload->spec->priority_class);
+    const struct model_priority priority = control_priority(store, workload->spec->priority_class);
     workload->priority = priority.value;
     workload->preempts = priority.preempts;
     control->has_priorities = control->has_priorities || priority.value != 0;

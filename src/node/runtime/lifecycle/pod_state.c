@@ -10,7 +10,7 @@
 #include "runtime_internal.h"
 
 /* Grace period of an evicted pod. Short, as in the kubelet, because the pod keeps filling the disk
- * until it stops. */
+ * or the memory until it stops. */
 #define EVICTION_GRACE_MS        1000
 #define ACTIVE_DEADLINE_RETRY_MS 1000
 /* How often to check whether an expired kill deadline has been extended. */
@@ -412,6 +412,15 @@ void managed_pod_evict(struct managed_pod *pod, const char *why)
     snprintf(pod->record.evicted, sizeof(pod->record.evicted), "%s", why);
     managed_pod_stop_evicted(pod);
     job_save_record(pod, NULL);
+    managed_pod_check(pod);
+}
+
+void managed_pod_cut_grace(struct managed_pod *pod)
+{
+    ASSERT(pod->stage == POD_UP && managed_pod_is_terminating(pod));
+    pod->is_grace_cut = true;
+    for (size_t i = 0; i < pod->spec.containers_count; i++)
+        container_stop(&pod->containers[i], EVICTION_GRACE_MS);
     managed_pod_check(pod);
 }
 

@@ -142,3 +142,56 @@ size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods
                  format(disk->free_bytes, available), format(most, used));
     return largest;
 }
+
+/* ---- Memory */
+
+/* The kubelet's evictionPressureTransitionPeriod, which keeps the condition from flapping. */
+#define EVICT_TRANSITION_MS ((uint64_t)5 * 60 * 1000)
+/* The priority of system-cluster-critical. The kubelet never evicts such pods for memory. */
+#define EVICT_CRITICAL_PRIORITY 2000000000
+
+bool evict_pressure_update(struct evict_pressure *pressure, bool is_low, uint64_t now_ms)
+{
+    const bool was_active = pressure->is_active;
+    if (is_low)
+        pressure->low_ms = now_ms;
+    pressure->is_active = is_low || (was_active && now_ms - pressure->low_ms < EVICT_TRANSITION_MS);
+    return pressure->is_active != was_active;
+}
+
+/* The kubelet's rankMemoryPressure(). */
+static bool goes_before(const struct evict_memory_pod *a, const struct evict_memory_pod *b)
+{
+    const bool a_exceeds = a->used_bytes > a->request_bytes;
+    if (a_exceeds != (b->used_bytes > b->request_bytes))
+        return a_exceeds;
+    if (a->priority != b->priority)
+        return a->priority < b->priority;
+    return a_exceeds ? a->used_bytes - a->request_bytes > b->used_bytes - b->request_bytes
+                     : a->request_bytes - a->used_bytes < b->request_bytes - b->used_bytes;
+}
+
+size_t evict_choose_for_memory(uint64_t available_bytes, uint64_t threshold_bytes,
+                               const struct evict_memory_pod *pods, size_t count, char *why,
+                               size_t why_bytes)
+{
+    char threshold[QUANTITY_BYTES], available[QUANTITY_BYTES];
+    char used[QUANTITY_BYTES], request[QUANTITY_BYTES];
+    uint64_t later_bytes = available_bytes;
+    size_t first = count;
+    for (size_t i = 0; i < count; i++) {
+        if (pods[i].is_evicted)
+            later_bytes += pods[i].used_bytes;
+        else if (pods[i].priority < EVICT_CRITICAL_PRIORITY &&
+                 (first == count || goes_before(&pods[i], &pods[first])))
+            first = i;
+    }
+    if (first == count || later_bytes >= threshold_bytes)
+        return count;
+    snprintf(why, why_bytes,
+             "The node was low on resource: memory. Threshold quantity: %s, available: %s. The pod "
+             "was using %s, request is %s.",
+             format(threshold_bytes, threshold), format(available_bytes, available),
+             format(pods[first].used_bytes, used), format(pods[first].request_bytes, request));
+    return first;
+}

@@ -1,5 +1,5 @@
-/* Selects pods to evict for disk usage, like the kubelet (pkg/kubelet/eviction): any pod over its
- * own limit and, under disk pressure, the largest pod. */
+/* Selects pods to evict, like the kubelet (pkg/kubelet/eviction): any pod over its own disk limit,
+ * the largest pod under disk pressure, and the lowest-ranked pod when memory is low. */
 #ifndef SHOAL_RUNTIME_POLICY_EVICT_H
 #define SHOAL_RUNTIME_POLICY_EVICT_H
 
@@ -45,5 +45,32 @@ uint64_t evict_spare_bytes(const struct evict_pod *pod);
  * will be free, or if no pod is large enough to matter. */
 size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
                      char *why, size_t why_bytes);
+
+/* ---- Memory */
+
+/* The state of a node condition; zero-initialize. */
+struct evict_pressure {
+    bool is_active;
+    uint64_t low_ms; /* When the resource was last low. */
+};
+
+/* Records an observation, on a monotonic clock. The condition ends five minutes after the resource
+ * was last low. Returns true if `is_active` changed. */
+bool evict_pressure_update(struct evict_pressure *pressure, bool is_low, uint64_t now_ms);
+
+struct evict_memory_pod {
+    const char *id;
+    uint64_t used_bytes; /* Without page cache. */
+    uint64_t request_bytes;
+    int32_t priority;
+    bool is_evicted; /* About to be killed, so its memory counts as available. */
+};
+
+/* Returns the index of the pod to evict, with a message in `why`. Pods that exceed their request go
+ * first, then those of lower priority, then those with more usage relative to their request.
+ * Returns `count` if enough memory is or will be available, or if no pod may be evicted. */
+size_t evict_choose_for_memory(uint64_t available_bytes, uint64_t threshold_bytes,
+                               const struct evict_memory_pod *pods, size_t count, char *why,
+                               size_t why_bytes);
 
 #endif

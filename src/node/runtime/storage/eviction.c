@@ -145,7 +145,7 @@ void eviction_begin(struct runtime *runtime)
     bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low ||
                      !log_history_is_empty(runtime) || runtime_log_disk_is_low(runtime);
     if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
-        deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);
+        deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->eviction_interval_ms);
 }
 
 static void finish(struct eviction_job *job)

@@ -263,6 +263,7 @@ struct model_pod {
     const char *hostname;        /* "" for the pod's name. */
     const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
     const char *runtime_class;   /* The RuntimeClass's name, or "". */
+    const char *priority_class;  /* The PriorityClass's name, or "". */
     const char *service_account; /* The ServiceAccount's name, such as "default". */
     enum model_token_mount token_mount;
     bool no_service_links;             /* enableServiceLinks: false */
@@ -283,6 +284,9 @@ void model_pod_fini(struct model_pod *pod); /* Accepts a zeroed struct. */
 /* The Kubernetes QoS class, derived from CPU and memory requests and limits. */
 enum model_qos { MODEL_QOS_BEST_EFFORT, MODEL_QOS_BURSTABLE, MODEL_QOS_GUARANTEED };
 enum model_qos model_pod_qos(const struct model_pod *pod);
+/* Returns the larger of what the containers and sidecars request together, and what an init
+ * container requests with the sidecars before it. */
+uint64_t model_pod_memory_request_bytes(const struct model_pod *pod);
 /* Returns the value for /proc/PID/oom_score_adj, as the kubelet computes it
  * (pkg/kubelet/qos/policy.go). BestEffort containers are killed first and Guaranteed ones last.
  * `memory_bytes` is the memory available to all pods. */

@@ -183,6 +183,7 @@ struct model_workload {
     bool has_data;     /* Has volumes with data, such as emptyDir or hostPath. */
     bool packs;        /* Fill one node before using the next. */
     bool no_rebalance; /* Never move pods only to balance load. */
+    bool best_effort;  /* The pods have the QoS class BestEffort. */
     bool host_network;
     bool user_namespace; /* hostUsers: false */
     model_privileges_t privileges;

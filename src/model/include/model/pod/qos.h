@@ -7,4 +7,9 @@
 /* Returns "Guaranteed", "Burstable" or "BestEffort" for a pod spec. */
 const char *model_qos_class(const json_t *spec);
 
+/* The condition and the taint of a node that is low on memory. As in Kubernetes, only BestEffort
+ * pods need a toleration for the taint. */
+#define MODEL_CONDITION_MEMORY_PRESSURE "MemoryPressure"
+#define MODEL_TAINT_MEMORY_PRESSURE     "node.kubernetes.io/memory-pressure"
+
 #endif

@@ -42,7 +42,7 @@
 #define RUNTIME_TERMINATION_BYTES_MAX                                                              \
     4096 /* Maximum termination message size, as in Kubernetes.                                    \
           */
-/* Status reason of a pod that was evicted for disk usage. */
+/* Status reason of a pod that was evicted for disk or memory usage. */
 #define RUNTIME_EVICTED "Evicted"
 /* Status reason of a pod that exceeded `active_ms_max`. */
 #define RUNTIME_DEADLINE_EXCEEDED "DeadlineExceeded"
@@ -310,6 +310,9 @@ struct runtime_pod {
     uint32_t grace_ms;
     /* Stop and fail the pod this long after it started on this node; 0 for no limit. */
     uint64_t active_ms_max;
+    /* These rank the pod for eviction when memory is low. */
+    uint64_t memory_request_bytes;
+    int32_t priority;
     /* Contents of /etc/resolv.conf (NULL to use the host's), and extra lines for /etc/hosts (may be
      * NULL). */
     const char *resolv_conf;

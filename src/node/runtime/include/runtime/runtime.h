@@ -60,6 +60,8 @@ struct runtime_config {
     /* Limits for all pods together, so that capacity remains for the host. 0 for no limit. */
     uint64_t pods_memory_bytes_max;
     uint64_t pods_pids_max;
+    /* Pods are evicted while less than this is available to them or to the host. 0 for never. */
+    uint64_t memory_threshold_bytes;
     /* Called on the worker thread when a container exits. `directory` is its overlayfs upperdir,
      * which is deleted afterward unless the hook renames it. May be NULL. */
     void (*keep_layer)(void *user, const char *pod_id, const char *directory);
@@ -81,8 +83,8 @@ struct runtime_config {
     uint32_t backoff_initial_ms;
     uint32_t backoff_max_ms;
     uint32_t backoff_reset_ms;
-    uint32_t disk_interval_ms;  /* 0 means 5 s. */
-    uint32_t usage_interval_ms; /* 0 means 15 s. */
+    uint32_t eviction_interval_ms; /* 0 means 5 s. */
+    uint32_t usage_interval_ms;    /* 0 means 15 s. */
 };
 
 struct runtime_callbacks {
@@ -102,6 +104,8 @@ struct runtime_callbacks {
     /* Reports disk pressure, during which the node should accept no new pods. `reason` is a message
      * for users, or NULL when the pressure is over. Optional. */
     void (*on_disk_low)(void *user, const char *reason);
+    /* Reports that memory is low, or that it has not been low for five minutes. Optional. */
+    void (*on_memory_pressure)(void *user, bool is_active);
     /* Reports the result of runtime_serve_ingress_proxy(). `problem` is NULL on success, or
      * describes what failed and will be retried. Optional. */
     void (*on_ingress_proxy)(void *user, const char *problem);
@@ -121,6 +125,8 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
  * until the runtime's handles are closed, so the loop must still be usable. */
 void runtime_close(struct runtime *runtime);
 
+/* Returns what `on_memory_pressure` last reported. */
+bool runtime_has_memory_pressure(const struct runtime *runtime);
 /* Returns true if the running shim is from another build than the agent. */
 bool runtime_has_outdated_shim(const struct runtime *runtime);
 

@@ -1,0 +1,77 @@
+/* Reports memory pressure and evicts pods, as decided by policy/evict.c. Unlike the disk checks,
+ * this runs on the event loop, because it must not wait behind the background worker's deletions.
+ * Pods are measured only while memory is low. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "memory_usage.h"
+#include "os/clock.h"
+#include "policy/evict.h"
+#include "runtime_internal.h"
+
+/* Returns the lowest of what the kubelet calls memory.available and allocatableMemory.available. */
+static uint64_t read_available_bytes(const struct runtime *runtime)
+{
+    const uint64_t host_bytes = memory_usage_host_available_bytes();
+    const uint64_t root_bytes = memory_usage_available_bytes(""); /* Limited inside a container. */
+    const uint64_t pods_bytes = memory_usage_available_bytes(runtime->groups.pods);
+    const uint64_t node_bytes = host_bytes < root_bytes ? host_bytes : root_bytes;
+    return node_bytes < pods_bytes ? node_bytes : pods_bytes;
+}
+
+static bool is_about_to_be_killed(const struct managed_pod *pod)
+{
+    return pod->stage == POD_CLEAR || pod->is_grace_cut ||
+           (pod->record.evicted[0] != '\0' && !pod->record.active_deadline);
+}
+
+static struct evict_memory_pod measure_memory(const struct managed_pod *pod)
+{
+    char name[GROUPS_NAME_BYTES_MAX + RUNTIME_POD_ID_CHARS + 1];
+    snprintf(name, sizeof(name), "%s/%s", pod->runtime->groups.pods, pod->spec.id);
+    return (struct evict_memory_pod){.id = pod->spec.id,
+                                     .used_bytes = memory_usage_unreclaimable_bytes(name),
+                                     .request_bytes = pod->spec.memory_request_bytes,
+                                     .priority = pod->spec.priority,
+                                     .is_evicted = is_about_to_be_killed(pod)};
+}
+
+static void evict_for_memory(struct runtime *runtime, uint64_t available_bytes)
+{
+    struct evict_memory_pod *pods = MEM_NEW_ARRAY(struct evict_memory_pod, runtime->pods_count + 1);
+    struct managed_pod *pod = NULL;
+    char why[RUNTIME_MESSAGE_BYTES_MAX];
+    size_t count = 0;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
+        if (!pod->adopting && (pod->stage == POD_UP || pod->stage == POD_CLEAR))
+            pods[count++] = measure_memory(pod);
+    size_t chosen = evict_choose_for_memory(available_bytes, runtime->memory_threshold_bytes, pods,
+                                            count, why, sizeof(why));
+    pod = chosen < count ? runtime_find(runtime, pods[chosen].id) : NULL;
+    /* Sparing a pod with a long grace period would evict the others in its place. */
+    if (pod != NULL && managed_pod_is_terminating(pod))
+        managed_pod_cut_grace(pod);
+    else if (pod != NULL)
+        managed_pod_evict(pod, why);
+    mem_free(pods);
+}
+
+void memory_pressure_on_timer(void *user)
+{
+    struct runtime *runtime = user;
+    const uint64_t available_bytes = read_available_bytes(runtime);
+    const bool is_low = available_bytes < runtime->memory_threshold_bytes;
+    deadline_set(&runtime->deadlines, &runtime->memory_timer, runtime->eviction_interval_ms);
+    /* Report first, so that the evicted pod's replacement is not placed here. */
+    if (evict_pressure_update(&runtime->memory_pressure, is_low, monotonic_ms()) &&
+        runtime->callbacks.on_memory_pressure != NULL)
+        runtime->callbacks.on_memory_pressure(runtime->callbacks.user,
+                                              runtime->memory_pressure.is_active);
+    if (is_low)
+        evict_for_memory(runtime, available_bytes);
+}
+
+bool runtime_has_memory_pressure(const struct runtime *runtime)
+{
+    return runtime->memory_pressure.is_active;
+}
