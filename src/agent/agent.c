@@ -45,6 +45,7 @@
 #include "pods/usage.h"
 #include "scrapes/scrapes.h"
 #include "seal/random.h"
+#include "service_manager.h"
 #include "snapshots/snapshots.h"
 #include "state/crash_quarantine.h"
 #include "state/crashes.h"
@@ -238,8 +239,8 @@ static int create_dir(const char *path, mode_t mode, struct error *error)
 static int open_workloads(struct agent *agent, struct error *error)
 {
     if (agent->options->safe_mode) {
-        agent_log("safe mode: only gossip and the API run; pods are not started, stopped or "
-                  "probed, and Services are not updated on this node");
+        agent_warn("safe mode: only gossip and the API run; pods are not started, stopped or "
+                   "probed, and Services are not updated on this node");
         return 0;
     }
     floating_open(agent); /* First, because the addresses of a killed agent expire soon. */
@@ -475,6 +476,7 @@ int agent_run(const struct agent_options *options, struct error *error)
     agent->options = &filled;
     agent->loop = &loop;
     (void)signal(SIGPIPE, SIG_IGN);
+    service_manager_init();
     raise_files_limit();
     hide_from_oom_killer();
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
@@ -492,6 +494,7 @@ int agent_run(const struct agent_options *options, struct error *error)
         result = open_all(agent, error);
     if (result == 0 && !agent->closing) {
         log_startup(agent);
+        service_manager_ready("Running");
         crashes_run_loop(&loop);
         if (agent->fatal.code != ERROR_NONE) {
             *error = agent->fatal;

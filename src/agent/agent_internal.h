@@ -73,7 +73,13 @@ struct agent {
 };
 
 struct instant agent_now(void);
-void agent_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* The values are those of syslog(3). An error means that something does not work now. */
+enum agent_priority { AGENT_ERROR = 3, AGENT_WARNING = 4, AGENT_INFO = 6 };
+/* Writes one line to stderr. Thread-safe. */
+void agent_log_at(enum agent_priority priority, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+#define agent_log(...)  agent_log_at(AGENT_INFO, __VA_ARGS__)
+#define agent_warn(...) agent_log_at(AGENT_WARNING, __VA_ARGS__)
 /* Stops the event loop, which shuts the agent down. */
 void agent_stop(struct agent *agent);
 /* Initializes a timer and sets its `data` to the agent. Shutdown closes all such handles before it

@@ -85,22 +85,6 @@ struct instant agent_now(void)
     return now;
 }
 
-void agent_log(const char *format, ...)
-{
-    char text[1400];
-    struct timespec now;
-    struct tm utc;
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)gmtime_r(&now.tv_sec, &utc);
-    (void)fprintf(stderr, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %s\n", utc.tm_year + 1900,
-                  utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                  now.tv_nsec / 1000000, text);
-}
-
 void agent_stop(struct agent *agent)
 {
     agent->closing = true;
@@ -287,7 +271,8 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_TRACE:
         if (!effect->fine)
-            agent_log("%s", (const char *)effect->text.data);
+            agent_log_at(effect->is_warning ? AGENT_WARNING : AGENT_INFO, "%s",
+                         (const char *)effect->text.data);
         if (agent->api != NULL)
             api_traced(agent->api, &(struct api_event){effect->node, effect->direction,
                                                        effect->key.size_bytes > 0
@@ -366,7 +351,11 @@ void agent_problem(struct agent *agent, const char *reason, enum problem_level l
 {
     if (!core_set_problem(agent->core, reason, level, message))
         return;
-    agent_log("%s: %s", reason, message != NULL && message[0] != '\0' ? message : "resolved");
+    if (message == NULL || message[0] == '\0')
+        agent_log("%s: resolved", reason);
+    else
+        agent_log_at(level == PROBLEM_ERROR ? AGENT_ERROR : AGENT_WARNING, "%s: %s", reason,
+                     message);
     if (!agent->closing && !agent->stepping)
         arm(agent);
 }

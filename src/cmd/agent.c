@@ -355,6 +355,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
                         "the agent must run as root to create namespaces, mounts and cgroups");
         code = cli_fail(cli, &error);
     } else if (code == CLI_OK && agent_run(&agent, &error) < 0) {
+        (void)fputs(agent_error_prefix(), stderr);
         code = cli_fail(cli, &error);
     }
     for (size_t i = 0; i < pieces.count; i++)

@@ -95,7 +95,7 @@ static void on_recorded(void *user, enum error_code code, const char *message, s
     struct batch *batch = agent->backups->batch;
     (void)object;
     if (code != ERROR_NONE) {
-        agent_log("cannot record the result of a backup: %s", message);
+        agent_warn("cannot record the result of a backup: %s", message);
         agent->backups->resume_boot_ms = agent_now().boot_ms + PAUSE_MS;
     }
     if (batch != NULL && --batch->awaited_count == 0)

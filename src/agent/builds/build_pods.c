@@ -86,7 +86,7 @@ static void on_deleted(void *user, enum error_code code, const char *message, st
 {
     (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_CONFLICT)
-        agent_log("cannot delete the pod of a build: %s", message);
+        agent_warn("cannot delete the pod of a build: %s", message);
 }
 
 void build_pod_delete(struct agent *agent, const uint8_t uid[static 16])

@@ -315,11 +315,11 @@ void identity_stop_pods(struct agent *agent)
                                           .cgroup_parent = agent->options->cgroup_parent,
                                           .node_name = agent->name,
                                           .cipher = pod_vault_of(agent)};
-    agent_log("another host is running as this node: stopping local pods; volumes are kept");
+    agent_warn("another host is running as this node: stopping local pods; volumes are kept");
     if (mark_rejected(agent, &error) < 0)
-        agent_log("%s", error.message);
+        agent_warn("%s", error.message);
     if (runtime_open(&config, &callbacks, &stopping.runtime, &error) < 0) {
-        agent_log("cannot stop the pods: %s; reboot this host", error.message);
+        agent_warn("cannot stop the pods: %s; reboot this host", error.message);
         return;
     }
     uv_timer_t *timer = MEM_NEW(uv_timer_t);

@@ -9,6 +9,7 @@
 #include "cluster_internal.h"
 #include "keys.h"
 #include "seeds.h"
+#include "service_manager.h"
 #include "transport/net.h"
 
 #define REQUEST_INTERVAL_MS 500
@@ -17,6 +18,8 @@
 #define REJECTIONS_MAX 5
 /* A node that already has keys waits this long for newer ones, then continues with its own. */
 #define KNOWN_MS_MAX 3000
+/* How long the service manager waits for the first join. A rejection takes less time. */
+#define JOIN_STARTUP_MS 10000
 
 struct join {
     struct agent *agent;
@@ -61,7 +64,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
     (void)to_id;
     (void)address;
     if (strcmp(join->last_logged, error->message) != 0) {
-        agent_log("joining: %s", error->message);
+        agent_warn("joining: %s", error->message);
         (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
     }
     unsigned rejections_max = join->agent->cluster->has_keys ? 1 : REJECTIONS_MAX;
@@ -79,7 +82,11 @@ static void send_request(uv_timer_t *timer)
     struct buf payload = BUF_INIT;
     if (agent->cluster->seeds_count == 0)
         seeds_resolve(agent);
-    if (agent->cluster->has_keys && join->requests_count++ * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
+    /* The first join is retried forever, and must not hold up the boot or `systemctl start`. */
+    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !agent->cluster->has_keys)
+        service_manager_ready("Waiting to join the cluster");
+    if (agent->cluster->has_keys &&
+        (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
         (void)error_set(&join->rejection, ERROR_TIMEOUT,
                         "cannot join the cluster: no seed responded");
         uv_stop(agent->loop);
@@ -119,8 +126,8 @@ int join_run(struct agent *agent, struct error *error)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
     if (join->rejection.code != ERROR_NONE && agent->cluster->has_keys) {
-        agent_log("cannot get newer keys with the token (%s); continuing with the keys on disk",
-                  join->rejection.message);
+        agent_warn("cannot get newer keys with the token (%s); continuing with the keys on disk",
+                   join->rejection.message);
     } else if (join->rejection.code != ERROR_NONE) {
         *error = join->rejection;
         result = -1;

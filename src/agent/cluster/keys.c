@@ -63,7 +63,7 @@ static void write_key_file(const struct agent *agent)
     struct error error = ERROR_INIT;
     (void)snprintf(path, sizeof(path), "%s/key", agent->options->data_dir);
     if (net_key_file_write(path, &agent->cluster->keys, &error) < 0)
-        agent_log("%s; until this is fixed, `shoal token` uses an older key", error.message);
+        agent_warn("%s; until this is fixed, `shoal token` uses an older key", error.message);
 }
 
 void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
@@ -226,9 +226,9 @@ static int create_cluster(struct agent *agent, struct error *error)
     if (agent->cluster_id[0] == '\0')
         set_cluster_id(agent, cluster.id);
     else
-        agent_log("the state in %s has no keys: generating new ones; Secrets encrypted with the "
-                  "old keys cannot be decrypted",
-                  agent->options->data_dir);
+        agent_warn("the state in %s has no keys: generating new ones; Secrets encrypted with the "
+                   "old keys cannot be decrypted",
+                   agent->options->data_dir);
     keys_generate(agent, &key);
     key.phase = WIRE_KEY_PHASE_USED;
     for (size_t i = 0; i < AGENT_PURPOSES; i++)
@@ -318,13 +318,13 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
         (void)snprintf(who, sizeof(who), "a packet claiming to be from node %016" PRIx64,
                        sender_id);
     if (core_key_was_removed(agent->core, key_id))
-        agent_log(
+        agent_warn(
             "%s from %s uses key %u, which this cluster has removed: that node missed a key "
             "rotation and needs a new token (here: shoal token; there: shoal agent --token-file)",
             who, address, key_id);
     else
-        agent_log("%s from %s uses key %u, which this node does not have: either the sender is in "
-                  "another cluster, or this node missed a key rotation and needs a new token "
-                  "(shoal token on another node, shoal agent --token-file here)",
-                  who, address, key_id);
+        agent_warn("%s from %s uses key %u, which this node does not have: either the sender is in "
+                   "another cluster, or this node missed a key rotation and needs a new token "
+                   "(shoal token on another node, shoal agent --token-file here)",
+                   who, address, key_id);
 }

@@ -78,9 +78,10 @@ void peer_file_load(struct agent *agent)
         return;
     agent->cluster->seeds_count = peer_file_list(agent, agent->cluster->seeds);
     if (agent->cluster->seeds_count > 0)
-        agent_log("the state lists no other node, but %s/peers does; joining them. If they are all "
-                  "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
-                  agent->options->data_dir);
+        agent_warn(
+            "the state lists no other node, but %s/peers does; joining them. If they are all "
+            "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
+            agent->options->data_dir);
 }
 
 struct listing {

@@ -63,7 +63,7 @@ static void on_created(void *user, enum error_code code, const char *message, st
 {
     (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_EXISTS)
-        agent_log("cannot create a cluster key: %s", message);
+        agent_warn("cannot create a cluster key: %s", message);
 }
 
 static void create_missing(uv_timer_t *timer)

@@ -18,7 +18,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
     struct agent *agent = context;
     agent->cluster->resolving_count--;
     if (error != NULL && agent->cluster->log_resolve_errors)
-        agent_log("--join: %s", error->message);
+        agent_warn("--join: %s", error->message);
     for (size_t i = 0; i < addresses_count && agent->cluster->seeds_count < CORE_SEEDS_MAX; i++)
         agent->cluster->seeds[agent->cluster->seeds_count++] = addresses[i];
     if (agent->cluster->resolving_count > 0 || agent->closing)

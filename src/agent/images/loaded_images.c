@@ -211,7 +211,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
     (void)object;
     if (code != ERROR_NONE) {
         (void)error_set(&announcement->error, code, "cannot announce a loaded image: %s", message);
-        agent_log("%s", announcement->error.message);
+        agent_warn("%s", announcement->error.message);
     }
     release(announcement);
 }

@@ -97,7 +97,7 @@ static void on_deleted(void *user, enum error_code code, const char *message, st
 {
     (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
-        agent_log("cannot delete an unused image: %s", message);
+        agent_warn("cannot delete an unused image: %s", message);
 }
 
 void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,

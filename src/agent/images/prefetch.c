@@ -137,7 +137,7 @@ static void finish_fetch(struct prefetch *prefetch)
 {
     const struct prefetch_job *job = &prefetch->job;
     if (job->failed)
-        agent_log("cannot prefetch image \"%s\": %s", job->image.name, job->error.message);
+        agent_warn("cannot prefetch image \"%s\": %s", job->image.name, job->error.message);
     else
         agent_log("prefetched image \"%s\"", job->image.name);
     prefetch->stats.fetches_count += !job->failed;
@@ -170,7 +170,7 @@ static void on_ended(void *context)
     if (job->kind == JOB_FETCH) {
         finish_fetch(prefetch);
     } else if (job->failed) {
-        agent_log("cannot update the prefetched images: %s", job->error.message);
+        agent_warn("cannot update the prefetched images: %s", job->error.message);
         prefetch->next_job_boot_ms = agent_now().boot_ms + RETRY_FIRST_MS;
     }
     job_clear(job);

@@ -227,7 +227,7 @@ static void on_copies_removed(void *user, const char *names, uint64_t freed_byte
     (void)names, (void)freed_bytes;
     agent->images->is_pruning_copies = false;
     if (error != NULL)
-        agent_log("cannot remove unused images: %s", error->message);
+        agent_warn("cannot remove unused images: %s", error->message);
 }
 
 void prune_copies(struct agent *agent, struct image_strings *names)
@@ -253,10 +253,10 @@ static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
     for (; *names != '\0'; names++)
         count += *names == '\n';
     if (error != NULL)
-        agent_log("disk space is low and unused images cannot be removed: %s", error->message);
+        agent_warn("disk space is low and unused images cannot be removed: %s", error->message);
     else if (count > 0)
-        agent_log("disk space is low: removed %zu unused images, %llu MB", count,
-                  (unsigned long long)(freed_bytes / 1000000));
+        agent_warn("disk space is low: removed %zu unused images, %llu MB", count,
+                   (unsigned long long)(freed_bytes / 1000000));
 }
 
 void prune_if_full(struct agent *agent)

@@ -350,7 +350,7 @@ static void fail(struct pull *pull)
     pull->state = PULL_FAILED;
     pull->failed_boot_ms = agent_now().boot_ms;
     pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-    agent_log("image \"%s\": %s", pull->image, pull->error.message);
+    agent_warn("image \"%s\": %s", pull->image, pull->error.message);
 }
 
 static void finish(struct pull *pull)

@@ -102,9 +102,10 @@ static void stop(struct agent *agent, struct agent_pod *pod)
     if (runtime_pod_status(agent->runtime, id, &status, &ignored) < 0 ||
         status.phase == RUNTIME_PHASE_SUCCEEDED || status.phase == RUNTIME_PHASE_FAILED)
         return;
-    agent_log("stopping pod %s: its service account is now protected, and it names an image of its "
-              "namespace by tag",
-              id);
+    agent_warn(
+        "stopping pod %s: its service account is now protected, and it names an image of its "
+        "namespace by tag",
+        id);
     pod->stop_requested = true;
     (void)runtime_stop_pod(agent->runtime, id, 0, "the pod's service account is now protected",
                            &ignored);

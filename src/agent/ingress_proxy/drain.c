@@ -58,7 +58,7 @@ static void on_check(uv_timer_t *timer)
         return;
     }
     if (late)
-        agent_log("leaving: Ingress connections are still open and will be dropped");
+        agent_warn("leaving: Ingress connections are still open and will be dropped");
     if (late || poll(&hangup, 1, 0) > 0)
         ingress_drain_close(agent);
 }

@@ -418,9 +418,9 @@ static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
         put_entries(ingress_proxy, object, &frames);
         if (string_has_prefix(object, SERVICE_PREFIX) &&
             !table_cache_admit(ingress_proxy->mirror, object, &frames))
-            agent_log("Service %s has no DNS records and gets no Ingress requests: its namespace "
-                      "exceeds the limit of %zu MiB",
-                      object + strlen(SERVICE_PREFIX), TABLE_CACHE_GROUP_BYTES_MAX >> 20);
+            agent_warn("Service %s has no DNS records and gets no Ingress requests: its namespace "
+                       "exceeds the limit of %zu MiB",
+                       object + strlen(SERVICE_PREFIX), TABLE_CACHE_GROUP_BYTES_MAX >> 20);
         table_cache_set(ingress_proxy->mirror, object, &frames, changes);
         if (now_us() >= end_us || changes->size_bytes >= ITERATION_BYTES)
             return table_cache_marked(ingress_proxy->mirror) == NULL;

@@ -119,7 +119,7 @@ static void log_line(struct api_child *child, char *text, size_t size_bytes)
     for (size_t i = 0; i < size_bytes; i++)
         if (text[i] < ' ' || text[i] > '~')
             text[i] = ' ';
-    agent_log("API proxy: %.*s", (int)size_bytes, text);
+    agent_warn("API proxy: %.*s", (int)size_bytes, text);
 }
 
 static void read_control(struct api_child *child)
@@ -196,9 +196,9 @@ static void on_exited(uv_poll_t *poll, int poll_status, int events)
     read_control(child);
     int status = reap(child);
     if (status != 0)
-        agent_log("the API proxy exited with %s %d; it restarts for the next client",
-                  WIFEXITED(status) ? "status" : "signal",
-                  WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+        agent_warn("the API proxy exited with %s %d; it restarts for the next client",
+                   WIFEXITED(status) ? "status" : "signal",
+                   WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
     restart_later(child);
 }
 
@@ -285,7 +285,7 @@ static void on_client(uv_poll_t *poll, int status, int events)
     int errnum = start(child);
     if (errnum == 0)
         return;
-    agent_log("cannot start the API proxy: %s", strerror(errnum));
+    agent_warn("cannot start the API proxy: %s", strerror(errnum));
     stop(child);
     restart_later(child);
 }

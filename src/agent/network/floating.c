@@ -194,7 +194,7 @@ static void on_reallocated(void *user, enum error_code code, const char *message
     (void)object;
     floating->reallocating = false;
     if (code != ERROR_NONE)
-        agent_log("cannot give a Service another floating address: %s", message);
+        agent_warn("cannot give a Service another floating address: %s", message);
     schedule(floating, RETRY_MS);
 }
 
@@ -204,8 +204,8 @@ static void reallocate(struct floating *floating)
     if (floating->reallocating ||
         !core_reallocate_floating(floating->agent->core, &floating->arena, &request))
         return;
-    agent_log("%s: an older Service has the same floating address; allocating another",
-              request.key);
+    agent_warn("%s: an older Service has the same floating address; allocating another",
+               request.key);
     floating->reallocating = true;
     host_submit(floating->agent, &request, on_reallocated, floating);
 }

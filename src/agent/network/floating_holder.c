@@ -314,7 +314,7 @@ void holder_close(struct floating_holder *holder, bool (*keeps)(void *context, u
                                       ACD_RESTART_LIFETIME_S, &error)
                 : podnet_drop_address(podnet, candidate->link.index, candidate->ip, &error);
         if (result < 0)
-            agent_log("%s", error.message);
+            agent_warn("%s", error.message);
     }
     holder->candidates_count = 0;
     uv_close((uv_handle_t *)&holder->timer, NULL);

@@ -121,15 +121,16 @@ static void report_problem(struct agent *agent, const char *problem)
     struct event event = {.kind = EVENT_NETWORK_PROBLEM};
     if (problem != NULL)
         event.payload = bytes_of_string(problem);
-    agent_log("pods %s%s", problem != NULL ? "cannot reach other nodes: " : "",
-              problem != NULL ? problem : "can reach other nodes again");
+    agent_log_at(problem != NULL ? AGENT_WARNING : AGENT_INFO, "pods %s%s",
+                 problem != NULL ? "cannot reach other nodes: " : "",
+                 problem != NULL ? problem : "can reach other nodes again");
     agent_step(agent, &event);
 }
 
 static void report_overlap(struct agent *agent, const char *overlap)
 {
-    agent_log("%s",
-              overlap[0] != '\0' ? overlap : "no route overlaps the cluster's subnets anymore");
+    agent_log_at(overlap[0] != '\0' ? AGENT_WARNING : AGENT_INFO, "%s",
+                 overlap[0] != '\0' ? overlap : "no route overlaps the cluster's subnets anymore");
     agent_step(agent, &(struct event){.kind = EVENT_OVERLAP,
                                       .payload = {(const uint8_t *)overlap, strlen(overlap)}});
 }
@@ -223,11 +224,11 @@ static void finish_subnet_change(struct network_watch *watch)
     watch->move = false;
     agent->network->pod_subnet = watch->move_to;
     subnet_save(agent, &agent->network->pod_subnet);
-    agent_log("another node uses this node's pod subnet; switching to a new subnet");
+    agent_warn("another node uses this node's pod subnet; switching to a new subnet");
     ingress_proxy_update_listeners(agent);
     if (net_block_subnet(agent->net, &agent->network->pod_subnet.network,
                          agent->network->pod_subnet.prefix_bits, &error) < 0)
-        agent_log("%s", error.message);
+        agent_warn("%s", error.message);
     agent_step(agent,
                &(struct event){.kind = EVENT_POD_SUBNET,
                                .payload = subnet_encode(&agent->network->pod_subnet, encoded)});
@@ -245,7 +246,7 @@ static void on_worked(uv_work_t *request, int status)
         return;
     bool failed = error->code != ERROR_NONE;
     if (!failed && watch->changes.repaired && !watch->unsettled)
-        agent_log("repaired the pod network after an external change");
+        agent_warn("repaired the pod network after an external change");
     agent_failure(watch->agent, "PodNetworkFailure", "cannot configure the pod network", error);
     if (failed || watch->changes.repaired)
         back_off(watch);

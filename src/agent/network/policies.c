@@ -120,7 +120,7 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
                isolated ? "isolated" : "not protected by its current policies", agent->name,
                problem);
     if (isolated)
-        agent_log("%s", buf_text(&message));
+        agent_warn("%s", buf_text(&message));
     api_object_event(agent->api, &(struct api_object_event){
                                      .kind = &model_kind_networkpolicy,
                                      .namespace_name = namespace_policy->name,

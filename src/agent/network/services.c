@@ -380,9 +380,9 @@ static void spare_nodes(struct service_feed *feed)
                 owner->frontends[kept++] = owner->frontends[j];
         owner->frontends_count = kept;
         if (taken != 0)
-            agent_log("Service %s: cluster IP %s is the address of a node and is not forwarded; "
-                      "delete the Service and create it again",
-                      feed->names[i], model_ipv4_format(taken, text));
+            agent_warn("Service %s: cluster IP %s is the address of a node and is not forwarded; "
+                       "delete the Service and create it again",
+                       feed->names[i], model_ipv4_format(taken, text));
     }
 }
 
@@ -427,7 +427,7 @@ static void report_port_conflicts(struct service_feed *feed)
                 continue;
             any = true;
             if (feed->retry_ms == RETRY_MS)
-                agent_log(
+                agent_warn(
                     "Service %s: port %u is in use by a process on this node and is not forwarded",
                     feed->names[i], (unsigned)frontend->port);
         }
@@ -583,7 +583,7 @@ static void hand_over_api(struct service_feed *feed)
     (void)visit(feed, api);
     spare_nodes(feed);
     if (podnet_set_frontends(feed->agent->podnet, feed->owners, feed->owners_count, &error) < 0)
-        agent_log("pods cannot reach the API until the agent starts again: %s", error.message);
+        agent_warn("pods cannot reach the API until the agent starts again: %s", error.message);
 }
 
 void services_release(struct agent *agent)

@@ -181,7 +181,7 @@ void subnet_save(const struct agent *agent, const struct subnet *subnet)
     if (file != NULL)
         written = fclose(file) == 0 && written;
     if (!written || rename(new_path, path) < 0 || directory_sync(agent->options->data_dir) < 0)
-        agent_log("cannot save the pod subnet in %s: %s", path, strerror(errno));
+        agent_warn("cannot save the pod subnet in %s: %s", path, strerror(errno));
 }
 
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error)

@@ -215,8 +215,8 @@ static void record_outcome(const struct mlflow_export *task)
         free(text);
     }
     if (!sent)
-        agent_log("cannot export %s to MLflow: %s", field_text(task->run, "metadata.name"),
-                  error->message);
+        agent_warn("cannot export %s to MLflow: %s", field_text(task->run, "metadata.name"),
+                   error->message);
     json_decref(progress);
 }
 

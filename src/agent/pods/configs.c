@@ -189,7 +189,7 @@ static void on_written(void *context)
     struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
     agent->pods->configs_job = NULL;
     if (writing->error.code != ERROR_NONE)
-        agent_log("pod %s: %s", writing->podspec->id, writing->error.message);
+        agent_warn("pod %s: %s", writing->podspec->id, writing->error.message);
     if (pod == NULL && !agent->closing) {
         configs_remove(agent, writing->pod_uid);
     } else if (pod != NULL && !pod->in_runtime) {
@@ -375,7 +375,7 @@ static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[s
     if (pod_fd < 0)
         return;
     if (read_description(pod_fd, &text) && update_pod(agent, pod_fd, uid, &text, &error) < 0)
-        agent_log("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
+        agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     buf_fini(&text);
     (void)close(pod_fd);
 }

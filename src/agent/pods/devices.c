@@ -37,13 +37,13 @@ static void log_devices(struct agent *agent)
         agent_log("this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
     for (size_t i = 0; i < agent->options->shared_kinds_count; i++)
         if (device_table_get(table, agent->options->shared_kinds[i].name) == NULL)
-            agent_log("--time-slicing names %s, which this node does not have",
-                      agent->options->shared_kinds[i].name);
+            agent_warn("--time-slicing names %s, which this node does not have",
+                       agent->options->shared_kinds[i].name);
     char *problems = mem_strdup(buf_text(&table->problems));
     char *rest = NULL;
     for (char *line = strtok_r(problems, "\n", &rest); line != NULL;
          line = strtok_r(NULL, "\n", &rest))
-        agent_log("devices: %s", line);
+        agent_warn("devices: %s", line);
     mem_free(problems);
 }
 

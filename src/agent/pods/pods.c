@@ -361,7 +361,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
          * slot. */
         pod->is_leftover = true;
         (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
-        agent_log("pod %s is no longer running", status->id);
+        agent_warn("pod %s is no longer running", status->id);
         return;
     }
     step_files_adjust_status(agent, pod, &report, &event.pod);
@@ -389,9 +389,9 @@ static void on_problem(void *user, const char *pod_id, const struct error *error
 {
     (void)user;
     if (pod_id != NULL)
-        agent_log("pod %s: %s", pod_id, error->message);
+        agent_warn("pod %s: %s", pod_id, error->message);
     else
-        agent_log("containers: %s", error->message);
+        agent_warn("containers: %s", error->message);
 }
 
 static void on_disk_low(void *user, const char *reason)
@@ -400,8 +400,8 @@ static void on_disk_low(void *user, const char *reason)
     struct event event = {.kind = EVENT_PRESSURE};
     if (reason != NULL)
         event.payload = bytes_of_string(reason);
-    agent_log("this node accepts %s%s", reason != NULL ? "no new pods: " : "pods again",
-              reason != NULL ? reason : "");
+    agent_log_at(reason != NULL ? AGENT_WARNING : AGENT_INFO, "this node accepts %s%s",
+                 reason != NULL ? "no new pods: " : "pods again", reason != NULL ? reason : "");
     agent_step(agent, &event);
 }
 
@@ -528,7 +528,7 @@ static void tear_down(struct agent *agent)
     /* A node that is only restarting must not become a router (docs/adr/0154). */
     if (teardown->complete && (agent->has_left || !podnet_shares_forwarding(agent->podnet)) &&
         podnet_destroy(agent->podnet, &error) < 0)
-        agent_log("%s", error.message);
+        agent_warn("%s", error.message);
 }
 
 static bool find_address(void *context, const struct service *service)

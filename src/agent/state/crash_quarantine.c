@@ -19,7 +19,7 @@ void quarantine_open(struct agent *agent)
     struct error error = ERROR_INIT;
     if (crashes_open(agent->options->data_dir, core_trail(agent->core), CRASHES_LIMITS_DEFAULT,
                      &error) < 0)
-        agent_log("objects that crash this agent cannot be quarantined: %s", error.message);
+        agent_warn("objects that crash this agent cannot be quarantined: %s", error.message);
     crashes_each_culprit(restore_culprit, agent);
 }
 

@@ -326,7 +326,7 @@ void state_free(struct agent *agent)
     if (agent->disk != NULL && agent->state->writing != NULL) {
         if (write_changes(agent, agent->state->writing, &agent->state->writing_ring, &error) < 0 ||
             write_changes(agent, agent->state->filling, &agent->state->filling_ring, &error) < 0)
-            agent_log("cannot write the last changes: %s", error.message);
+            agent_warn("cannot write the last changes: %s", error.message);
     }
     buf_fini(&agent->state->filling_ring);
     buf_fini(&agent->state->writing_ring);

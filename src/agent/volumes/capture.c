@@ -249,7 +249,7 @@ static void on_opened(void *context)
 {
     struct captures *captures = context;
     if (captures->open_error.code != ERROR_NONE)
-        agent_log("%s", captures->open_error.message);
+        agent_warn("%s", captures->open_error.message);
     captures->is_open = true;
     schedule(captures, 0);
 }

@@ -320,7 +320,7 @@ static void on_resumed(void *context)
     struct capture_hooks *hooks = context;
     struct resumption *resumption = hooks->resumption;
     if (hooks->invalid.code != ERROR_NONE)
-        agent_log("%s", hooks->invalid.message);
+        agent_warn("%s", hooks->invalid.message);
     capture_hooks_free(hooks);
     count_down(resumption);
 }

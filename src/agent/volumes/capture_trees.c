@@ -105,7 +105,7 @@ static void on_removed(void *context)
 {
     struct capture_tree *tree = context;
     if (tree->removal_error.code != ERROR_NONE)
-        agent_log("%s", tree->removal_error.message);
+        agent_warn("%s", tree->removal_error.message);
     capture_tree_free(tree);
 }
 

@@ -222,7 +222,7 @@ static void on_created(void *context)
     struct creation *creation = context;
     struct agent *agent = creation->agent;
     if (creation->error.code != ERROR_NONE)
-        agent_log("%s", creation->error.message);
+        agent_warn("%s", creation->error.message);
     memcpy(agent->volumes->failed_name, creation->name, sizeof(creation->name));
     (void)snprintf(agent->volumes->failed_message, sizeof(agent->volumes->failed_message), "%s",
                    creation->error.message);

@@ -81,8 +81,8 @@ static void finish(void *context)
     }
     memcpy(result.claim_uid, job->task.claim_uid, sizeof(result.claim_uid));
     if (failed || (outcomes[job->task.verb] != NULL && !job->was_absent))
-        agent_log("replica of %s: %s", job->claim_key,
-                  failed ? job->error.message : outcomes[job->task.verb]);
+        agent_log_at(failed ? AGENT_WARNING : AGENT_INFO, "replica of %s: %s", job->claim_key,
+                     failed ? job->error.message : outcomes[job->task.verb]);
     if (outcomes[job->task.verb] != NULL)
         volume_review_soon(agent);
     report(agent, &job->replica, &result);
@@ -202,7 +202,7 @@ void replica_tasks_take(struct agent *agent)
     struct replica_task task;
     struct replica_event event;
     while (core_replica_event_take(agent->core, &event)) {
-        agent_log("%s: %s", event.claim_key, event.message);
+        agent_warn("%s: %s", event.claim_key, event.message);
         pvc_warn(agent, event.claim_key, event.reason, event.message);
     }
     while (!agent->closing && core_replica_task_take(agent->core, &task)) {

@@ -84,7 +84,7 @@ static void on_volume_deleted(void *user, enum error_code code, const char *mess
 {
     (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_TIMEOUT)
-        agent_log("cannot delete the PersistentVolume of an adopted volume: %s", message);
+        agent_warn("cannot delete the PersistentVolume of an adopted volume: %s", message);
 }
 
 /* Deletes the PersistentVolume with the old name, which no longer has data. */

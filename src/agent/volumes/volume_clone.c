@@ -73,8 +73,8 @@ static void finish(struct clone *clone)
     capture_release(clone->hold);
     clone->hold = NULL;
     clone->retry_boot_ms = agent_now().boot_ms + RETRY_MS;
-    agent_log("cannot create %s as a clone of %s yet: %s", clone->claim, clone->source,
-              clone->error.message);
+    agent_warn("cannot create %s as a clone of %s yet: %s", clone->claim, clone->source,
+               clone->error.message);
     pvc_warn(agent, clone->claim, "ProvisioningFailed", clone->error.message);
 }
 

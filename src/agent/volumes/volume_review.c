@@ -300,7 +300,7 @@ static void conclude(struct agent *agent, const struct review *review)
 {
     struct volume_review *state = agent->volumes->review;
     if (review->error.code != ERROR_NONE)
-        agent_log("%s", review->error.message);
+        agent_warn("%s", review->error.message);
     json_decref(state->results);
     state->results = json_incref(review->results);
     core_replica_orphans_set(agent->core, review->newer, review->newer_count);
@@ -340,7 +340,7 @@ static void on_trash_aged(void *context)
     struct agent *agent = context;
     agent->volumes->review->trash_is_aging = false;
     if (agent->volumes->review->trash_error.code != ERROR_NONE)
-        agent_log("%s", agent->volumes->review->trash_error.message);
+        agent_warn("%s", agent->volumes->review->trash_error.message);
 }
 
 static void start_trash_job(struct agent *agent)

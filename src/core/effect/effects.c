@@ -206,6 +206,22 @@ void effects_trace(struct effects *effects, const char *format, ...)
     va_end(arguments);
 }
 
+void effects_warn(struct effects *effects, const char *format, ...)
+{
+    struct effect *effect = append(effects, EFFECT_TRACE);
+    va_list arguments;
+    effect->is_warning = true;
+    va_start(arguments, format);
+    effect->text = copy_format(effects, format, arguments);
+    va_end(arguments);
+}
+
+void effects_mark_warning(struct effects *effects)
+{
+    ASSERT(effects->count > 0 && effects->items[effects->count - 1].kind == EFFECT_TRACE);
+    effects->items[effects->count - 1].is_warning = true;
+}
+
 void effects_trace_member(struct effects *effects, uint64_t node, const char *what,
                           const char *format, ...)
 {

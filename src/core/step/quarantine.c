@@ -101,7 +101,7 @@ static void announce(struct core *core, const struct core_quarantine *item, cons
 {
     if (!is_current(core, item))
         return;
-    effects_trace(core->effects, "%s %s", item->key, state);
+    effects_warn(core->effects, "%s %s", item->key, state);
     effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_CHANGED, bytes_of_string(item->key),
                    (struct bytes){.data = NULL});
     records_mark_object(core, item->key);
@@ -134,7 +134,7 @@ static bool write_record(struct core *core, const struct store_request *request)
     struct store_change change;
     struct error error = ERROR_INIT;
     if (store_write(core->store, core->now, request, &change, &error) < 0) {
-        effects_trace(core->effects, "cannot write %s: %s", request->key, error.message);
+        effects_warn(core->effects, "cannot write %s: %s", request->key, error.message);
         return false;
     }
     record_changed(core, &change);

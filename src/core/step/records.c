@@ -96,7 +96,7 @@ static uint64_t publish_assignment(void *context, struct wire_assignment *assign
     memcpy(workload_uid, assignment->slot.workload_uid, sizeof(workload_uid));
     pods_assignment_arrives(core, core->node, assignment);
     if (store_write_assignment(core->store, core->now, assignment, &change) == STORE_LIMIT)
-        effects_trace(core->effects, "the limit of pod assignments is reached");
+        effects_warn(core->effects, "the limit of pod assignments is reached");
     if (notify_first_count > 0) {
         struct buf payload = BUF_INIT;
         store_put_record(core->store, &change, &payload);
@@ -153,7 +153,7 @@ static bool write_object(void *context, const struct control_write *write)
     bool valid = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0;
     if (!valid || store_write(core->store, core->now, &request, &change, &error) < 0) {
         buf_fini(&body);
-        effects_trace(core->effects, "a controller's write failed: %s", error.message);
+        effects_warn(core->effects, "a controller's write failed: %s", error.message);
         return false;
     }
     uint8_t uid[16] = {0};
@@ -404,9 +404,9 @@ static void apply_change(struct core *core, const struct store_change *change)
 {
     persist(core, change);
     if (loses_content(change))
-        effects_trace(core->effects,
-                      "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
-                      change->key, (unsigned long long)change->loser->version.node);
+        effects_warn(core->effects,
+                     "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
+                     change->key, (unsigned long long)change->loser->version.node);
     /* Also notify when a write loses a conflict, because readers can see an object's lost
      * writes. */
     if (change->visible || change->loser != NULL)

@@ -91,5 +91,8 @@ struct agent_options {
 
 /* Runs the agent. Returns 0 after a clean shutdown, or -1 if it cannot start or continue. */
 int agent_run(const struct agent_options *options, struct error *error);
+/* Returns the prefix that gives the next line on stderr the priority of an error, or "" if stderr
+ * is not systemd's journal. */
+const char *agent_error_prefix(void);
 
 #endif

@@ -70,8 +70,8 @@ static void check_self(struct core *core)
         effects_trace(core->effects, "this node is no longer banned");
         return;
     }
-    effects_trace(core->effects, "this node has been banned from the cluster and is stopping its "
-                                 "pods; run `shoal node unban` on another node to readmit it");
+    effects_warn(core->effects, "this node has been banned from the cluster and is stopping its "
+                                "pods; run `shoal node unban` on another node to readmit it");
     struct control_view view = control_view_of(core);
     struct control_output output = control_output_of(core);
     control_stop_all(core->control, &view, &output);
@@ -85,8 +85,8 @@ void bans_apply(struct core *core)
     if (core->bans.count > 0)
         qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_nodes);
     if (core->bans.overflowed && !before.overflowed)
-        effects_trace(core->effects, "more than %d nodes are banned: further bans are ignored",
-                      BANS_MAX);
+        effects_warn(core->effects, "more than %d nodes are banned: further bans are ignored",
+                     BANS_MAX);
     for (size_t i = 0; i < core->bans.count; i++)
         member_expel(core->members, core->now, core->bans.nodes[i], &core->member_output);
     /* Reconcile again: pods may be waiting for a dead node that is now banned. */

@@ -231,6 +231,8 @@ static void report_skew(struct core *core)
     problems_set(core, "ClockSkew", PROBLEM_WARNING, text);
     effects_trace(core->effects, "clock: %s",
                   is_wrong ? text : "the system clock agrees with the cluster's time again");
+    if (is_wrong)
+        effects_mark_warning(core->effects);
 }
 
 void clock_choose(struct core *core)

@@ -215,10 +215,10 @@ void clocks_note(struct core *core, const struct store_change *change,
     /* Log only every thousandth rejected version. Accepted ones need no limit: they advance the
      * HLC, so the writer's next version is barely ahead. */
     if (!rejected || core->clocks.versions_rejected % 1000 == 1)
-        effects_trace(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
-                      (unsigned long long)version->node,
-                      (unsigned long long)core->clocks.last_ahead_ms,
-                      rejected ? " and is rejected" : "");
+        effects_warn(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
+                     (unsigned long long)version->node,
+                     (unsigned long long)core->clocks.last_ahead_ms,
+                     rejected ? " and is rejected" : "");
 }
 
 void core_clocks(const struct core *core, struct core_clocks *ret_clocks)

@@ -16,7 +16,7 @@ static void report_copy(struct core *core, const struct address *address)
                    "host down, or join it with a new, empty --data-dir",
                    address_format(address, where));
     if (core_set_problem(core, "ClonedDisk", PROBLEM_WARNING, text))
-        effects_trace(core->effects, "%s", text);
+        effects_warn(core->effects, "%s", text);
     core->clone_seen_boot_ms = core->now.boot_ms;
 }
 

@@ -291,6 +291,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
                          "member %016llx %s -> %s: %s", (unsigned long long)item->node,
                          member_status_name(item->status_old), member_status_name(item->status_new),
                          member_change_name(item->change));
+    if (item->status_new == MEMBER_SUSPECT || item->status_new == MEMBER_DEAD)
+        effects_mark_warning(core->effects);
 }
 
 void swim_moved(struct core *core, const struct address *address)
@@ -403,6 +405,8 @@ static void execute(struct core *core, const struct member_output_item *item)
         core->members_changed = true;
         effects_trace(core->effects, "isolation guard: rescheduling %s",
                       item->paused ? "is on hold" : "has resumed");
+        if (item->paused)
+            effects_mark_warning(core->effects);
         return;
     case MEMBER_SYNC_WITH:
         rounds_sync_with(core, item->node);

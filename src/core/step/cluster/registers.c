@@ -62,9 +62,9 @@ static void roster_changed(void *context, const struct register_roster *roster, 
                   register_roster_is_voter(roster, core->node) ? ", including this node" : "",
                   roster->next_count > 0 ? ", changing" : "");
     if (foreign)
-        effects_trace(core->effects,
-                      "ConflictLost: two separately founded clusters have merged; the leases and "
-                      "registers of this node's cluster are lost (see shoal lease list)");
+        effects_warn(core->effects,
+                     "ConflictLost: two separately founded clusters have merged; the leases and "
+                     "registers of this node's cluster are lost (see shoal lease list)");
 }
 
 static uint64_t pick_peer(void *context)

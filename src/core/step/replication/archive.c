@@ -135,8 +135,8 @@ void archive_settle(struct core *core)
     size_t budget = SWEEP_ENTRIES_MAX;
     for (size_t i = 0; i < SWEEP_OBJECTS_MAX && store_sweep_deleted(core->store, &budget, &change);
          i++) {
-        effects_trace(core->effects,
-                      "%s was deleted while this node was away and has been set aside", change.key);
+        effects_warn(core->effects,
+                     "%s was deleted while this node was away and has been set aside", change.key);
         record_changed(core, &change);
     }
     if (!store_sweep_is_due(core->store))

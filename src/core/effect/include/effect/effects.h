@@ -97,7 +97,7 @@ struct effect {
     enum error_code code;
     enum effect_direction direction;
     enum effect_change change;
-    bool fine;
+    bool fine, is_warning;
     uint64_t node;
     uint64_t request;
     uint64_t sequence;
@@ -162,6 +162,11 @@ void effects_notify(struct effects *effects, enum effect_table table, enum effec
                     struct bytes key, struct bytes payload);
 void effects_trace(struct effects *effects, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Traces something that an operator should look at. */
+void effects_warn(struct effects *effects, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Makes the trace that was appended last a warning. */
+void effects_mark_warning(struct effects *effects);
 /* Traces an event about a member. `what` is a one-word event name. */
 void effects_trace_member(struct effects *effects, uint64_t node, const char *what,
                           const char *format, ...) __attribute__((format(printf, 4, 5)));
