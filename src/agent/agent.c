@@ -46,6 +46,7 @@
 #include "scrapes/scrapes.h"
 #include "seal/random.h"
 #include "service_manager.h"
+#include "shutdown.h"
 #include "snapshots/snapshots.h"
 #include "state/crash_quarantine.h"
 #include "state/crashes.h"
@@ -381,6 +382,7 @@ static void init_all(struct agent *agent)
     agent_timer_init(agent, &agent->left_timer);
     stop_on_signal(agent, &agent->sigterm, SIGTERM);
     stop_on_signal(agent, &agent->sigint, SIGINT);
+    shutdown_init(agent);
     stepper_init(agent);
     submits_init(agent);
     health_init(agent);

@@ -66,7 +66,8 @@ struct agent {
     uv_timer_t left_timer; /* Stops the agent after it has left the cluster. */
     /* Another host has taken over this node's identity, so pods must stop when the agent does. */
     bool displaced;
-    uv_signal_t sigterm, sigint;
+    uv_signal_t sigterm, sigint, shutdown_signal;
+    uv_timer_t shutdown_timer;
     bool closing;
     bool shut_down;     /* Shutting down; the core is no longer stepped. */
     struct error fatal; /* The error that stopped the event loop, if any. */

@@ -6,9 +6,12 @@
 
 /* Shared by `shoal agent` and `shoal install`. */
 extern const struct cli_option agent_command_options[];
-extern const struct cli_command command_doctor, command_install, command_uninstall;
+extern const struct cli_command command_doctor, command_install, command_shutdown,
+    command_uninstall;
 extern const struct cli_command command_agent, command_token, command_sim;
 
+/* Returns a connection to the local agent's socket in `run_dir`, or -1. The caller closes it. */
+int agent_connect(const char *run_dir);
 /* Returns true if a local agent accepts connections on its socket in `run_dir`. */
 bool agent_is_listening(const char *run_dir);
 

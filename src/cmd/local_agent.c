@@ -6,6 +6,7 @@
 
 #include "agent/agent.h"
 #include "cmd_internal.h"
+#include "os/file.h"
 
 bool agent_is_installed(void)
 {
@@ -13,13 +14,20 @@ bool agent_is_installed(void)
            access(AGENT_DATA_DIR_DEFAULT, W_OK) == 0;
 }
 
-bool agent_is_listening(const char *run_dir)
+int agent_connect(const char *run_dir)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s/shoal.sock", run_dir);
-    bool listens = fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return listens;
+    if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
+        return fd;
+    fd_close(fd);
+    return -1;
+}
+
+bool agent_is_listening(const char *run_dir)
+{
+    int fd = agent_connect(run_dir);
+    fd_close(fd);
+    return fd >= 0;
 }

@@ -9,13 +9,9 @@
 
 int main(int argc, char **argv)
 {
-    static const struct cli_command *const commands[] = {&command_agent,
-                                                         &command_install,
-                                                         &command_uninstall,
-                                                         &command_doctor,
-                                                         &command_token,
-                                                         &command_sim,
-                                                         NULL};
+    static const struct cli_command *const commands[] = {
+        &command_agent,  &command_install, &command_shutdown, &command_uninstall,
+        &command_doctor, &command_token,   &command_sim,      NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .print_build = build_info_print,

@@ -4,14 +4,18 @@ cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep,
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
+pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
+  command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_pods_service'])
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
-cmd_lib = static_library('cmd', service, files(
+cmd_lib = static_library('cmd', service, pods_service, files(
     'agent.c',
     'doctor.c',
     'install.c',
+    'installation.c',
     'local_agent.c',
     'push.c',
+    'shutdown.c',
     'sim.c',
     'token.c',
     'transport.c',

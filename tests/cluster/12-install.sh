@@ -94,6 +94,7 @@ case_uninstall_restores_the_host_and_keeps_its_volumes() {
 
     installs "${options[@]}"
     _apply_pod_that_uses_the_host
+    expect_match "the unit" $'\nRequiresMountsFor=/var/lib/shoal/data$' "$(machine_exec m6 cat /etc/systemd/system/shoal.service)"
     expect_soon 30 "the pod writes to its volume" _diary_is start
     expect_soon 5 "the node records its peers" machine_exec m6 grep -q : /var/lib/shoal/data/peers
     expect_fail 1 _uninstalls

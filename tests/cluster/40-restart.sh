@@ -107,3 +107,46 @@ case_a_power_cut_of_all_machines_loses_no_object() {
     expect_equal "every machine has its own work again" "$before" "$(pods m1 '[.items[].spec.nodeName] | sort | join(" ")')"
     then_deleted web
 }
+
+# The hook logs its event only if the pod still has its network.
+_apply_pod_that_logs_its_stop() {
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Service
+metadata: {name: db}
+spec: {selector: {app: db}, ports: [{port: 8080}]}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: db, labels: {app: db}}
+spec:
+  nodeSelector: {kubernetes.io/hostname: m2}
+  volumes: [{name: log, hostPath: {path: /run/db, type: DirectoryOrCreate}}]
+  containers:
+    - name: main
+      image: shoal.example/busybox:1
+      command: [sh, -c, 'httpd -p 8080; trap "sleep 0.3; echo stop >>/log/log; exit" TERM; echo start >>/log/log; sleep 999 & wait']
+      lifecycle: {preStop: {exec: {command: [sh, -c, 'nslookup db.default.svc.cluster.local && echo hook >>/log/log']}}}
+      volumeMounts: [{name: log, mountPath: /log}]
+YAML
+}
+_db_events() { machine_exec m2 cat /run/db/log | xargs; }
+_db_events_are() { [[ $(_db_events) == "$1" ]]; }
+
+case_a_shutdown_stops_pods_gracefully() {
+    given_disposable_cluster
+    _apply_pod_that_logs_its_stop
+    expect_soon 30 "the pod starts" _db_events_are start
+    machine_exec m2 shoal shutdown
+    expect_equal "the pod's events" "start hook stop" "$(_db_events)"
+    expect_equal "the containers that are left" "" "$(container_pids m2)"
+    expect_equal "the Service's endpoints" 0 "$(machine_exec m1 shoal get endpoints db -o json | jq '[.subsets[]?.addresses[]?] | length')"
+    cluster_agent_start m2
+    expect_soon 30 "the pod starts again" _db_events_are "start hook stop start"
+
+    machine_signal m2 agent KILL
+    machine_exec m2 shoal shutdown
+    expect_equal "without an agent" "start hook stop start stop" "$(_db_events)"
+    cluster_agent_start m2
+    expect_soon 30 "the pod starts once more" _db_events_are "start hook stop start stop start"
+}

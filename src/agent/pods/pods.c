@@ -38,6 +38,7 @@
 #include "problems.h"
 #include "secret_dir.h"
 #include "service/service.h"
+#include "shoal/shutdown.h"
 #include "state/crash_quarantine.h"
 #include "step.h"
 #include "volumes/capture.h"
@@ -543,7 +544,8 @@ static bool find_address(void *context, const struct service *service)
 static bool forwards(struct agent *agent)
 {
     bool found = ingress_proxy_serves_http(agent);
-    if (agent->has_left || core_is_banned(agent->core, agent->identity.id))
+    if (agent->has_left || core_shutdown_is_done(agent->core) ||
+        core_is_banned(agent->core, agent->identity.id))
         return false;
     if (!found)
         services_each(core_services(agent->core), NULL, find_address, &found);

@@ -160,6 +160,12 @@ struct leave {
     bool confirmed; /* The voters have confirmed a roster without this node. */
 };
 
+/* See cluster/shutdown.c. */
+struct shutdown {
+    enum { SHUTDOWN_NONE, SHUTDOWN_REQUESTED, SHUTDOWN_STOPPING, SHUTDOWN_DONE } step;
+    boot_ms_t until_boot_ms; /* Deadline of SHUTDOWN_STOPPING. */
+};
+
 /* Maximum quarantine records in effect. This is ample: each needs two crashes, and a few block a
  * whole namespace. */
 #define QUARANTINES_MAX 1024
@@ -311,6 +317,7 @@ struct core {
     struct archive archive;
     bool is_banned; /* This node is banned. */
     struct leave leave;
+    struct shutdown shutdown;
     struct core_stats stats;
 };
 
@@ -339,6 +346,11 @@ void leaving_roster_confirmed(struct core *core, bool confirmed);
 /* `record` may be NULL, which yields false. */
 bool leaving_is_announced(const struct wire_member *record);
 boot_ms_t leaving_deadline(const struct core *core);
+
+/* ---- cluster/shutdown.c */
+
+void shutdown_tick(struct core *core);
+boot_ms_t shutdown_deadline(const struct core *core);
 
 /* ---- records.c */
 struct control_view control_view_of(struct core *core);

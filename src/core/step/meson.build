@@ -24,6 +24,7 @@ step_lib = static_library('step', combine ? units : files(
     'cluster/membership.c',
     'cluster/registers.c',
     'cluster/resources.c',
+    'cluster/shutdown.c',
     'cluster/volume_replicas.c',
     'keys/distribution.c',
     'keys/ring.c',

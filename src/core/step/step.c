@@ -468,6 +468,7 @@ static void settle(struct core *core)
     }
     if (core->leave.step != LEAVE_NONE)
         leaving_tick(core);
+    shutdown_tick(core);
     notify_services(core);
     if (!core->clock.unverified)
         quarantine_tick(core);
@@ -535,6 +536,7 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = earlier(deadline, core->assignments_complete_boot_ms);
     deadline = earlier(deadline, acks_deadline(core));
     deadline = earlier(deadline, leaving_deadline(core));
+    deadline = earlier(deadline, shutdown_deadline(core));
     deadline = earlier(deadline, deferred_deadline(core));
     deadline = earlier(deadline, commits_deadline(core));
     deadline = earlier(deadline, withdrawals_deadline(core));

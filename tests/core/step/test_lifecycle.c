@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster.h"
+#include "shoal/shutdown.h"
 
 #define WEB         "deployments.apps/default/web"
 #define PEERS_COUNT 8
@@ -608,6 +609,65 @@ START_TEST(an_address_change_is_announced)
 }
 END_TEST
 
+/* Runs the Deployment, and returns a peer that has one of its pods. */
+static size_t start_with_pods(size_t count)
+{
+    size_t peer = 0;
+    start(count, CORE_PROFILE_LAN);
+    c.pods_run = true;
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 40000);
+    while (peer < count && c.peers[peer].pods_count == 0)
+        peer++;
+    ck_assert_uint_lt(peer, count);
+    return peer;
+}
+
+static bool is_cordoned(size_t observer, size_t subject)
+{
+    struct core_member member;
+    ck_assert(core_member(c.peers[observer].core, c.peers[subject].node, &member));
+    return member.record->unschedulable;
+}
+
+START_TEST(a_shutdown_moves_the_pods_and_keeps_the_member)
+{
+    const size_t peer = start_with_pods(2), other = 1 - peer;
+    const uint64_t started = c.peers[peer].pods_started;
+    core_begin_shutdown(c.peers[peer].core);
+    cluster_run(&c, 3000);
+    ck_assert(core_shutdown_is_done(c.peers[peer].core));
+    ck_assert_uint_eq(c.peers[peer].pods_count, 0);
+    ck_assert_uint_eq(c.peers[peer].pods_started, started);
+    ck_assert_uint_eq(c.peers[other].pods_count, 2);
+    ck_assert_int_eq(status_of(other, peer), CORE_MEMBER_ALIVE);
+    ck_assert(is_cordoned(other, peer));
+    cluster_kill(&c, peer);
+    cluster_start(&c, peer);
+    cluster_run(&c, 3000);
+    ck_assert(!is_cordoned(other, peer));
+    cluster_fini(&c);
+}
+END_TEST
+
+/* The node is alone (0), has a peer (1), or cannot reach its peer (2). */
+START_TEST(a_shutdown_waits_for_the_grace_period_but_not_forever)
+{
+    const size_t peer = start_with_pods(_i == 0 ? 1 : 2);
+    c.pods_linger = true;
+    cluster_cut(&c, 0, 1, _i == 2);
+    core_begin_shutdown(c.peers[peer].core);
+    cluster_run(&c, 15000);
+    ck_assert(c.peers[peer].pods[0].stopped);
+    cluster_run(&c, 30000);
+    core_begin_shutdown(c.peers[peer].core); /* Does not extend the wait. */
+    ck_assert(!core_shutdown_is_done(c.peers[peer].core));
+    cluster_run(&c, 30000);
+    ck_assert(core_shutdown_is_done(c.peers[peer].core));
+    cluster_fini(&c);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/lifecycle");
@@ -634,6 +694,8 @@ int main(void)
     tcase_add_test(tcase, an_unknown_local_assignment_is_released);
     tcase_add_test(tcase, new_seeds_and_duplicate_identities_are_handled);
     tcase_add_test(tcase, an_address_change_is_announced);
+    tcase_add_test(tcase, a_shutdown_moves_the_pods_and_keeps_the_member);
+    tcase_add_loop_test(tcase, a_shutdown_waits_for_the_grace_period_but_not_forever, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -26,6 +26,9 @@
 #define AGENT_SHARED_KINDS_MAX        8
 #define AGENT_SHARES_MAX              64
 
+/* Makes the agent stop its pods gracefully and then exit, before the host shuts down. */
+#define AGENT_SHUTDOWN_SIGNAL SIGUSR1
+
 /* A kind of device, each of which up to `shares` pods may use at once. */
 struct agent_shared_kind {
     const char *name;

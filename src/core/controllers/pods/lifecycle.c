@@ -547,6 +547,29 @@ void control_stop_all(struct control *control, const struct control_view *view,
     }
 }
 
+struct control_stopping control_stop_unfinished(struct control *control,
+                                                const struct control_view *view,
+                                                const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_stopping stopping = {.pods_count = 0};
+    struct control_pod *pod = pods_first(control);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        if (!pod->finished && !pod->stopping)
+            pod_disrupt(&ctx, pod, "the node is shutting down");
+        pod = pod_find(control, uid); /* A pod that had not started is already gone. */
+        if (pod != NULL && pod->stopping) {
+            stopping.pods_count++;
+            if (pod->grace_ms > stopping.grace_ms_max)
+                stopping.grace_ms_max = pod->grace_ms;
+        }
+        pod = pods_after(control, uid);
+    }
+    return stopping;
+}
+
 void pods_validate(const struct control *control, const struct control_view *view)
 {
     size_t count = 0;

@@ -306,6 +306,15 @@ uint64_t control_reconciles_count(const struct control *control);
  * start permits that this node has yet to hand over. O(pods + workloads). */
 size_t control_pods_count(const struct control *control);
 size_t control_running(const struct control *control);
+struct control_stopping {
+    size_t pods_count;
+    uint64_t grace_ms_max;
+};
+/* Stops the unfinished pods, when the host shuts down, and describes those that are not gone yet.
+ * Finished pods keep their status and logs. May be repeated. O(pods). */
+struct control_stopping control_stop_unfinished(struct control *control,
+                                                const struct control_view *view,
+                                                const struct control_output *output);
 /* Stops all pods, when the node leaves the cluster. */
 void control_stop_all(struct control *control, const struct control_view *view,
                       const struct control_output *output);

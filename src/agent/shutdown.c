@@ -1,0 +1,60 @@
+#include "shutdown.h"
+
+#include <signal.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "ingress_proxy/drain.h"
+#include "shoal/shutdown.h"
+#include "step.h"
+
+#define SHUTDOWN_CHECK_MS 50
+/* Time for gossip to tell the peers that the last pod is gone, so that they replace it at once. */
+#define SHUTDOWN_GOSSIP_MS 300
+
+static void on_shutdown_announced(uv_timer_t *timer)
+{
+    agent_stop(timer->data);
+}
+
+static void on_shutdown_drained(void *user)
+{
+    struct agent *agent = user;
+    if (!agent->closing)
+        (void)uv_timer_start(&agent->shutdown_timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+}
+
+/* The Ingress ports close last, because pods may use them while they stop. */
+static void on_shutdown_check(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    if (!core_shutdown_is_done(agent->core))
+        return;
+    (void)uv_timer_stop(timer);
+    agent_log("shutting down: stopping the agent");
+    if (!ingress_drain_await(agent, on_shutdown_drained, agent))
+        on_shutdown_drained(agent);
+}
+
+static void on_shutdown_signal(uv_signal_t *signal, int number)
+{
+    struct agent *agent = signal->data;
+    (void)number;
+    if (agent->runtime == NULL) { /* The agent is still joining, or is in safe mode. */
+        agent_stop(agent);
+        return;
+    }
+    if (agent->closing || core_shutdown_is_done(agent->core))
+        return;
+    core_begin_shutdown(agent->core);
+    agent_step(agent, &(struct event){.kind = EVENT_TIMER});
+    (void)uv_timer_start(&agent->shutdown_timer, on_shutdown_check, 0, SHUTDOWN_CHECK_MS);
+}
+
+void shutdown_init(struct agent *agent)
+{
+    agent_timer_init(agent, &agent->shutdown_timer);
+    ASSERT(uv_signal_init(agent->loop, &agent->shutdown_signal) == 0);
+    agent->shutdown_signal.data = agent;
+    (void)uv_signal_start(&agent->shutdown_signal, on_shutdown_signal, AGENT_SHUTDOWN_SIGNAL);
+}

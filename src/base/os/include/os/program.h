@@ -1,0 +1,14 @@
+/* Runs programs of the host, such as systemctl. */
+#ifndef SHOAL_OS_PROGRAM_H
+#define SHOAL_OS_PROGRAM_H
+
+#include "base/error.h"
+
+enum program_output { PROGRAM_SHOW_ALL, PROGRAM_SHOW_ERRORS, PROGRAM_SHOW_NOTHING };
+
+/* Runs a space-separated command line of up to 255 bytes without a shell, and waits for it. Looks
+ * for the program in PATH and then in /usr/sbin. Returns its exit status, which is 1 if a signal
+ * killed it. Returns -1 if it cannot be started, with ERROR_NOT_FOUND if it is not installed. */
+int program_run(const char *command, enum program_output output, struct error *error);
+
+#endif

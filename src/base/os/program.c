@@ -1,0 +1,53 @@
+#include "os/program.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+#define COMMAND_BYTES_MAX 256
+
+/* Returns 0 or an error number. */
+static int spawn_program(char *const *words, enum program_output output, pid_t *ret_pid)
+{
+    char path[sizeof("/usr/sbin/") + COMMAND_BYTES_MAX];
+    posix_spawn_file_actions_t actions;
+    ASSERT(posix_spawn_file_actions_init(&actions) == 0);
+    if (output != PROGRAM_SHOW_ALL)
+        (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    if (output == PROGRAM_SHOW_NOTHING)
+        (void)posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
+    (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    int errnum = posix_spawnp(ret_pid, words[0], &actions, NULL, words, environ);
+    if (errnum == ENOENT) { /* `su` keeps the user's PATH. */
+        (void)snprintf(path, sizeof(path), "/usr/sbin/%s", words[0]);
+        errnum = posix_spawn(ret_pid, path, &actions, NULL, words, environ);
+    }
+    (void)posix_spawn_file_actions_destroy(&actions);
+    return errnum;
+}
+
+int program_run(const char *command, enum program_output output, struct error *error)
+{
+    char text[COMMAND_BYTES_MAX];
+    char *words[COMMAND_BYTES_MAX / 2 + 1] = {NULL}, *rest = NULL;
+    size_t count = 0;
+    pid_t child = 0;
+    int status = 0;
+    ASSERT(strlen(command) < sizeof(text));
+    (void)snprintf(text, sizeof(text), "%s", command);
+    for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest))
+        words[count++] = word;
+    ASSERT(count > 0);
+    int errnum = spawn_program(words, output, &child);
+    if (errnum != 0)
+        return error_set_errno(error, errnum, "cannot run %s", words[0]);
+    if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) != child || !WIFEXITED(status))
+        return 1;
+    return WEXITSTATUS(status);
+}
