@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "network/docker_rules.h"
 #include "network/pod_network.h"
 #include "pods/secret_dir.h"
 #include "runtime/purge.h"
@@ -18,6 +19,7 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     network_name(data_dir, name);
     if (runtime_purge(cgroup_parent, run_dir, GRACE_MS, error) < 0 || podnet_purge(name, error) < 0)
         return -1;
+    docker_rules_remove(data_dir);
     secret_dir_remove(run_dir);
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);
     (void)unlink(path);

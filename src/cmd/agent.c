@@ -221,12 +221,9 @@ static enum core_profile profile_of(const char *name)
     return CORE_PROFILE_LAN;
 }
 
-static int parse_port(const struct cli_arguments *arguments, const char *option, uint16_t fallback,
-                      uint16_t *ret_port, struct error *error)
+int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, struct error *error)
 {
-    const char *text = cli_value(arguments, option);
     char *close_stream = NULL;
-    *ret_port = fallback;
     if (text == NULL)
         return 0;
     long port = strcmp(text, "none") == 0 ? 0 : strtol(text, &close_stream, 10);
@@ -236,6 +233,13 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
                          option, text);
     *ret_port = (uint16_t)port;
     return 0;
+}
+
+static int parse_port(const struct cli_arguments *arguments, const char *option, uint16_t fallback,
+                      uint16_t *ret_port, struct error *error)
+{
+    *ret_port = fallback;
+    return agent_parse_port(option, cli_value(arguments, option), ret_port, error);
 }
 
 /* Valid range of --max-objects. With a value near the maximum, the store usually reaches its 512

@@ -10,6 +10,9 @@ extern const struct cli_command command_doctor, command_install, command_shutdow
     command_uninstall;
 extern const struct cli_command command_agent, command_token, command_sim;
 
+/* Parses the value of a port option, in which "none" is 0. Does nothing if `text` is NULL. */
+int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, struct error *error);
+
 /* Returns a connection to the local agent's socket in `run_dir`, or -1. The caller closes it. */
 int agent_connect(const char *run_dir);
 /* Returns true if a local agent accepts connections on its socket in `run_dir`. */

@@ -10,6 +10,7 @@
 #include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
+#include "firewalls.h"
 #include "installation.h"
 #include "os/program.h"
 #include "pods_service.h"
@@ -140,6 +141,7 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
     }
     if (installation_copy("/proc/self/exe", BINARY, 0755, &error) < 0 ||
         write_settings(arguments, &error) < 0 || installation_read(&installation, &error) < 0 ||
+        firewalls_configure(cli, &installation, &error) < 0 ||
         start_service(&installation, &error) < 0)
         return cli_fail(cli, &error);
     cli_print(cli, "This node is in the cluster and will rejoin after a reboot. Next:\n"
@@ -155,7 +157,9 @@ const struct cli_command command_install = {
     .description =
         "Copies this binary to " BINARY " and configures systemd to run `shoal agent`\n"
         "with the given options, now and at every boot. Running it again from a newer binary\n"
-        "upgrades the agent, keeps the existing options and leaves pods running.",
+        "upgrades the agent, keeps the existing options and leaves pods running.\n"
+        "\n"
+        "If ufw or firewalld is active, the agent's ports and pod traffic are allowed in it.",
     .examples = "./shoal install                                   # on the first node\n"
                 "./shoal install --join host1 --token-file token   # on each additional node",
     .options = agent_command_options,

@@ -91,6 +91,11 @@ static const char **find_setting(struct installation *installation, const char *
         {"--run-dir", &installation->run_dir},
         {"--log-dir", &installation->log_dir},
         {"--cgroup-parent", &installation->cgroup_parent},
+        {"--listen", &installation->listen},
+        {"--pod-cidr", &installation->pod_cidr},
+        {"--api-port", &installation->api_port},
+        {"--http-port", &installation->http_port},
+        {"--https-port", &installation->https_port},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
         if (strcmp(option, settings[i].option) == 0)

@@ -20,7 +20,7 @@
  */
 struct installation {
     const char *data_dir, *run_dir, *cgroup_parent;
-    const char *log_dir; /* NULL for the default. */
+    const char *log_dir, *listen, *pod_cidr, *api_port, *http_port, *https_port; /* Or NULL. */
     char text[FLAGS_BYTES_MAX];
 };
 

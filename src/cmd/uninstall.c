@@ -11,6 +11,7 @@
 #include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
+#include "firewalls.h"
 #include "installation.h"
 #include "os/program.h"
 
@@ -43,7 +44,8 @@ static int remove_files(struct error *error)
     return access(SYSTEMD_DIR, F_OK) == 0 ? service_control("systemctl daemon-reload", error) : 0;
 }
 
-static int uninstall(const struct installation *installation, bool force, struct error *error)
+static int uninstall(struct cli *cli, const struct installation *installation, bool force,
+                     struct error *error)
 {
     if (geteuid() != 0)
         return error_set(error, ERROR_DENIED, "uninstalling requires root: sudo shoal uninstall");
@@ -56,7 +58,8 @@ static int uninstall(const struct installation *installation, bool force, struct
                          "leave` first, or use --force to stop it as if it had failed");
     if (stop_agent(installation->run_dir, error) < 0 ||
         agent_clean_host(installation->data_dir, installation->run_dir, installation->cgroup_parent,
-                         error) < 0)
+                         error) < 0 ||
+        firewalls_restore(cli, error) < 0)
         return -1;
     return remove_files(error);
 }
@@ -67,7 +70,7 @@ static int run_uninstall(struct cli *cli, const struct cli_arguments *arguments)
     struct buf message = BUF_INIT;
     struct installation installation;
     if (installation_read(&installation, &error) < 0 ||
-        uninstall(&installation, cli_flag(arguments, "force", false), &error) < 0)
+        uninstall(cli, &installation, cli_flag(arguments, "force", false), &error) < 0)
         return cli_fail(cli, &error);
     buf_printf(&message,
                "Shoal is uninstalled. The node's state, keys and volumes are still in %s.",
@@ -94,7 +97,7 @@ const struct cli_command command_uninstall = {
     .description =
         "Stops the service, the proxies and all pods. Containers get SIGTERM and 30 s to exit;\n"
         "preStop hooks do not run. Removes Shoal's mounts, network interfaces, routes, nftables\n"
-        "tables and cgroups, and then the files that `shoal install` created.\n"
+        "tables and cgroups, and then the firewall rules and files that `shoal install` created.\n"
         "\n"
         "The data directory, which holds the node's volumes, is never deleted. Installing again\n"
         "with the same options brings the node back. If the cluster has other nodes, run\n"

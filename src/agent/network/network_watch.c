@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "docker_rules.h"
 #include "floating.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/api_port.h"
@@ -87,6 +88,8 @@ static void work(uv_work_t *request)
         return;
     if (podnet_reconcile(podnet, &watch->changes, error) == 0 && watch->check)
         watch->found_problem = podnet_problem(podnet);
+    if (watch->unsettled || watch->changes.docker_started)
+        docker_rules_add(watch->agent->options->data_dir);
 }
 
 /* ---- Address changes */

@@ -22,6 +22,7 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
 #include "model/pod/qos.h"
+#include "network/docker_rules.h"
 #include "network/network_watch.h"
 #include "network/pod_network.h"
 #include "network/podnet.h"
@@ -524,10 +525,12 @@ static void tear_down(struct agent *agent)
     while (!teardown->is_done)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&teardown->limit, on_teardown_closed);
-    if (teardown->complete)
-        secret_dir_remove(agent->options->run_dir);
+    if (!teardown->complete)
+        return;
+    secret_dir_remove(agent->options->run_dir);
+    docker_rules_remove(agent->options->data_dir);
     /* A node that is only restarting must not become a router (docs/adr/0154). */
-    if (teardown->complete && (agent->has_left || !podnet_shares_forwarding(agent->podnet)) &&
+    if ((agent->has_left || !podnet_shares_forwarding(agent->podnet)) &&
         podnet_destroy(agent->podnet, &error) < 0)
         agent_warn("%s", error.message);
 }

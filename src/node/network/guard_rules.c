@@ -12,10 +12,12 @@
  *       ct status dnat jump own-ports
  *       ip daddr 10.1.2.1 jump own-ports   # pods of other nodes
  *       ip daddr 10.1.2.1 th dport 53 jump dns-clients }
- *   chain dns-clients { iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
+ *   chain dns-clients { ct mark set ct mark | 0x1000
+ *       iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
  *   chain own-ports { th dport { 7600, 7601, 7602 } drop }
  *   chain guard-forward { type filter hook forward priority filter - 4;
  *       ct state established,related accept
+ *       ct status dnat ip daddr @pods ct mark set ct mark | 0x1000   # PODNET_CONNECTION_MARK
  *       ip daddr @pods accept
  *       iifname "sh*" jump other-ports
  *       ct status dnat jump other-ports }
@@ -131,6 +133,9 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
         nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
         end_rule(nft, NFT_JUMP, "dns-clients");
     }
+    nft_rule_begin(nft, "dns-clients");
+    nft_mark_connection(nft, PODNET_CONNECTION_MARK);
+    nft_rule_end(nft);
     for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) {
         nft_rule_begin(nft, "dns-clients");
         nft_match_input(nft, inputs[i]);
@@ -149,6 +154,12 @@ static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
 static void put_forward(struct nft *nft)
 {
     accept_established(nft, "guard-forward");
+    nft_rule_begin(nft, "guard-forward");
+    nft_match_status(nft, IPS_DST_NAT);
+    nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_match_set(nft, "pods", 0, true);
+    nft_mark_connection(nft, PODNET_CONNECTION_MARK);
+    nft_rule_end(nft);
     nft_rule_begin(nft, "guard-forward");
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_match_set(nft, "pods", 0, true);

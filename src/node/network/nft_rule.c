@@ -162,16 +162,21 @@ static void compare(struct nft *nft, uint32_t operation, const void *value, size
     end(nft, expression);
 }
 
-static void mask(struct nft *nft, uint32_t bits)
+/* Computes (value & bits) ^ flipped_bits. */
+static void bitwise(struct nft *nft, uint32_t bits, uint32_t flipped_bits)
 {
-    const uint32_t none = 0;
     struct expression expression = begin(nft, "bitwise");
     nft_put_u32(nft->message, NFTA_BITWISE_SREG, register_number(REG_SCRATCH));
     nft_put_u32(nft->message, NFTA_BITWISE_DREG, register_number(REG_SCRATCH));
     nft_put_u32(nft->message, NFTA_BITWISE_LEN, sizeof(bits));
     nft_put_data(nft->message, NFTA_BITWISE_MASK, &bits, sizeof(bits));
-    nft_put_data(nft->message, NFTA_BITWISE_XOR, &none, sizeof(none));
+    nft_put_data(nft->message, NFTA_BITWISE_XOR, &flipped_bits, sizeof(flipped_bits));
     end(nft, expression);
+}
+
+static void mask(struct nft *nft, uint32_t bits)
+{
+    bitwise(nft, bits, 0);
 }
 
 void nft_match_address(struct nft *nft, enum nft_end of, uint32_t network, uint8_t prefix_bits,
@@ -261,13 +266,18 @@ void nft_match_local_destination(struct nft *nft)
     compare(nft, NFT_CMP_EQ, &local, sizeof(local));
 }
 
-static void match_connection(struct nft *nft, uint32_t key, uint32_t bits)
+static void load_connection(struct nft *nft, uint32_t key)
 {
-    const uint32_t none = 0;
     struct expression expression = begin(nft, "ct");
     nft_put_u32(nft->message, NFTA_CT_KEY, key);
     nft_put_u32(nft->message, NFTA_CT_DREG, register_number(REG_SCRATCH));
     end(nft, expression);
+}
+
+static void match_connection(struct nft *nft, uint32_t key, uint32_t bits)
+{
+    const uint32_t none = 0;
+    load_connection(nft, key);
     mask(nft, bits);
     compare(nft, NFT_CMP_NEQ, &none, sizeof(none));
 }
@@ -379,6 +389,16 @@ void nft_reject(struct nft *nft, bool tcp)
     nft_put_u32(nft->message, NFTA_REJECT_TYPE, tcp ? NFT_REJECT_TCP_RST : NFT_REJECT_ICMP_UNREACH);
     if (!tcp)
         ASSERT(nla_put_u8(nft->message, NFTA_REJECT_ICMP_CODE, port_unreachable) == 0);
+    end(nft, expression);
+}
+
+void nft_mark_connection(struct nft *nft, uint32_t bits)
+{
+    load_connection(nft, NFT_CT_MARK);
+    bitwise(nft, ~bits, bits);
+    struct expression expression = begin(nft, "ct");
+    nft_put_u32(nft->message, NFTA_CT_KEY, NFT_CT_MARK);
+    nft_put_u32(nft->message, NFTA_CT_SREG, register_number(REG_SCRATCH));
     end(nft, expression);
 }
 

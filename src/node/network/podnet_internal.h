@@ -20,9 +20,6 @@
 /* The metric of Shoal's routes. It is higher than what other programs use, so the host's own routes
  * are preferred and never replaced: the kernel replaces only a route with the same metric. */
 #define PODNET_ROUTE_METRIC 830000
-/* Name prefix of the host end of a pod's veth, which nftables rules match. It is followed by 13 hex
- * digits of the pod ID's hash. */
-#define PODNET_LINK_PREFIX "sh"
 /* On the gateway IP, this port is reserved for the DNS server and never goes to a frontend. */
 #define PODNET_DNS_PORT 53
 

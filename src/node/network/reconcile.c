@@ -222,6 +222,14 @@ static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
     podnet->gateway_dirty |= podnet_is_forwarding_table(podnet, nla_data(table));
 }
 
+static bool is_new_docker_chain(struct nlmsghdr *header)
+{
+    if (header->nlmsg_type != (NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_NEWCHAIN))
+        return false;
+    const struct nlattr *name = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_CHAIN_NAME);
+    return name != NULL && strncmp(nla_data(name), "DOCKER", strlen("DOCKER")) == 0;
+}
+
 static void read_message(struct podnet *podnet, struct nlmsghdr *header,
                          struct podnet_changes *ret_changes)
 {
@@ -242,6 +250,7 @@ static void read_message(struct podnet *podnet, struct nlmsghdr *header,
         read_setting(podnet, header);
         return;
     }
+    ret_changes->docker_started |= is_new_docker_chain(header);
     if (NFNL_SUBSYS_ID(header->nlmsg_type) == NFNL_SUBSYS_NFTABLES)
         read_rules(podnet, header);
 }
@@ -316,6 +325,7 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
     if (!read_all(podnet, podnet->rules_events, ret_changes)) {
         podnet->gateway_dirty = podnet->rules_dirty = podnet->frontends_dirty = true;
         podnet->policies_lost |= podnet->has_policies;
+        ret_changes->docker_started = true;
     }
     ret_changes->repaired = podnet->gateway_dirty || podnet->rules_dirty ||
                             podnet->frontends_dirty ||

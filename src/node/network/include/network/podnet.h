@@ -29,6 +29,14 @@
 #define PODNET_TUNNEL_PORT       7601 /* VXLAN, over UDP. */
 #define PODNET_WIREGUARD_PORT    7602 /* WireGuard, over UDP. */
 
+/* Name prefix of the host end of a pod's veth, which nftables rules match. It is followed by 13 hex
+ * digits of the pod ID's hash. */
+#define PODNET_LINK_PREFIX "sh"
+/* A bit of the conntrack mark, for the rules of a host firewall. It is set on connections that are
+ * translated to a pod's address, and on those to the DNS server. Kubernetes, Tailscale and wg-quick
+ * use other bits. */
+#define PODNET_CONNECTION_MARK 0x1000
+
 struct podnet;
 
 struct podnet_config {
@@ -115,9 +123,10 @@ int podnet_sync(struct podnet *podnet, struct error *error);
  * including changes that this module makes. Call podnet_reconcile() then. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_changes {
-    bool repaired;      /* Part of the pod network had to be restored. */
-    bool host_changed;  /* The host's addresses or default route changed, or it has a new route. */
-    bool policies_lost; /* The caller must call podnet_set_policies() again. */
+    bool repaired;       /* Part of the pod network had to be restored. */
+    bool host_changed;   /* The host's addresses or default route changed, or it has a new route. */
+    bool policies_lost;  /* The caller must call podnet_set_policies() again. */
+    bool docker_started; /* Docker may have created its iptables chains. */
     bool overlap_changed;
     /* Describes a host route that overlaps a cluster subnet; "" if there is none. */
     char overlap[PODNET_OVERLAP_BYTES_MAX];
