@@ -172,6 +172,8 @@ int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
 /* Reads the host's original forwarding settings if a previous agent saved them, or else saves the
  * current ones. */
 int podnet_note_forwarding(struct podnet *podnet, struct error *error);
+/* Brings up the WireGuard device, and undoes the kernel's change to the host's sysctls. */
+int podnet_wireguard_up(struct podnet *podnet, const char *name, struct error *error);
 /* Applies the restrictive sysctls for a pod's host-side interface. */
 int podnet_restrict_link(const char *link, struct error *error);
 

@@ -97,6 +97,15 @@ int podnet_restore_forwarding(const struct podnet *podnet, struct error *error)
     return podnet->redirects_were_off ? write_setting(REDIRECTS, "0", error) : 0;
 }
 
+/* The driver clears the host-wide send_redirects, and never sets it again (wg_open). */
+int podnet_wireguard_up(struct podnet *podnet, const char *name, struct error *error)
+{
+    const bool was_off = is_off("/proc/sys/net/ipv4/conf/all/send_redirects");
+    if (podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0)
+        return -1;
+    return was_off ? 0 : podnet_sysctl("ipv4", "all", "send_redirects", "1", error);
+}
+
 int podnet_restrict_link(const char *link, struct error *error)
 {
     static const struct {

@@ -169,8 +169,7 @@ int podnet_open_wireguard(struct podnet *podnet, struct error *error)
     podnet->wireguard_index = (int)if_nametoindex(name);
     /* Give the device the gateway IP. Peers drop the host's own traffic unless its source is in the
      * pod subnet. */
-    if (ensure_keys(podnet, error) < 0 ||
-        podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0 ||
+    if (ensure_keys(podnet, error) < 0 || podnet_wireguard_up(podnet, name, error) < 0 ||
         podnet_add_address(podnet->socket, podnet->wireguard_index, podnet_gateway_ip(podnet),
                            error) < 0) {
         struct error ignored = ERROR_INIT;
