@@ -3,10 +3,14 @@
  * administrator's zones apply first. firewalld itself accepts translated connections, such as those
  * to Services. */
 #include <errno.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/memory.h"
 #include "firewalls.h"
 #include "network/podnet.h"
+#include "os/file.h"
 #include "os/program.h"
 
 #define ZONES_DIR    "/etc/firewalld/zones"
@@ -53,6 +57,21 @@ static void format_host_policy(const struct firewall_needs *needs, struct buf *t
     buf_append_text(text, "<port port=\"53\" protocol=\"tcp\"/><accept/></rule>\n</policy>\n");
 }
 
+static bool files_are_current(const char *host_policy)
+{
+    bool are_current = true;
+    for (size_t i = 0; i < FIREWALLD_FILES_COUNT && are_current; i++) {
+        const char *text = firewalld_files[i].text;
+        struct buf old = BUF_INIT;
+        struct error ignored = ERROR_INIT;
+        are_current = file_read_optional(firewalld_files[i].path, BUF_LIMIT_BYTES_DEFAULT, &old,
+                                         &ignored) == 0 &&
+                      strcmp(buf_text(&old), text != NULL ? text : host_policy) == 0;
+        buf_fini(&old);
+    }
+    return are_current;
+}
+
 static int write_firewalld_files(const char *host_policy, struct error *error)
 {
     int changed = 0;
@@ -78,6 +97,76 @@ static int remove_firewalld_files(struct error *error)
     return changed;
 }
 
+/* Returns true if the lines of `zone`, which end with an empty one, have the whole word. */
+static bool zone_has_word(const char *zone, const char *word)
+{
+    const char *end = strstr(zone, "\n\n");
+    for (const char *at = zone; (at = strstr(at, word)) != NULL && (end == NULL || at < end); at++)
+        if (at > zone && strchr(" \t", at[-1]) != NULL && strchr(" \n", at[strlen(word)]) != NULL)
+            return true;
+    return false;
+}
+
+/* Returns the lines of a zone in the output of --list-all-zones, or NULL. */
+static const char *find_zone(const char *listing, const char *name)
+{
+    for (const char *at = listing; (at = strstr(at, name)) != NULL; at++)
+        if ((at == listing || at[-1] == '\n') && strchr(" \n", at[strlen(name)]) != NULL)
+            return at;
+    return NULL;
+}
+
+/* Returns something that a zone allows in `runtime` but not in `permanent`, or NULL. Both are the
+ * output of --list-all-zones. The result points into `runtime`, which is modified. */
+static const char *find_temporary_rule(char *runtime, const char *permanent)
+{
+    const char *zone = NULL;
+    char *lines = NULL, *words = NULL;
+    for (char *line = strtok_r(runtime, "\n", &lines); line != NULL;
+         line = strtok_r(NULL, "\n", &lines)) {
+        if (line[0] == '\t') { /* A rich rule. */
+            if (zone != NULL && strstr(line, " accept") != NULL && !zone_has_word(zone, line + 1))
+                return line + 1;
+            continue;
+        }
+        const char *word = strtok_r(line, " ", &words);
+        if (word == line)
+            zone = find_zone(permanent, word);
+        else if (word != NULL && zone != NULL &&
+                 (strcmp(word, "sources:") == 0 || strcmp(word, "services:") == 0 ||
+                  strcmp(word, "ports:") == 0))
+            while ((word = strtok_r(NULL, " ", &words)) != NULL)
+                if (!zone_has_word(zone, word))
+                    return word;
+    }
+    return NULL;
+}
+
+/* A reload discards the rules that are not permanent, and one of them may admit the administrator.
+ */
+static int check_temporary_rules(struct error *error)
+{
+    struct buf runtime = BUF_INIT, permanent = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    char *text = NULL;
+    const char *rule = NULL;
+    if (program_read("firewall-cmd --list-all-zones", &runtime, &ignored) == 0 &&
+        program_read("firewall-cmd --permanent --list-all-zones", &permanent, &ignored) == 0) {
+        text = mem_strdup(buf_text(&runtime));
+        rule = find_temporary_rule(text, buf_text(&permanent));
+    }
+    int result = rule == NULL ? 0
+                              : error_set(error, ERROR_CONFLICT,
+                                          "a reload would discard the temporary rule for %s; keep "
+                                          "it with `firewall-cmd --runtime-to-permanent` or "
+                                          "discard it with `firewall-cmd --reload`, and try again",
+                                          rule);
+    mem_free(text);
+    buf_fini(&runtime);
+    buf_fini(&permanent);
+    return result;
+}
+
 /* A reload with an invalid configuration could lock the administrator out. */
 static int reload_firewalld(struct error *error)
 {
@@ -91,6 +180,10 @@ static int firewalld_add(const struct firewall_needs *needs, struct error *error
     struct buf host_policy = BUF_INIT;
     struct error ignored = ERROR_INIT;
     format_host_policy(needs, &host_policy);
+    if (!files_are_current(buf_text(&host_policy)) && check_temporary_rules(error) < 0) {
+        buf_fini(&host_policy);
+        return -1;
+    }
     int result = write_firewalld_files(buf_text(&host_policy), error);
     buf_fini(&host_policy);
     if (result == 0 || (result > 0 && reload_firewalld(error) == 0))
@@ -101,6 +194,8 @@ static int firewalld_add(const struct firewall_needs *needs, struct error *error
 
 static int firewalld_remove(struct error *error)
 {
+    if (access(firewalld_files[0].path, F_OK) == 0 && check_temporary_rules(error) < 0)
+        return -1;
     int result = remove_firewalld_files(error);
     return result > 0 && firewalld_is_active() && reload_firewalld(error) < 0 ? -1 : result;
 }

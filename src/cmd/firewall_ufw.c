@@ -9,7 +9,6 @@
 #include "os/file.h"
 #include "os/program.h"
 
-#define UFW_SETTINGS    "/etc/ufw/ufw.conf"
 #define UFW_PROFILE     "/etc/ufw/applications.d/shoal"
 #define UFW_USER_RULES  "/etc/ufw/user.rules"
 #define UFW_USER6_RULES "/etc/ufw/user6.rules"
@@ -34,11 +33,17 @@ static bool ufw_is_installed(void)
     return program_run("ufw version", PROGRAM_SHOW_NOTHING, &ignored) >= 0;
 }
 
+/* ENABLED=yes in ufw.conf is not enough: `systemctl stop ufw` leaves it, and a reload would then
+ * start the firewall. */
 static bool ufw_is_active(void)
 {
-    return (file_contains(UFW_SETTINGS, "\nENABLED=yes") ||
-            file_contains(UFW_SETTINGS, "\nENABLED=\"yes")) &&
-           ufw_is_installed();
+    struct buf status = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    bool is_active = program_read("env LC_ALL=C PATH=/usr/sbin:/usr/bin:/sbin:/bin ufw status",
+                                  &status, &ignored) == 0 &&
+                     strstr(buf_text(&status), "Status: active") != NULL;
+    buf_fini(&status);
+    return is_active;
 }
 
 /* Returns true for Shoal's own rule, and for one that an administrator has put in its place. */

@@ -5,6 +5,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,7 +14,8 @@
 #define COMMAND_BYTES_MAX 256
 
 /* Returns 0 or an error number. */
-static int spawn_program(char *const *words, enum program_output output, pid_t *ret_pid)
+static int spawn_program(char *const *words, enum program_output output, int output_fd,
+                         pid_t *ret_pid)
 {
     char path[sizeof("/usr/sbin/") + COMMAND_BYTES_MAX];
     posix_spawn_file_actions_t actions;
@@ -22,6 +24,8 @@ static int spawn_program(char *const *words, enum program_output output, pid_t *
         (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     if (output == PROGRAM_SHOW_NOTHING)
         (void)posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
+    if (output_fd >= 0)
+        (void)posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
     (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
     int errnum = posix_spawnp(ret_pid, words[0], &actions, NULL, words, environ);
     if (errnum == ENOENT) { /* `su` keeps the user's PATH. */
@@ -32,7 +36,8 @@ static int spawn_program(char *const *words, enum program_output output, pid_t *
     return errnum;
 }
 
-int program_run(const char *command, enum program_output output, struct error *error)
+static int run_program(const char *command, enum program_output output, int output_fd,
+                       struct error *error)
 {
     char text[COMMAND_BYTES_MAX];
     char *words[COMMAND_BYTES_MAX / 2 + 1] = {NULL}, *rest = NULL;
@@ -44,10 +49,29 @@ int program_run(const char *command, enum program_output output, struct error *e
     for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest))
         words[count++] = word;
     ASSERT(count > 0);
-    int errnum = spawn_program(words, output, &child);
+    int errnum = spawn_program(words, output, output_fd, &child);
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot run %s", words[0]);
     if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) != child || !WIFEXITED(status))
         return 1;
     return WEXITSTATUS(status);
+}
+
+int program_run(const char *command, enum program_output output, struct error *error)
+{
+    return run_program(command, output, -1, error);
+}
+
+int program_read(const char *command, struct buf *ret_output, struct error *error)
+{
+    char block[4096];
+    const int fd = memfd_create("output", MFD_CLOEXEC);
+    if (fd < 0)
+        return error_set_errno(error, errno, "cannot run %s", command);
+    const int status = run_program(command, PROGRAM_SHOW_NOTHING, fd, error);
+    ssize_t count = 0;
+    for (off_t at = 0; (count = pread(fd, block, sizeof(block), at)) > 0; at += count)
+        buf_append(ret_output, block, (size_t)count);
+    (void)close(fd);
+    return status;
 }

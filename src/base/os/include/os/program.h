@@ -2,6 +2,7 @@
 #ifndef SHOAL_OS_PROGRAM_H
 #define SHOAL_OS_PROGRAM_H
 
+#include "base/buf.h"
 #include "base/error.h"
 
 enum program_output { PROGRAM_SHOW_ALL, PROGRAM_SHOW_ERRORS, PROGRAM_SHOW_NOTHING };
@@ -10,5 +11,7 @@ enum program_output { PROGRAM_SHOW_ALL, PROGRAM_SHOW_ERRORS, PROGRAM_SHOW_NOTHIN
  * for the program in PATH and then in /usr/sbin. Returns its exit status, which is 1 if a signal
  * killed it. Returns -1 if it cannot be started, with ERROR_NOT_FOUND if it is not installed. */
 int program_run(const char *command, enum program_output output, struct error *error);
+/* Like `program_run`, but appends the program's output to `ret_output` and discards its errors. */
+int program_read(const char *command, struct buf *ret_output, struct error *error);
 
 #endif
