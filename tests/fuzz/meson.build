@@ -31,6 +31,7 @@ fuzz_harnesses = [
   ['token', [api_dep, jansson_dep], []],
   ['http1', [http1_dep, routing_dep], []],
   ['proxy_protocol', [http1_dep], []],
+  ['path_probe', [network_dep], []],
   ['dockerfile', [dockerfile_dep], []],
   ['tar', [tar_dep, tar_private_dep], []],
   ['delta', [dirtree_dep, dirtree_private_dep], []],

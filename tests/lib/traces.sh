@@ -20,7 +20,8 @@ shoal_processes_count() { shoal_processes "$1" | cut -d ' ' -f 2 | sort | uniq -
 network_of() {
     machine_exec "$1" sh -c 'ip -o link; ip -o address; ip rule; ip route show table all; ip -6 route show table all; nft -s list ruleset
         grep -rs . /proc/sys/net | grep -vE "conntrack_count|/random|uuid|stable_secret|dev_weight|route/flush|neigh/"' |
-        sed -E 's/(valid_lft|preferred_lft|expires) [0-9a-z]+//g' | sort
+        sed -E 's/(valid_lft|preferred_lft|expires) [0-9a-z]+//g' |
+        sed -E '/ sh[dt]shoal0@/s/^[0-9]+: |@if[0-9]+|link-netnsid [0-9]+//g' | sort # Each agent creates its probe endpoints anew.
 }
 
 # traces_of_pods NAME: prints processes, cgroups, mounts, network state and files. Logs of terminated pods are kept on

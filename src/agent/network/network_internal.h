@@ -7,6 +7,8 @@ struct network {
     struct subnet pod_subnet;
     /* These are NULL until opened, and stay NULL in safe mode. */
     struct network_watch *watch;
+    struct peer_paths *paths;
+    struct self_test *self_test;
     struct service_feed *services;
     struct policy_feed *policies;
     struct floating *floating;

@@ -12,9 +12,11 @@
 #include "listeners/api_port.h"
 #include "network_internal.h"
 #include "node_address.h"
+#include "peer_paths.h"
 #include "policies.h"
 #include "problems.h"
 #include "runtime/runtime.h"
+#include "self_test.h"
 #include "step.h"
 #include "transport/net.h"
 
@@ -40,7 +42,7 @@ struct network_watch {
     uv_work_t work;
     bool working, stopped;
     bool unsettled; /* `podnet_sync` has not succeeded yet. */
-    bool nodes_changed, check_due;
+    bool nodes_changed, paths_changed, check_due;
     uint32_t pause_ms, check_pause_ms;
     const char *problem; /* The last reported connectivity problem, or NULL. */
     boot_ms_t repaired_boot_ms;
@@ -51,6 +53,11 @@ struct network_watch {
     size_t nodes_count, nodes_capacity;
     bool move; /* Another node has this node's pod subnet. */
     struct subnet move_to;
+    struct path_peer *choices;
+    size_t choices_count;
+    struct podnet_paths *paths; /* NULL unless the probe endpoints exist. */
+    size_t paths_count;
+    int netns_fds[PATH_KINDS];
     struct podnet_changes changes;
     struct error error;
 };
@@ -62,7 +69,7 @@ struct network_watch {
 static int settle(struct network_watch *watch)
 {
     struct podnet *podnet = watch->agent->podnet;
-    /* Ignore errors here; `work` calls `podnet_set_nodes` again. */
+    /* Ignore errors here; the caller sets the nodes again. */
     struct error ignored = ERROR_INIT;
     (void)podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, &ignored);
     if (podnet_sync(podnet, &watch->error) == 0)
@@ -74,9 +81,8 @@ static int settle(struct network_watch *watch)
     return 0;
 }
 
-static void work(uv_work_t *request)
+static void configure_network(struct network_watch *watch)
 {
-    struct network_watch *watch = request->data;
     struct podnet *podnet = watch->agent->podnet;
     struct error *error = &watch->error;
     if (watch->unsettled && settle(watch) < 0)
@@ -90,6 +96,20 @@ static void work(uv_work_t *request)
         watch->found_problem = podnet_problem(podnet);
     if (watch->unsettled || watch->changes.docker_started)
         docker_rules_add(watch->agent->options->data_dir);
+}
+
+/* A failure with one peer must not stop the probes of the others. */
+static void work(uv_work_t *request)
+{
+    struct network_watch *watch = request->data;
+    struct podnet *podnet = watch->agent->podnet;
+    struct error later = ERROR_INIT;
+    configure_network(watch);
+    (void)podnet_choose_paths(podnet, watch->choices, watch->choices_count, &later);
+    if (podnet_add_endpoints(podnet, watch->netns_fds, &later) == 0)
+        watch->paths = podnet_list_paths(podnet, &watch->paths_count);
+    if (watch->error.code == ERROR_NONE)
+        watch->error = later;
 }
 
 /* ---- Address changes */
@@ -156,7 +176,7 @@ static void finish_check(struct network_watch *watch)
 
 static void wait_for_change(struct network_watch *watch)
 {
-    if (watch->nodes_changed || watch->check_due || watch->unsettled)
+    if (watch->nodes_changed || watch->paths_changed || watch->check_due || watch->unsettled)
         wake(watch);
     else
         ASSERT(uv_poll_start(&watch->poll, UV_READABLE, on_notification) == 0);
@@ -239,6 +259,19 @@ static void finish_subnet_change(struct network_watch *watch)
 
 /* ---- Scheduling the worker */
 
+static void hand_over_paths(struct network_watch *watch)
+{
+    struct agent *agent = watch->agent;
+    if (watch->paths != NULL && agent->network->paths == NULL &&
+        peer_paths_open(agent, watch->netns_fds, &watch->error) == 0)
+        self_test_open(agent);
+    if (watch->paths != NULL && agent->network->paths != NULL)
+        peer_paths_update(agent, watch->paths, watch->paths_count);
+    else
+        mem_free(watch->paths);
+    watch->paths = NULL;
+}
+
 static void on_worked(uv_work_t *request, int status)
 {
     struct network_watch *watch = request->data;
@@ -247,6 +280,7 @@ static void on_worked(uv_work_t *request, int status)
     watch->working = false;
     if (watch->stopped)
         return;
+    hand_over_paths(watch);
     bool failed = error->code != ERROR_NONE;
     if (!failed && watch->changes.repaired && !watch->unsettled)
         agent_warn("repaired the pod network after an external change");
@@ -273,7 +307,9 @@ static void on_timer(uv_timer_t *timer)
     struct network_watch *watch = timer->data;
     watch->set_nodes = watch->nodes_changed;
     watch->check = watch->check_due;
-    watch->nodes_changed = watch->check_due = false;
+    watch->nodes_changed = watch->paths_changed = watch->check_due = false;
+    mem_free(watch->choices);
+    watch->choices = peer_paths_choices(watch->agent, &watch->choices_count);
     if (watch->set_nodes) {
         node_address_members_changed(watch->agent);
         gather_nodes(watch);
@@ -322,6 +358,12 @@ void network_member_changed(struct agent *agent)
     wake(agent->network->watch);
 }
 
+void network_paths_changed(struct agent *agent)
+{
+    agent->network->watch->paths_changed = true;
+    wake(agent->network->watch);
+}
+
 void network_watch_close(struct agent *agent)
 {
     struct network_watch *watch = agent->network->watch;
@@ -336,7 +378,11 @@ void network_watch_close(struct agent *agent)
 
 void network_watch_free(struct agent *agent)
 {
-    if (agent->network->watch != NULL)
-        mem_free(agent->network->watch->nodes);
-    mem_free(agent->network->watch);
+    struct network_watch *watch = agent->network->watch;
+    if (watch == NULL)
+        return;
+    mem_free(watch->nodes);
+    mem_free(watch->choices);
+    mem_free(watch->paths);
+    mem_free(watch);
 }

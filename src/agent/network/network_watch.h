@@ -9,6 +9,8 @@ struct agent;
 void network_start_reconciling(struct agent *agent);
 /* Handles a change to a member's record. */
 void network_member_changed(struct agent *agent);
+/* Applies the choices of peer_paths.h. */
+void network_paths_changed(struct agent *agent);
 /* Call `network_watch_free` after the event loop has stopped. */
 void network_watch_close(struct agent *agent);
 void network_watch_free(struct agent *agent);

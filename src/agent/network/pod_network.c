@@ -11,7 +11,9 @@
 #include "floating.h"
 #include "network_internal.h"
 #include "network_watch.h"
+#include "peer_paths.h"
 #include "policies.h"
+#include "self_test.h"
 #include "services.h"
 #include "transport/net.h"
 
@@ -59,6 +61,8 @@ void network_close(struct agent *agent)
 {
     floating_close(agent);
     network_watch_close(agent);
+    peer_paths_close(agent);
+    self_test_close(agent);
     services_close(agent);
     policies_close(agent);
 }
@@ -67,6 +71,8 @@ void network_free(struct agent *agent)
 {
     floating_free(agent);
     network_watch_free(agent);
+    peer_paths_free(agent);
+    self_test_free(agent);
     services_release(agent);
     podnet_close(agent->podnet);
     policies_release(agent);

@@ -533,6 +533,13 @@ bool services_are_installed(const struct agent *agent)
     return agent->network->services != NULL && agent->network->services->was_installed;
 }
 
+uint32_t services_dns_ip(const struct agent *agent)
+{
+    const struct service_feed *feed = agent->network->services;
+    const uint32_t ip = model_dns_service_ip(agent->service_range);
+    return services_are_installed(agent) && feed->dns_ip != 0 && !is_spared(feed, ip) ? ip : 0;
+}
+
 void services_reinstall(struct agent *agent)
 {
     if (agent->network->services == NULL)

@@ -4,6 +4,7 @@
 #define SHOAL_AGENT_NETWORK_SERVICES_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
 #define SERVICES_STEPS_PER_ITERATION 500
@@ -19,6 +20,8 @@ void services_changed(struct agent *agent);
 void services_member_changed(struct agent *agent);
 /* Returns true once the kernel has had this agent's Services. */
 bool services_are_installed(const struct agent *agent);
+/* Returns the cluster IP that leads to this node's DNS server in host byte order, or 0. */
+uint32_t services_dns_ip(const struct agent *agent);
 /* Schedules an update of all Services, because the host's own addresses have changed. */
 void services_reinstall(struct agent *agent);
 /* Call `services_release` after the event loop has stopped, and before the pod network is closed.

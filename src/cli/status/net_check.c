@@ -9,7 +9,7 @@
 struct summary {
     struct table table; /* One row per failure. */
     size_t nodes_count, probes_count, failed_count, plain_count;
-    bool pods_refused; /* Another node's DNS server refused a connection. */
+    struct buf fixes; /* One line for each node and list of commands. */
 };
 
 static void add_failure(struct summary *summary, const char *node, const char *what, const char *to,
@@ -22,6 +22,15 @@ static void add_failure(struct summary *summary, const char *node, const char *w
     summary->failed_count++;
 }
 
+static void add_fix(struct summary *summary, const char *node, const char *commands)
+{
+    struct buf line = BUF_INIT;
+    buf_printf(&line, "On %s, run: %s\n", node, commands);
+    if (commands[0] != '\0' && strstr(buf_text(&summary->fixes), buf_text(&line)) == NULL)
+        buf_append_text(&summary->fixes, buf_text(&line));
+    buf_fini(&line);
+}
+
 static void add_probes(struct summary *summary, const char *node, const json_t *probes)
 {
     for (size_t i = 0; i < json_array_size(probes); i++) {
@@ -29,8 +38,7 @@ static void add_probes(struct summary *summary, const char *node, const json_t *
         const char *error = field_text(probe, "error");
         summary->probes_count++;
         summary->plain_count += field_true(probe, "plain");
-        summary->pods_refused |=
-            field_true(probe, "refused") && strcmp(field_text(probe, "what"), "pods") == 0;
+        add_fix(summary, node, field_text(probe, "fix"));
         if (error[0] != '\0')
             add_failure(summary, node, field_text(probe, "what"), field_text(probe, "to"), error);
     }
@@ -54,10 +62,10 @@ static void check_node(struct client *client, const char *node, struct summary *
     buf_fini(&path);
 }
 
-/* Runs the probes of all nodes. The caller releases the summary's table. */
+/* Runs the probes of all nodes. The caller releases the summary's table and fixes. */
 static void check_nodes(struct client *client, const json_t *nodes, struct summary *ret_summary)
 {
-    *ret_summary = (struct summary){.nodes_count = 0};
+    *ret_summary = (struct summary){.fixes = BUF_INIT};
     ret_summary->table = TABLE_INIT;
     TABLE_COLUMNS(&ret_summary->table, "FROM", "WHAT", "TO", "ERROR");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
@@ -77,12 +85,6 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
         resource_list(client, model_kind_info(MODEL_KIND_NODE), NULL, &nodes, &error) < 0)
         return cli_fail(cli, &error);
     check_nodes(client, nodes, &summary);
-    /* Probe again: a new node starts its DNS server only when it is checked, so earlier probes of
-     * it failed. */
-    if (summary.pods_refused) {
-        table_fini(&summary.table);
-        check_nodes(client, nodes, &summary);
-    }
     if (summary.failed_count > 0)
         table_print(&summary.table, cli, true);
     (void)fprintf(cli->io.out, "%zu of %zu connections work, from %zu nodes\n",
@@ -93,6 +95,12 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
                       "%zu pod network paths use unencrypted VXLAN because a kernel lacks "
                       "WireGuard: anyone between the nodes can read and forge their traffic\n",
                       summary.plain_count);
+    if (summary.fixes.size_bytes > 0)
+        (void)fprintf(cli->io.out,
+                      "\nA host firewall may be the cause. Also add rules to its saved "
+                      "configuration, or a reboot removes them.\n%s",
+                      buf_text(&summary.fixes));
+    buf_fini(&summary.fixes);
     table_fini(&summary.table);
     json_decref(nodes);
     return summary.failed_count > 0 ? CLI_FAILURE : CLI_OK;
@@ -103,10 +111,12 @@ const struct cli_command command_net_check = {
     .synopsis = "",
     .summary = "Check connectivity between nodes, pods and services",
     .description =
-        "Each live node connects to every other node and its pod network, and to services by "
-        "cluster\n"
-        "IP and node port. It also queries its DNS server and checks outbound access from pods.\n"
-        "Exits with 1 if any check fails.",
+        "Each live node connects to every other node, and to services by cluster IP and node "
+        "port.\n"
+        "From a pod's network namespace, it queries DNS, connects to the API, and sends a packet "
+        "of\n"
+        "full size to the pods of every node. It also checks outbound access from pods.\n"
+        "Prints the commands that open a host firewall, and exits with 1 if any check fails.",
     .remote = true,
     .run = run_net_check,
 };

@@ -128,6 +128,21 @@ static int configure_inside(const struct podnet *podnet, struct nl_sock *inside,
     return podnet_add_route(inside, &to_all, error);
 }
 
+int podnet_wire(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
+                struct error *error)
+{
+    struct nl_sock *inside = open_inside(netns_fd, error);
+    int result = inside == NULL || create_pair(podnet, netns_fd, pod, error) < 0 ||
+                         podnet_connect_link(podnet, pod, error) < 0 ||
+                         configure_inside(podnet, inside, pod->ip, error) < 0
+                     ? -1
+                     : 0;
+    if (result == 0)
+        podnet_await_carrier(podnet->socket, pod->link);
+    nl_socket_free(inside);
+    return result;
+}
+
 /* ---- Pods */
 
 /* Allocates an address and returns its offset in the subnet, or 0 with `error` set. */
@@ -173,20 +188,12 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
                   struct error *error)
 {
     const struct podnet_attached *attached = remember(podnet, pod->id, ip);
-    struct nl_sock *inside = open_inside(netns_fd, error);
     podnet_isolate_pod(podnet, ip);
-    int result = inside == NULL || create_pair(podnet, netns_fd, attached, error) < 0 ||
-                         podnet_publish(podnet, pod, ip, error) < 0 ||
-                         podnet_connect_link(podnet, attached, error) < 0 ||
-                         configure_inside(podnet, inside, ip, error) < 0
-                     ? -1
-                     : 0;
-    if (result == 0)
-        podnet_await_carrier(podnet->socket, attached->link);
-    else
-        forget(podnet, ip);
-    nl_socket_free(inside);
-    return result;
+    if (podnet_publish(podnet, pod, ip, error) == 0 &&
+        podnet_wire(podnet, netns_fd, attached, error) == 0)
+        return 0;
+    forget(podnet, ip);
+    return -1;
 }
 
 int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod,

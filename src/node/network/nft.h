@@ -153,6 +153,8 @@ void nft_match_addresses(struct nft *nft, enum nft_end end, uint32_t first, uint
 void nft_match_port(struct nft *nft, uint8_t protocol, uint16_t port);
 void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t last);
 void nft_match_protocol(struct nft *nft, uint8_t protocol);
+/* Matches TCP segments with the SYN flag. */
+void nft_match_syn(struct nft *nft);
 /* Matches a prefix of the input interface name. */
 void nft_match_input(struct nft *nft, const char *name_prefix);
 /* Matches the type of the input interface, such as "bridge". */
@@ -176,6 +178,9 @@ void nft_lookup_verdict(struct nft *nft, const char *map, uint32_t reg);
 /* Adds the key at `reg` to a dynamic set, or restarts its timeout. Does not match if the set is
  * full. */
 void nft_update(struct nft *nft, const char *set, uint32_t reg, uint32_t timeout_s);
+
+/* Lowers the maximum segment size of a TCP SYN to what the routes to both ends carry. */
+void nft_clamp_mss(struct nft *nft);
 
 /* Counts the packets that reach this point in the rule. */
 void nft_count(struct nft *nft, const char *counter);

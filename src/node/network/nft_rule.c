@@ -1,6 +1,7 @@
 /* Builds nf_tables rules. Each function adds one expression, or the few that a match needs. */
 #include <endian.h>
 #include <netinet/ip.h>
+#include <netinet/tcp.h>
 #include <string.h>
 
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
@@ -15,6 +16,8 @@
 #define REG_COUNT 16u
 /* Scratch register for matches that load and compare a value themselves. */
 #define REG_SCRATCH 15u
+/* The offset of the 32-bit word in a TCP header whose second byte holds the flags. */
+#define TCP_FLAGS_WORD_AT 12
 
 static uint32_t register_number(uint32_t reg)
 {
@@ -379,6 +382,37 @@ void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port
                 NF_NAT_RANGE_PROTO_RANDOM_FULLY | NF_NAT_RANGE_PROTO_SPECIFIED);
     nft_put_u32(nft->message, NFTA_MASQ_REG_PROTO_MIN, register_number(first_port_reg));
     nft_put_u32(nft->message, NFTA_MASQ_REG_PROTO_MAX, register_number(last_port_reg));
+    end(nft, expression);
+}
+
+void nft_match_syn(struct nft *nft)
+{
+    const uint32_t none = 0;
+    nft_match_protocol(nft, IPPROTO_TCP);
+    load_payload(nft, NFT_PAYLOAD_TRANSPORT_HEADER, TCP_FLAGS_WORD_AT, 4, REG_SCRATCH);
+    mask(nft, htonl(TH_SYN << 16));
+    compare(nft, NFT_CMP_NEQ, &none, sizeof(none));
+}
+
+void nft_clamp_mss(struct nft *nft)
+{
+    struct expression expression = begin(nft, "rt");
+    nft_put_u32(nft->message, NFTA_RT_KEY, NFT_RT_TCPMSS);
+    nft_put_u32(nft->message, NFTA_RT_DREG, register_number(REG_SCRATCH));
+    end(nft, expression);
+    expression = begin(nft, "byteorder");
+    nft_put_u32(nft->message, NFTA_BYTEORDER_SREG, register_number(REG_SCRATCH));
+    nft_put_u32(nft->message, NFTA_BYTEORDER_DREG, register_number(REG_SCRATCH));
+    nft_put_u32(nft->message, NFTA_BYTEORDER_OP, NFT_BYTEORDER_HTON);
+    nft_put_u32(nft->message, NFTA_BYTEORDER_LEN, sizeof(uint16_t));
+    nft_put_u32(nft->message, NFTA_BYTEORDER_SIZE, sizeof(uint16_t));
+    end(nft, expression);
+    expression = begin(nft, "exthdr");
+    ASSERT(nla_put_u8(nft->message, NFTA_EXTHDR_TYPE, TCPOPT_MAXSEG) == 0);
+    nft_put_u32(nft->message, NFTA_EXTHDR_OP, NFT_EXTHDR_OP_TCPOPT);
+    nft_put_u32(nft->message, NFTA_EXTHDR_OFFSET, 2); /* After the option's kind and length. */
+    nft_put_u32(nft->message, NFTA_EXTHDR_LEN, sizeof(uint16_t));
+    nft_put_u32(nft->message, NFTA_EXTHDR_SREG, register_number(REG_SCRATCH));
     end(nft, expression);
 }
 

@@ -1,132 +1,9 @@
-/* Tracks the other nodes and the routes to their pod subnets. A node on the same link is reached
- * directly. Others are reached through WireGuard (wireguard.c) or, failing that, VXLAN
- * (vxlan.c). */
+/* Tracks the other nodes. peer_routes.c routes to their pod subnets. */
 #include <stdlib.h>
 #include <string.h>
 
-#include <netlink/route/nexthop.h>
-#include <netlink/route/route.h>
-
-#include "base/assert.h"
 #include "base/memory.h"
 #include "podnet_internal.h"
-
-/* ---- Routing to one peer */
-
-/* Looks up the route to `node`, or returns false if there is none. `ret_on_link` is true if no
- * router is in between. */
-static bool find_route(struct podnet *podnet, uint32_t node, int *ret_index, bool *ret_on_link)
-{
-    struct rtnl_route *route = NULL;
-    struct nl_addr *to = podnet_nl_addr(node, 32);
-    int code = rtnl_route_lookup(podnet->socket, to, &route);
-    nl_addr_put(to);
-    if (code < 0 || route == NULL)
-        return false;
-    struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
-    bool found = hop != NULL && rtnl_route_get_type(route) == RTN_UNICAST;
-    if (found) {
-        *ret_index = rtnl_route_nh_get_ifindex(hop);
-        *ret_on_link = rtnl_route_nh_get_gateway(hop) == NULL;
-    }
-    rtnl_route_put(route);
-    return found;
-}
-
-static int remove_route(struct podnet *podnet, const struct podnet_peer *peer, struct error *error)
-{
-    char text[16];
-    struct rtnl_route *route = rtnl_route_alloc();
-    struct nl_addr *destination = podnet_nl_addr(peer->network, peer->prefix_bits);
-    ASSERT(route != NULL);
-    rtnl_route_set_family(route, AF_INET);
-    rtnl_route_set_table(route, PODNET_ROUTE_TABLE);
-    rtnl_route_set_protocol(route, PODNET_ROUTE_ORIGIN);
-    rtnl_route_set_dst(route, destination);
-    rtnl_route_set_scope(route, RT_SCOPE_NOWHERE); /* Matches any scope. */
-    int code = rtnl_route_delete(podnet->socket, route, 0);
-    nl_addr_put(destination);
-    rtnl_route_put(route);
-    podnet_format(peer->network, text);
-    if (code < 0 && code != -NLE_OBJ_NOTFOUND)
-        return podnet_nl_error(error, code, "route to %s/%u", text, (unsigned)peer->prefix_bits);
-    return 0;
-}
-
-static enum podnet_path choose_path(const struct podnet *podnet, const struct podnet_peer *peer,
-                                    bool on_link)
-{
-    static const uint8_t none[PODNET_KEY_BYTES] = {0};
-    bool encrypts = podnet->encrypts || peer->encrypts;
-    if (on_link && !encrypts)
-        return PODNET_PATH_LINK;
-    if (podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0)
-        return PODNET_PATH_WIREGUARD;
-    return peer->may_tunnel && !encrypts ? PODNET_PATH_VXLAN : PODNET_PATH_NONE;
-}
-
-/* Prepares the link or tunnel for `path` and fills in `route`. `index` is the interface that leads
- * to the peer. */
-static int open_path(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_path path,
-                     int index, struct podnet_route *route, struct error *error)
-{
-    switch (path) {
-    case PODNET_PATH_LINK:
-        route->via = peer->node;
-        route->index = index;
-        return 0;
-    case PODNET_PATH_WIREGUARD:
-        if (podnet_add_wireguard_peer(podnet, peer, index, error) < 0)
-            return -1;
-        route->index = podnet->wireguard_index;
-        return 0;
-    case PODNET_PATH_VXLAN:
-        if (podnet_open_tunnel(podnet, peer, index, error) < 0)
-            return -1;
-        route->via = peer->network + POOL_GATEWAY;
-        route->index = podnet->tunnel_index;
-        route->on_link = true;
-        return 0;
-    case PODNET_PATH_NONE:
-        break;
-    }
-    return error_set(error, ERROR_INTERNAL,
-                     "no network path was selected for the peer's pod subnet");
-}
-
-static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)
-{
-    int index = 0;
-    bool on_link = false;
-    struct podnet_route route = {.network = peer->network,
-                                 .prefix_bits = peer->prefix_bits,
-                                 .source = podnet_gateway_ip(podnet),
-                                 .origin = PODNET_ROUTE_ORIGIN};
-    peer->dirty = false;
-    peer->path = PODNET_PATH_NONE;
-    enum podnet_path path = find_route(podnet, peer->node, &index, &on_link)
-                                ? choose_path(podnet, peer, on_link)
-                                : PODNET_PATH_NONE;
-    if (path == PODNET_PATH_NONE)
-        return remove_route(podnet, peer, error);
-    if (open_path(podnet, peer, path, index, &route, error) < 0 ||
-        podnet_add_route(podnet->socket, &route, error) < 0)
-        return -1;
-    peer->path = path;
-    return 0;
-}
-
-int podnet_repair_peers(struct podnet *podnet, struct error *error)
-{
-    int result = 0;
-    for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].prefix_bits != 0 && podnet->peers[i].dirty &&
-            connect_peer(podnet, &podnet->peers[i], error) < 0)
-            result = -1; /* Continue with the other peers. */
-    return result;
-}
-
-/* ---- The peer list */
 
 static uint32_t last_of(const struct podnet_peer *peer)
 {
@@ -207,17 +84,17 @@ static size_t merge_peers(struct podnet *podnet, struct podnet_peer *peers, size
     for (size_t i = 0; i < count || old < podnet->peers_count;) {
         struct podnet_peer *before = old < podnet->peers_count ? &podnet->peers[old] : NULL;
         if (before != NULL && i < count && is_same(before, &peers[i])) {
-            peers[i].path = before->path;
-            peers[i].dirty = before->dirty;
+            before->rank = peers[i].rank;
+            peers[i] = *before;
             same_count++;
             old++;
             i++;
         } else if (before != NULL && (i == count || before->network <= peers[i].network)) {
             bool again = i < count && before->network == peers[i].network &&
                          before->prefix_bits == peers[i].prefix_bits;
-            if (before->prefix_bits != 0 && before->path != PODNET_PATH_NONE && !again)
-                (void)remove_route(podnet, before, &ignored);
-            if (before->path == PODNET_PATH_WIREGUARD)
+            if (before->prefix_bits != 0 && podnet_is_connected(before) && !again)
+                (void)podnet_disconnect_peer(podnet, before, &ignored);
+            if (before->paths[PATH_TUNNEL] == PODNET_PATH_WIREGUARD)
                 podnet_remove_wireguard_peer(podnet, before);
             old++;
         } else {
@@ -244,17 +121,4 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
         result = -1;
     pthread_mutex_unlock(&podnet->lock);
     return result;
-}
-
-bool podnet_path(struct podnet *podnet, const struct address *node, enum podnet_path *ret_path)
-{
-    bool found = false;
-    pthread_mutex_lock(&podnet->lock);
-    for (size_t i = 0; i < podnet->peers_count && !found; i++) {
-        found = podnet->peers[i].node == podnet_ip_of(node);
-        if (found)
-            *ret_path = podnet->peers[i].path;
-    }
-    pthread_mutex_unlock(&podnet->lock);
-    return found;
 }

@@ -20,6 +20,8 @@
  *       # Traffic that leaves the cluster:
  *       ip saddr 10.1.2.0/24 ip saddr != 10.1.2.1 ip daddr != @pods counter left masquerade }
  *   chain forward { type filter hook forward priority filter - 1;
+ *       # A client outside the cluster may never get the ICMP error for a path's MTU:
+ *       tcp flags syn jump syn
  *       iifname "sh*" ct state new ip daddr != @pods counter name tried
  *       ip daddr != 10.1.2.0/24 accept
  *       ct state established,related accept
@@ -28,6 +30,9 @@
  *       ip saddr @pods accept   # remote pods
  *       ip saddr @nodes accept
  *       drop }                  # other hosts that route to the pod subnet
+ *   chain syn {
+ *       ip saddr @pods tcp option maxseg size set rt mtu
+ *       ip daddr @pods tcp option maxseg size set rt mtu }
  *
  * guard_rules.c adds the chains that protect the node's own ports. Only set and map elements change
  * as pods come and go. */
@@ -67,6 +72,7 @@ static const struct nft_set sets[] = {
 
 static const struct nft_chain chains[] = {
     {.name = "published"},
+    {.name = "syn"},
     {.name = "prerouting",
      .type = "nat",
      .hook = NF_INET_PRE_ROUTING,
@@ -212,6 +218,21 @@ static void accept_from(struct nft *nft, const char *set)
     nft_match_set(nft, set, 0, true);
     nft_verdict(nft, NF_ACCEPT, NULL);
     nft_rule_end(nft);
+}
+
+static void put_mss_clamp(struct nft *nft)
+{
+    nft_rule_begin(nft, "forward");
+    nft_match_syn(nft);
+    nft_verdict(nft, NFT_JUMP, "syn");
+    nft_rule_end(nft);
+    for (enum nft_end end = NFT_SOURCE; end <= NFT_DESTINATION; end++) {
+        nft_rule_begin(nft, "syn");
+        nft_load_address(nft, end, 0);
+        nft_match_set(nft, "pods", 0, true);
+        nft_clamp_mss(nft);
+        nft_rule_end(nft);
+    }
 }
 
 static void put_forward(const struct podnet *podnet, struct nft *nft)
@@ -388,6 +409,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
         nft_chain(&nft, &chains[i]);
     put_published(&nft);
     put_postrouting(podnet, &nft);
+    put_mss_clamp(&nft);
     put_forward(podnet, &nft);
     podnet_put_guard(podnet, &nft);
     put_elements(podnet, &nft);

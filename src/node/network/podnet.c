@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "os/file.h"
 #include "podnet_internal.h"
 
 static int open_socket(int protocol, struct nl_sock **ret_socket, struct error *error)
@@ -73,6 +74,8 @@ void podnet_close(struct podnet *podnet)
     nl_socket_free(podnet->rules_socket);
     nl_socket_free(podnet->flows_socket);
     podnet_close_watch(podnet);
+    for (size_t i = 0; i < podnet->endpoints_count; i++)
+        fd_close(podnet->endpoint_fds[i]);
     pool_fini(&podnet->pool);
     mem_free(podnet->attached);
     mem_free(podnet->published);
@@ -91,6 +94,7 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
                          podnet_remove_frontends(podnet, error) < 0 ||
                          podnet_remove_policies(podnet, error) < 0 ||
                          podnet_forget_routes(podnet, true, error) < 0 ||
+                         podnet_remove_endpoints(podnet, error) < 0 ||
                          podnet_remove_tunnel(podnet, error) < 0 ||
                          podnet_remove_wireguard(podnet, error) < 0 ||
                          podnet_restore_forwarding(podnet, error) < 0 ||
@@ -155,6 +159,8 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
                          ? -1
                          : 0;
     }
+    for (size_t i = 0; i < podnet->endpoints_count && result == 0; i++)
+        result = podnet_wire_endpoint(podnet, (enum path_kind)i, error);
     if (result == 0 && podnet->synced)
         result = podnet_sync_all(podnet, error);
     pthread_mutex_unlock(&podnet->lock);

@@ -12,6 +12,7 @@
 
 #include "ip_pool.h"
 #include "network/floating_addresses.h"
+#include "network/path_finder.h"
 #include "network/podnet.h"
 
 #define PODNET_ROUTE_TABLE 254 /* The kernel's main routing table. */
@@ -35,11 +36,26 @@ struct podnet_peer {
     uint32_t network;
     uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
     bool may_tunnel, encrypts;
-    uint8_t key[PODNET_KEY_BYTES]; /* WireGuard public key; all zeros if none. */
-    size_t rank;                   /* The lower rank wins if subnets overlap. */
-    enum podnet_path path;
-    bool dirty; /* The route must be created or restored. */
+    uint8_t key[PODNET_KEY_BYTES];      /* WireGuard public key; all zeros if none. */
+    size_t rank;                        /* The lower rank wins if subnets overlap. */
+    bool has_route;                     /* To `node`. */
+    enum podnet_path paths[PATH_KINDS]; /* Those that are open. */
+    uint16_t mtu_max[PATH_KINDS];
+    struct path_choice choice; /* Names an open path, if there is one. */
+    bool has_choice;
+    bool dirty; /* The routes must be created or restored. */
 };
+
+static inline bool podnet_peer_contains(const struct podnet_peer *peer, uint32_t ip)
+{
+    return peer->prefix_bits != 0 && (ip ^ peer->network) >> (32 - peer->prefix_bits) == 0;
+}
+
+static inline bool podnet_is_connected(const struct podnet_peer *peer)
+{
+    return peer->paths[PATH_DIRECT] != PODNET_PATH_NONE ||
+           peer->paths[PATH_TUNNEL] != PODNET_PATH_NONE;
+}
 
 struct podnet_published {
     struct podnet_port port;
@@ -97,6 +113,9 @@ struct podnet {
     struct pool pool;
     struct podnet_attached *attached;
     size_t attached_count, attached_capacity;
+    struct podnet_attached endpoints[PATH_KINDS]; /* The probe endpoints. */
+    int endpoint_fds[PATH_KINDS];                 /* Their network namespaces. */
+    size_t endpoints_count;
     struct podnet_published *published;
     size_t published_count, published_capacity;
     struct podnet_peer *peers; /* Other nodes, sorted by `network` and `rank`. */
@@ -157,6 +176,7 @@ struct podnet_route {
     uint32_t via;    /* Next hop, or 0 for a directly connected destination. */
     bool on_link;    /* Treat `via` as on-link, regardless of the interface's addresses. */
     uint32_t source; /* Source address, or 0 to let the kernel choose. */
+    uint32_t mtu;    /* 0 for that of the interface. */
     uint8_t origin;  /* Route protocol, or 0 for the kernel's default protocol and metric. */
 };
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
@@ -194,9 +214,17 @@ int podnet_remove_forwarding_rules(struct podnet *podnet, struct error *error);
 bool podnet_is_forwarding_table(const struct podnet *podnet, const char *table);
 
 /* ---- attach.c */
+/* Creates a veth pair into the namespace, replacing any of that name, and configures both ends. */
+int podnet_wire(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
+                struct error *error);
 /* Configures, brings up and routes the host end of a pod's veth. Idempotent. */
 int podnet_connect_link(struct podnet *podnet, const struct podnet_attached *pod,
                         struct error *error);
+
+/* ---- probe_endpoints.c */
+/* Attaches an endpoint again, at its address in the current subnet. */
+int podnet_wire_endpoint(struct podnet *podnet, enum path_kind kind, struct error *error);
+int podnet_remove_endpoints(struct podnet *podnet, struct error *error);
 
 /* ---- conntrack.c */
 /* Deletes the UDP conntrack entries of a host port, so that clients reach its new target. */
@@ -275,10 +303,14 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 /* Updates `overlap` and returns true if it changed. Reads all host routes. */
 bool podnet_find_overlaps(struct podnet *podnet);
 
-/* ---- peers.c */
+/* ---- peer_routes.c */
+int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer,
+                           struct error *error);
 int podnet_repair_peers(struct podnet *podnet, struct error *error);
 
 /* ---- vxlan.c */
+/* Outer IPv4, UDP and VXLAN headers, and the inner Ethernet header. */
+#define VXLAN_HEADERS_BYTES 50
 void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ]);
 /* `index` is the interface that leads to the peer. */
 int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
@@ -289,6 +321,8 @@ int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
 unsigned podnet_mtu_of(struct podnet *podnet, int index);
 
 /* ---- wireguard.c */
+/* WireGuard's overhead over IPv6, which is larger than over IPv4. */
+#define WIREGUARD_HEADERS_BYTES 80
 void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ]);
 /* Creates or adopts the device. */
 int podnet_open_wireguard(struct podnet *podnet, struct error *error);

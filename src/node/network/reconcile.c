@@ -112,11 +112,26 @@ int podnet_watch_fd(const struct podnet *podnet)
 
 /* ---- Reading events */
 
+/* Iterates over the pods and the probe endpoints. Returns NULL past the last one. */
+static struct podnet_attached *attached_at(struct podnet *podnet, size_t index)
+{
+    if (index < podnet->attached_count)
+        return &podnet->attached[index];
+    index -= podnet->attached_count;
+    return index < podnet->endpoints_count ? &podnet->endpoints[index] : NULL;
+}
+
+static void mark_link_dirty(struct podnet *podnet, const char *name)
+{
+    for (size_t i = 0; attached_at(podnet, i) != NULL; i++)
+        attached_at(podnet, i)->dirty |= strcmp(attached_at(podnet, i)->link, name) == 0;
+}
+
 static void mark_all_dirty(struct podnet *podnet)
 {
     podnet->gateway_dirty = podnet->overlap_dirty = true;
-    for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].dirty = true;
+    for (size_t i = 0; attached_at(podnet, i) != NULL; i++)
+        attached_at(podnet, i)->dirty = true;
 }
 
 static void read_link(struct podnet *podnet, struct nlmsghdr *header)
@@ -134,11 +149,8 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     for (size_t i = 0; i < podnet->peers_count && (gone || down); i++)
         podnet->peers[i].dirty |=
             link->ifi_index == podnet->tunnel_index || link->ifi_index == podnet->wireguard_index;
-    if (name == NULL || (!down && !enslaved))
-        return;
-    for (size_t i = 0; i < podnet->attached_count; i++)
-        if (strcmp(podnet->attached[i].link, nla_data(name)) == 0)
-            podnet->attached[i].dirty = true;
+    if (name != NULL && (gone || down || enslaved))
+        mark_link_dirty(podnet, nla_data(name));
 }
 
 /* Marks a pod's interface for repair, for example after conf.all.disable_ipv6=0 has enabled IPv6 on
@@ -146,10 +158,8 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
 static void mark_pod_dirty(struct podnet *podnet, unsigned index)
 {
     char name[IFNAMSIZ];
-    if (if_indextoname(index, name) == NULL)
-        return;
-    for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].dirty |= strcmp(podnet->attached[i].link, name) == 0;
+    if (if_indextoname(index, name) != NULL)
+        mark_link_dirty(podnet, name);
 }
 
 static void read_address(struct podnet *podnet, struct nlmsghdr *header,
@@ -183,13 +193,12 @@ static void read_route(struct podnet *podnet, struct nlmsghdr *header,
         is_from_host && header->nlmsg_type == RTM_NEWROUTE && route->rtm_type == RTN_UNICAST;
     if (header->nlmsg_type != RTM_DELROUTE || route->rtm_table != PODNET_ROUTE_TABLE)
         return;
-    podnet->gateway_dirty |= ip == podnet->network;
+    podnet->gateway_dirty |= ip == podnet->network && route->rtm_dst_len != 32;
     podnet->service_routes_dirty = podnet->service_routes_dirty || podnet_is_cluster_ip(podnet, ip);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        podnet->peers[i].dirty |=
-            podnet->peers[i].prefix_bits != 0 && podnet->peers[i].network == ip;
-    for (size_t i = 0; i < podnet->attached_count; i++)
-        podnet->attached[i].dirty |= podnet->attached[i].ip == ip;
+        podnet->peers[i].dirty |= podnet_peer_contains(&podnet->peers[i], ip);
+    for (size_t i = 0; attached_at(podnet, i) != NULL; i++)
+        attached_at(podnet, i)->dirty |= attached_at(podnet, i)->ip == ip;
 }
 
 static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
@@ -292,6 +301,14 @@ static int repair_pod(struct podnet *podnet, struct podnet_attached *pod, struct
     return podnet_connect_link(podnet, pod, error);
 }
 
+/* An endpoint does not exit, so one without a link is attached again. */
+static int repair_endpoint(struct podnet *podnet, enum path_kind kind, struct error *error)
+{
+    struct podnet_attached *endpoint = &podnet->endpoints[kind];
+    return if_nametoindex(endpoint->link) != 0 ? repair_pod(podnet, endpoint, error)
+                                               : podnet_wire_endpoint(podnet, kind, error);
+}
+
 int podnet_repair(struct podnet *podnet, struct error *error)
 {
     int result = 0;
@@ -303,6 +320,9 @@ int podnet_repair(struct podnet *podnet, struct error *error)
     for (size_t i = 0; i < podnet->attached_count && result == 0; i++)
         if (podnet->attached[i].dirty)
             result = repair_pod(podnet, &podnet->attached[i], error);
+    for (size_t i = 0; i < podnet->endpoints_count && result == 0; i++)
+        if (podnet->endpoints[i].dirty)
+            result = repair_endpoint(podnet, (enum path_kind)i, error);
     if (podnet->rules_dirty && podnet->synced && result == 0)
         result = podnet_write_rules(podnet, error);
     podnet->rules_dirty &= result < 0;

@@ -172,6 +172,8 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *wanted, 
         rtnl_route_set_type(route, RTN_UNREACHABLE);
     else
         set_next_hop(route, wanted);
+    if (wanted->mtu != 0)
+        rtnl_route_set_metric(route, RTAX_MTU, wanted->mtu);
     if (wanted->source != 0) {
         struct nl_addr *source = podnet_nl_addr(wanted->source, 32);
         rtnl_route_set_pref_src(route, source);

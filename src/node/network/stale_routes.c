@@ -17,10 +17,11 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
         return true;
     if (nl_addr_get_len(to) == sizeof(network))
         memcpy(&network, nl_addr_get_binary_addr(to), sizeof(network));
+    const unsigned prefix_bits = nl_addr_get_prefixlen(to);
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].path != PODNET_PATH_NONE &&
-            podnet->peers[i].network == ntohl(network) &&
-            podnet->peers[i].prefix_bits == nl_addr_get_prefixlen(to))
+        if (podnet_is_connected(&podnet->peers[i]) &&
+            podnet_peer_contains(&podnet->peers[i], ntohl(network)) &&
+            (prefix_bits == podnet->peers[i].prefix_bits || prefix_bits == 32))
             return true;
     return false;
 }
@@ -42,8 +43,8 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
         struct nl_addr *source = rtnl_route_get_pref_src(route);
         struct nl_addr *to = rtnl_route_get_dst(route);
         if (rtnl_route_get_protocol(route) == PODNET_ROUTE_ORIGIN && source != NULL &&
-            nl_addr_cmp(source, own) == 0 && to != NULL && nl_addr_get_prefixlen(to) != 32 &&
-            (all || !is_wanted(podnet, route)))
+            nl_addr_cmp(source, own) == 0 && to != NULL &&
+            (all ? nl_addr_get_prefixlen(to) != 32 : !is_wanted(podnet, route)))
             code = rtnl_route_delete(podnet->socket, route, 0);
         if (code == -NLE_OBJ_NOTFOUND)
             code = 0;

@@ -1,4 +1,4 @@
-/* VXLAN tunnel (RFC 7348) to nodes behind a router, used when a kernel lacks WireGuard. One device
+/* VXLAN tunnel (RFC 7348) to other nodes, used when a kernel lacks WireGuard. One device
  * serves all peers. There is no learning or flooding, and all entries come from podnet_set_nodes().
  * VXLAN neither encrypts nor authenticates, so anyone on the path can read and forge traffic. */
 #include <stdio.h>
@@ -12,8 +12,6 @@
 #include "podnet_internal.h"
 
 #define VXLAN_NETWORK_ID 7600
-/* Outer IPv4, UDP and VXLAN headers, and the inner Ethernet header. */
-#define VXLAN_HEADERS_BYTES 50
 
 unsigned podnet_mtu_of(struct podnet *podnet, int index)
 {
@@ -79,10 +77,14 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
                        struct error *error)
 {
     char name[IFNAMSIZ];
+    struct error ignored = ERROR_INIT;
     bool is_new = podnet->tunnel_index == 0;
     podnet_name_tunnel(podnet, name);
-    if (create_device(podnet, name, index, error) < 0 ||
-        podnet_link_up(podnet->socket, name, &podnet->tunnel_index, error) < 0 ||
+    if (create_device(podnet, name, index, error) < 0)
+        return -1;
+    /* The rules cover only IPv4. The setting is missing if the kernel has no IPv6. */
+    (void)podnet_sysctl("ipv6", name, "disable_ipv6", "1", &ignored);
+    if (podnet_link_up(podnet->socket, name, &podnet->tunnel_index, error) < 0 ||
         podnet_add_neighbor(podnet->socket, podnet->tunnel_index, peer->network + POOL_GATEWAY,
                             error) < 0 ||
         add_forwarding(podnet, peer, error) < 0)

@@ -15,9 +15,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* WireGuard's overhead over IPv6, which is larger than over IPv4. */
-#define WIREGUARD_HEADERS_BYTES 80
-#define IPV6_MTU_MIN            1280 /* RFC 8200 5; also applies inside the tunnel. */
+#define IPV6_MTU_MIN 1280 /* RFC 8200 5; also applies inside the tunnel. */
 
 _Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
 
@@ -275,7 +273,7 @@ struct leftovers {
 static bool is_known(const struct podnet *podnet, const uint8_t key[static PODNET_KEY_BYTES])
 {
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].path == PODNET_PATH_WIREGUARD &&
+        if (podnet->peers[i].paths[PATH_TUNNEL] == PODNET_PATH_WIREGUARD &&
             memcmp(podnet->peers[i].key, key, PODNET_KEY_BYTES) == 0)
             return true;
     return false;
@@ -297,7 +295,7 @@ static int take_leftovers(struct nl_msg *message, void *context)
             continue;
         MEM_GROW(leftovers->peers, leftovers->count, leftovers->capacity);
         struct podnet_peer *peer = &leftovers->peers[leftovers->count++];
-        *peer = (struct podnet_peer){.path = PODNET_PATH_NONE};
+        *peer = (struct podnet_peer){.node = 0};
         memcpy(peer->key, nla_data(key), PODNET_KEY_BYTES);
     }
     return NL_OK;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <netinet/tcp.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -12,6 +13,10 @@
 #include "os/clock.h"
 #include "os/sockaddr.h"
 #include "seal/random.h"
+
+/* Keeps packets within 1,280 bytes, which nearly every path carries (RFC 8200 5). A path with a
+ * small MTU may send no ICMP errors, and a node must join before it can probe the path. */
+#define SEGMENT_BYTES_MAX 1240
 
 /* ---- Closing */
 
@@ -211,6 +216,19 @@ static void on_connected(uv_connect_t *request, int status)
         connection_begin_handshake(connection);
 }
 
+/* Opens the socket, so that its maximum segment size can be set before it connects. On failure,
+ * uv_tcp_connect() tries again and reports the error. */
+static void limit_segments(struct connection *connection)
+{
+    union sockaddr_any unused;
+    const int fd = sockaddr_socket(&connection->address, SOCK_STREAM, &unused);
+    if (fd < 0)
+        return;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &(int){SEGMENT_BYTES_MAX}, sizeof(int));
+    if (uv_tcp_open(&connection->tcp, fd) < 0)
+        (void)close(fd);
+}
+
 struct connection *connection_connect(struct net *net, uint64_t to_id,
                                       const struct address *address, enum seal_purpose purpose,
                                       uint8_t key_id, void *user_data)
@@ -225,6 +243,7 @@ struct connection *connection_connect(struct net *net, uint64_t to_id,
     connection->user_data = user_data;
     (void)sockaddr_from(address, sockaddr_family(address), &sockaddr);
     (void)uv_timer_start(&connection->timer, on_setup_timeout, net->config.connect_timeout_ms, 0);
+    limit_segments(connection);
     int status = uv_tcp_connect(&connection->connect, &connection->tcp, &sockaddr.sa, on_connected);
     if (status < 0)
         connection_fail_soon(connection, -status, "cannot connect to");

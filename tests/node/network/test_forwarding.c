@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "netns.h"
+#include "network/firewall_advice.h"
 
 struct fixture {
     int left, node, right;
@@ -123,6 +124,44 @@ START_TEST(an_uplink_keeps_bridging)
 }
 END_TEST
 
+#define CHAIN(table, name, hook, rest)                                                             \
+    "table " table " { chain " name " { type filter hook " hook " priority 0; " rest "; }; }; "
+#define IPTABLES_DROP CHAIN("ip filter", "FORWARD", "forward", "policy drop")
+
+static const struct {
+    const char *ruleset;
+    unsigned traffic;
+    const char *advice;
+} firewalls[] = {
+    {CHAIN("ip filter", "FORWARD", "forward", "policy accept"), FIREWALL_FORWARDED, ""},
+    {CHAIN("ip6 host", "routed", "forward", "policy drop"), FIREWALL_FORWARDED, ""},
+    {CHAIN("ip shoal0", "routed", "forward", "drop"), FIREWALL_FORWARDED, ""},
+    {IPTABLES_DROP, FIREWALL_TO_NODE | FIREWALL_TUNNELS, ""},
+    {CHAIN("inet host", "in", "input", "drop"), FIREWALL_TUNNELS,
+     "nft 'insert rule inet host in udp dport 7601-7602 accept'"},
+    {CHAIN("inet firewalld", "filter_INPUT", "input", "drop"), FIREWALL_TO_NODE, "shoal install"},
+    {IPTABLES_DROP "table ip filter { chain ufw-user-input { accept; }; }", FIREWALL_FORWARDED,
+     "shoal install"},
+    {IPTABLES_DROP "table ip filter { chain DOCKER-USER { }; chain ufw-user-input { }; }",
+     FIREWALL_FORWARDED,
+     "iptables -I FORWARD -i sh+ -j ACCEPT; iptables -I FORWARD -o sh+ -j ACCEPT; "
+     "iptables -A FORWARD -m conntrack --ctstate DNAT -j ACCEPT"},
+};
+
+START_TEST(the_advice_suits_the_firewall)
+{
+    struct firewall_survey survey;
+    struct buf command = BUF_INIT, advice = BUF_INIT;
+    buf_printf(&command, "echo '%s' | nft -f -", firewalls[_i].ruleset);
+    run_in(netns_new(), buf_text(&command));
+    firewall_survey_read(&survey);
+    firewall_advise(&survey, firewalls[_i].traffic, &advice);
+    ck_assert_str_eq(buf_text(&advice), firewalls[_i].advice);
+    buf_fini(&command);
+    buf_fini(&advice);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/forwarding");
@@ -131,6 +170,8 @@ int main(void)
     tcase_add_loop_test(tcase, only_a_router_forwards_for_other_hosts, 0,
                         (int)(sizeof(hosts) / sizeof(hosts[0])));
     tcase_add_test(tcase, an_uplink_keeps_bridging);
+    tcase_add_loop_test(tcase, the_advice_suits_the_firewall, 0,
+                        (int)(sizeof(firewalls) / sizeof(firewalls[0])));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -13,7 +13,9 @@
 #include <netlink/route/link/veth.h>
 #include <sys/socket.h>
 
+#include "base/memory.h"
 #include "netns.h"
+#include "network/paths.h"
 
 /* Larger than any packet, so that MTU problems stall the transfer. */
 #define TRANSFER_BYTES 200000
@@ -30,6 +32,17 @@ static struct podnet_node node_of(const struct side *side, const char *cidr, boo
     struct error error = ERROR_INIT;
     ck_assert_int_eq(podnet_parse_cidr(cidr, &node.subnet, &node.prefix_bits, &error), 0);
     return node;
+}
+
+/* Returns the path to the only peer. */
+static enum podnet_path path_of(struct podnet *network)
+{
+    size_t count = 0;
+    struct podnet_paths *list = podnet_list_paths(network, &count);
+    ck_assert_uint_eq(count, 1);
+    const enum podnet_path path = podnet_chosen_path(list);
+    mem_free(list);
+    return path;
 }
 
 static void set_up(int between, struct podnet *router, unsigned number, const char *cidr,
@@ -77,7 +90,6 @@ START_TEST(pods_behind_a_router_reach_each_other)
 {
     struct side one, two;
     struct error error = ERROR_INIT;
-    enum podnet_path way;
     int between = netns_new();
     netns_enter(between);
     struct podnet *router = netns_network("10.77.9.0/24");
@@ -88,10 +100,10 @@ START_TEST(pods_behind_a_router_reach_each_other)
     struct podnet_node to_two = node_of(&two, "10.77.2.0/24", false);
     netns_enter(one.netns);
     ck_assert_int_eq(podnet_set_nodes(one.network, &to_two, 1, &error), 0);
-    ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_NONE);
+    ck_assert_int_eq(path_of(one.network), PODNET_PATH_NONE);
     to_one.may_tunnel = to_two.may_tunnel = true;
     ck_assert_msg(podnet_set_nodes(one.network, &to_two, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_VXLAN);
+    ck_assert_int_eq(path_of(one.network), PODNET_PATH_VXLAN);
     netns_enter(two.netns);
     ck_assert_msg(podnet_set_nodes(two.network, &to_one, 1, &error) == 0, "%s", error.message);
     transfer(&one, &two);
@@ -107,12 +119,11 @@ static void tell(const struct side *side, const struct side *other, const char *
 {
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
-    enum podnet_path way;
     netns_enter(other->netns);
     ck_assert(podnet_key(other->network, node.key));
     netns_enter(side->netns);
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_path(side->network, &other->node, &way) && way == PODNET_PATH_WIREGUARD);
+    ck_assert_int_eq(path_of(side->network), PODNET_PATH_WIREGUARD);
 }
 
 static void restart(struct side *side, const char *cidr)
@@ -204,13 +215,11 @@ static enum podnet_path way_with(const struct side *side, const struct side *oth
 {
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
-    enum podnet_path way;
     node.encrypts = encrypts;
     netns_enter(side->netns);
     ck_assert(!has_key || podnet_key(other->network, node.key));
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_path(side->network, &other->node, &way));
-    return way;
+    return path_of(side->network);
 }
 
 START_TEST(encryption_applies_on_a_direct_link)

@@ -111,7 +111,8 @@ static uint64_t read_interface(const char *name, const char *file)
 static struct traffic read_node_traffic(void)
 {
     char text[4096], name[64];
-    if (file_read_string(AT_FDCWD, "/proc/net/route", text, sizeof(text)) <= 0)
+    /* /proc/net follows the main thread, which briefly enters the probe endpoints. */
+    if (file_read_string(AT_FDCWD, "/proc/thread-self/net/route", text, sizeof(text)) <= 0)
         return (struct traffic){.sent_bytes = 0};
     for (const char *line = strchr(text, '\n'); line != NULL; line = strchr(line + 1, '\n')) {
         unsigned destination = 1, mask = 1;

@@ -142,7 +142,7 @@ struct podnet_node {
     struct address node;   /* IP and gossip port. Port 0 means the same as this agent's. */
     struct address subnet; /* The node's pod subnet; may be unset. */
     uint8_t prefix_bits;
-    bool may_tunnel; /* Unencrypted VXLAN is allowed if the node is not on the same link. */
+    bool may_tunnel; /* Unencrypted VXLAN is allowed if direct routing does not work. */
     bool encrypts;   /* The node requires WireGuard for pod traffic. */
     uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
 };
@@ -160,8 +160,6 @@ enum podnet_path {
     PODNET_PATH_WIREGUARD,
     PODNET_PATH_VXLAN,
 };
-/* Returns how packets reach the pods of `node`, or false if the node is unknown. */
-bool podnet_path(struct podnet *podnet, const struct address *node, enum podnet_path *ret_path);
 
 /* A Service endpoint, in host byte order. */
 struct podnet_backend {

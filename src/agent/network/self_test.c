@@ -1,0 +1,217 @@
+#include "self_test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "net_probes.h"
+#include "network_internal.h"
+#include "peer_paths.h"
+#include "problems.h"
+#include "shoal/quarantine.h"
+
+/* The first test waits as long, by when the DNS server has started (docs/adr/0024). */
+#define TEST_MS   10000
+#define RETEST_MS 3000 /* After a failure. */
+/* A probe is reported after failing this many times in a row, which outlasts a restart of the DNS
+ * server or a reload of the firewall. */
+#define FAILURES_MIN 4
+
+#define REASON_FORWARDING "PodTrafficBlocked"
+
+struct self_test {
+    struct agent *agent;
+    uv_timer_t timer;
+    bool is_closed;
+    uint32_t failures_counts[NET_LOCAL_DNS_SERVICE + 1];
+    struct firewall_survey firewalls;
+};
+
+/* Sets an error that consists of `symptom` and the commands that allow `traffic`. */
+static void report_blocked(const struct self_test *test, const char *reason, const char *symptom,
+                           unsigned traffic)
+{
+    struct buf commands = BUF_INIT, message = BUF_INIT;
+    firewall_advise(&test->firewalls, traffic, &commands);
+    buf_printf(&message, "%s; on the node, run: %s", symptom, buf_text(&commands));
+    if (commands.size_bytes == 0 || message.size_bytes > WIRE_PROBLEM_MESSAGE_BYTES_MAX) {
+        buf_clear(&message);
+        buf_printf(&message, "%s; `shoal net check` %s", symptom,
+                   commands.size_bytes > 0 ? "prints the commands to run" : "shows details");
+    }
+    agent_problem(test->agent, reason, PROBLEM_ERROR, buf_text(&message));
+    buf_fini(&commands);
+    buf_fini(&message);
+}
+
+/* ---- This node's pods */
+
+static bool keeps_failing(const struct self_test *test, enum net_local_probe probe)
+{
+    return test->failures_counts[probe] >= FAILURES_MIN;
+}
+
+static void report_local(const struct self_test *test)
+{
+    static const char reason[] = "PodDNSUnavailable";
+    if (keeps_failing(test, NET_LOCAL_POD))
+        report_blocked(test, REASON_FORWARDING, "a firewall drops pod traffic", FIREWALL_FORWARDED);
+    else
+        agent_problem(test->agent, REASON_FORWARDING, PROBLEM_ERROR, NULL);
+
+    if (keeps_failing(test, NET_LOCAL_DNS_SERVER))
+        agent_problem(test->agent, reason, PROBLEM_ERROR,
+                      "the DNS server does not respond; see the agent's log, and look for another "
+                      "program on port 53 with `ss -lnp sport = 53`");
+    else if (keeps_failing(test, NET_LOCAL_DNS))
+        report_blocked(test, reason, "a firewall blocks the pods' DNS (port 53)", FIREWALL_TO_NODE);
+    else if (keeps_failing(test, NET_LOCAL_DNS_SERVICE))
+        agent_problem(test->agent, reason, PROBLEM_ERROR,
+                      "pods reach DNS, but not through its Service; look for another program's "
+                      "rules for the Service range, such as kube-proxy's, with `nft list ruleset`");
+    else
+        agent_problem(test->agent, reason, PROBLEM_ERROR, NULL);
+}
+
+/* ---- Other nodes */
+
+/* The peers that have one problem. */
+struct affected {
+    struct bytes first_name;
+    struct podnet_paths first;
+    size_t count;
+};
+
+struct peer_findings {
+    const struct agent *agent;
+    struct affected unreachable, without_path;
+};
+
+static void add_affected(struct affected *affected, const struct core_member *member,
+                         const struct podnet_paths *paths)
+{
+    if (affected->count++ == 0)
+        *affected = (struct affected){member->record->name, *paths, 1};
+}
+
+/* Returns true if the member cannot respond to probes, and reports that itself. */
+static bool explains_its_silence(const struct core_member *member)
+{
+    for (size_t i = 0; i < member->problems_count; i++)
+        if (bytes_equal_string(member->problems[i].reason, REASON_FORWARDING))
+            return true;
+    return bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+}
+
+static bool examine_peer(void *context, const struct core_member *member)
+{
+    struct peer_findings *findings = context;
+    struct podnet_paths paths;
+    if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(findings->agent, member, &paths) ||
+        !paths.has_route || explains_its_silence(member))
+        return true;
+    if (podnet_chosen_path(&paths) == PODNET_PATH_NONE)
+        add_affected(&findings->without_path, member, &paths);
+    else if (paths.peer.is_unreachable)
+        add_affected(&findings->unreachable, member, &paths);
+    return true;
+}
+
+/* Returns `prefix`, the affected peers and `suffix`, or NULL if there are none. */
+static const char *name_affected(const struct affected *affected, const char *prefix,
+                                 const char *suffix, struct buf *text)
+{
+    const size_t name_bytes = affected->first_name.size_bytes;
+    if (affected->count == 0)
+        return NULL;
+    buf_clear(text);
+    /* The limit of a DNS label leaves room for the advice. */
+    buf_printf(text, "%s %.*s", prefix, name_bytes < 63 ? (int)name_bytes : 63,
+               (const char *)affected->first_name.data);
+    if (affected->count > 1)
+        buf_append_text(text, " and other nodes"); /* A count would change with every probe. */
+    buf_append_text(text, suffix);
+    return buf_text(text);
+}
+
+/* Returns true if a peer is unreachable. */
+static bool report_peers(const struct self_test *test)
+{
+    static const char reason[] = "PodsUnreachable";
+    static const char *const advice[] = {
+        [PODNET_PATH_NONE] = "; run `modprobe wireguard` on both nodes, and restart their agents",
+        [PODNET_PATH_WIREGUARD] = "; allow UDP port 7602 between the nodes",
+        [PODNET_PATH_VXLAN] = "; allow UDP port 7601 between the nodes"};
+    struct peer_findings findings = {.agent = test->agent};
+    struct buf text = BUF_INIT;
+    core_each_member(test->agent->core, examine_peer, &findings);
+    const struct affected *unreachable = &findings.unreachable;
+    if (unreachable->count > 0 && !keeps_failing(test, NET_LOCAL_POD))
+        report_blocked(test, reason,
+                       name_affected(unreachable, "pods cannot reach those of",
+                                     advice[unreachable->first.tunnel], &text),
+                       FIREWALL_FORWARDED | FIREWALL_TUNNELS);
+    else
+        agent_problem(test->agent, reason, PROBLEM_ERROR,
+                      name_affected(&findings.without_path, "there is no tunnel to the pods of",
+                                    advice[PODNET_PATH_NONE], &text));
+    buf_fini(&text);
+    return unreachable->count > 0;
+}
+
+/* ---- Scheduling */
+
+static void on_test_due(uv_timer_t *timer);
+
+static void on_tested(void *user, const struct net_probes *results)
+{
+    struct self_test *test = user;
+    bool has_failed = false;
+    if (test->is_closed)
+        return;
+    for (size_t i = 0; i <= NET_LOCAL_DNS_SERVICE; i++) {
+        const bool failed = i < results->count && results->items[i].errnum != 0;
+        test->failures_counts[i] = failed ? test->failures_counts[i] + 1 : 0;
+        has_failed |= failed;
+    }
+    test->firewalls = results->firewalls;
+    report_local(test);
+    has_failed |= report_peers(test);
+    (void)uv_timer_start(&test->timer, on_test_due, has_failed ? RETEST_MS : TEST_MS, 0);
+}
+
+static void on_test_due(uv_timer_t *timer)
+{
+    struct self_test *test = timer->data;
+    struct peer_findings findings = {.agent = test->agent};
+    core_each_member(test->agent->core, examine_peer, &findings);
+    struct net_probes probes = {.needs_firewalls = findings.unreachable.count > 0};
+    net_probes_add_local(test->agent, &probes);
+    net_probes_run(test->agent, &probes, on_tested, test);
+}
+
+void self_test_open(struct agent *agent)
+{
+    struct self_test *test = MEM_NEW(struct self_test);
+    test->agent = agent;
+    ASSERT(uv_timer_init(agent->loop, &test->timer) == 0);
+    test->timer.data = test;
+    (void)uv_timer_start(&test->timer, on_test_due, TEST_MS, 0);
+    agent->network->self_test = test;
+}
+
+void self_test_close(struct agent *agent)
+{
+    struct self_test *test = agent->network->self_test;
+    if (test == NULL)
+        return;
+    test->is_closed = true;
+    uv_close((uv_handle_t *)&test->timer, NULL);
+}
+
+void self_test_free(struct agent *agent)
+{
+    mem_free(agent->network->self_test);
+}
