@@ -5,11 +5,13 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "docker_rules.h"
 #include "floating.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/api_port.h"
+#include "model/decode/service_range.h"
 #include "network_internal.h"
 #include "node_address.h"
 #include "peer_paths.h"
@@ -51,7 +53,8 @@ struct network_watch {
     const char *found_problem;
     struct podnet_node *nodes;
     size_t nodes_count, nodes_capacity;
-    bool move; /* Another node has this node's pod subnet. */
+    bool is_public; /* This node advertises a public address. */
+    bool move;      /* Another node has this node's pod subnet. */
     struct subnet move_to;
     struct path_peer *choices;
     size_t choices_count;
@@ -205,6 +208,14 @@ static bool may_tunnel(const struct agent *agent, const struct core_member *memb
     return other.size_bytes == strlen(zone) && memcmp(other.data, zone, other.size_bytes) == 0;
 }
 
+/* Returns false for the ranges of RFC 1918, 6598 (overlays such as Tailscale), 3927 and loopback.
+ */
+static bool has_public_address(const struct core_member *member)
+{
+    const uint32_t ip = load_be32(member->record->address.ip + 12);
+    return !model_service_range_may_contain(ip) && ip >> 16 != 0xa9fe && ip >> 24 != 127;
+}
+
 static bool visit_node(void *context, const struct core_member *member)
 {
     struct network_watch *watch = context;
@@ -215,6 +226,8 @@ static bool visit_node(void *context, const struct core_member *member)
     MEM_GROW(watch->nodes, watch->nodes_count, watch->nodes_capacity);
     struct podnet_node *node = &watch->nodes[watch->nodes_count++];
     *node = (struct podnet_node){.may_tunnel = may_tunnel(agent, member)};
+    /* Both nodes decide from the advertised addresses, so they agree even behind NAT. */
+    node->is_public = watch->is_public || has_public_address(member);
     node->encrypts = member->record->wireguard_only;
     if (member->record->tunnel_key.size_bytes == sizeof(node->key))
         memcpy(node->key, member->record->tunnel_key.data, sizeof(node->key));
@@ -232,6 +245,9 @@ static bool visit_node(void *context, const struct core_member *member)
 
 static void gather_nodes(struct network_watch *watch)
 {
+    struct core_member self;
+    watch->is_public = core_member(watch->agent->core, watch->agent->identity.id, &self) &&
+                       has_public_address(&self);
     watch->nodes_count = 0;
     watch->move = false;
     core_each_member(watch->agent->core, visit_node, watch);

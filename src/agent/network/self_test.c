@@ -86,7 +86,7 @@ struct affected {
 
 struct peer_findings {
     const struct agent *agent;
-    struct affected unreachable, without_path;
+    struct affected unreachable, without_path, exposed;
 };
 
 static void add_affected(struct affected *affected, const struct core_member *member,
@@ -112,10 +112,13 @@ static bool examine_peer(void *context, const struct core_member *member)
     if (member->status != CORE_MEMBER_ALIVE || !peer_paths_find(findings->agent, member, &paths) ||
         !paths.has_route || explains_its_silence(member))
         return true;
-    if (podnet_chosen_path(&paths) == PODNET_PATH_NONE)
+    const enum podnet_path path = podnet_chosen_path(&paths);
+    if (path == PODNET_PATH_NONE)
         add_affected(&findings->without_path, member, &paths);
     else if (paths.peer.is_unreachable)
         add_affected(&findings->unreachable, member, &paths);
+    if (paths.is_public && (path == PODNET_PATH_LINK || path == PODNET_PATH_VXLAN))
+        add_affected(&findings->exposed, member, &paths);
     return true;
 }
 
@@ -157,6 +160,11 @@ static bool report_peers(const struct self_test *test)
         agent_problem(test->agent, reason, PROBLEM_ERROR,
                       name_affected(&findings.without_path, "there is no tunnel to the pods of",
                                     advice[PODNET_PATH_NONE], &text));
+    agent_problem(test->agent, "PodTrafficUnencrypted", PROBLEM_WARNING,
+                  name_affected(&findings.exposed,
+                                "a kernel lacks WireGuard, so pod traffic crosses a public network "
+                                "unencrypted to",
+                                advice[PODNET_PATH_NONE], &text));
     buf_fini(&text);
     return unreachable->count > 0;
 }

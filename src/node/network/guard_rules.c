@@ -5,6 +5,7 @@
  *
  *   chain guard { type filter hook prerouting priority raw;
  *       iifname "sh*" ip daddr 127.0.0.0/8 drop
+ *       ip saddr @pods iifname != "wgshoal0" fib saddr oifname "wgshoal0" drop   # with WireGuard
  *       udp dport 7601 fib daddr type local ip saddr != @nodes drop }   # if VXLAN is used
  *   chain guard-input { type filter hook input priority filter - 4;
  *       ct state established,related accept
@@ -66,6 +67,17 @@ static void put_prerouting(const struct podnet *podnet, struct nft *nft)
     nft_match_input(nft, PODNET_LINK_PREFIX);
     nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
     end_rule(nft, NF_DROP, NULL);
+
+    /* Pods that are reached through WireGuard cannot be impersonated, whatever rp_filter is. */
+    if (podnet->wireguard_index != 0) {
+        char wireguard[IFNAMSIZ];
+        podnet_name_wireguard(podnet, wireguard);
+        nft_rule_begin(nft, "guard");
+        nft_load_address(nft, NFT_SOURCE, 0);
+        nft_match_set(nft, "pods", 0, true);
+        nft_match_bypass(nft, wireguard);
+        end_rule(nft, NF_DROP, NULL);
+    }
 
     if (podnet->tunnel_index == 0)
         return;

@@ -163,6 +163,9 @@ void nft_match_input_kind(struct nft *nft, const char *kind);
 void nft_match_output_prefix(struct nft *nft, const char *name_prefix);
 /* Matches the exact output interface name. */
 void nft_match_output(struct nft *nft, const char *name);
+/* Matches packets from addresses that the host routes to the interface `name`, unless they arrived
+ * on it. */
+void nft_match_bypass(struct nft *nft, const char *name);
 /* Matches destinations that are local to the host. */
 void nft_match_local_destination(struct nft *nft);
 /* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT) or status (IPS_*). */

@@ -223,19 +223,24 @@ void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t
         compare(nft, NFT_CMP_LTE, &values[1], sizeof(values[1]));
 }
 
-/* Compares the start of a name, or all of it if `is_exact`. */
-static void match_name(struct nft *nft, uint32_t key, const char *name, bool is_exact)
+/* Compares the start of a name, or all of it if `is_exact`. The name is in register 0, because its
+ * 16 bytes do not fit in the scratch register. */
+static void compare_name(struct nft *nft, uint32_t operation, const char *name, bool is_exact)
 {
     char padded[16] = ""; /* Pad with zeros, because an exact match compares all 16 bytes. */
     ASSERT(strlen(name) < sizeof(padded));
     memcpy(padded, name, strlen(name));
-    /* Use register 0, because a 16-byte name does not fit in the scratch register. */
-    load_meta(nft, key, 0);
     struct expression expression = begin(nft, "cmp");
     nft_put_u32(nft->message, NFTA_CMP_SREG, register_number(0));
-    nft_put_u32(nft->message, NFTA_CMP_OP, NFT_CMP_EQ);
+    nft_put_u32(nft->message, NFTA_CMP_OP, operation);
     nft_put_data(nft->message, NFTA_CMP_DATA, padded, is_exact ? sizeof(padded) : strlen(name));
     end(nft, expression);
+}
+
+static void match_name(struct nft *nft, uint32_t key, const char *name, bool is_exact)
+{
+    load_meta(nft, key, 0);
+    compare_name(nft, NFT_CMP_EQ, name, is_exact);
 }
 
 void nft_match_input(struct nft *nft, const char *name_prefix)
@@ -256,6 +261,18 @@ void nft_match_output_prefix(struct nft *nft, const char *name_prefix)
 void nft_match_output(struct nft *nft, const char *name)
 {
     match_name(nft, NFT_META_OIFNAME, name, true);
+}
+
+void nft_match_bypass(struct nft *nft, const char *name)
+{
+    load_meta(nft, NFT_META_IIFNAME, 0);
+    compare_name(nft, NFT_CMP_NEQ, name, true);
+    struct expression expression = begin(nft, "fib");
+    nft_put_u32(nft->message, NFTA_FIB_FLAGS, NFTA_FIB_F_SADDR);
+    nft_put_u32(nft->message, NFTA_FIB_RESULT, NFT_FIB_RESULT_OIFNAME);
+    nft_put_u32(nft->message, NFTA_FIB_DREG, register_number(0));
+    end(nft, expression);
+    compare_name(nft, NFT_CMP_EQ, name, true);
 }
 
 void nft_match_local_destination(struct nft *nft)

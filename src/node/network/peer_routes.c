@@ -89,7 +89,7 @@ static enum podnet_path allowed_path(const struct podnet *podnet, const struct p
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
     const bool has_wireguard =
         podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0;
-    const bool encrypts = podnet->encrypts || peer->encrypts;
+    const bool encrypts = podnet->encrypts || peer->encrypts || (peer->is_public && has_wireguard);
     if (kind == PATH_DIRECT)
         return on_link && !encrypts ? PODNET_PATH_LINK : PODNET_PATH_NONE;
     if (has_wireguard)
@@ -236,7 +236,8 @@ struct podnet_paths *podnet_list_paths(struct podnet *podnet, size_t *ret_count)
                      .mtu_max = {peer->mtu_max[PATH_DIRECT], peer->mtu_max[PATH_TUNNEL]},
                      .choice = peer->choice},
             .tunnel = peer->paths[PATH_TUNNEL],
-            .has_route = peer->has_route};
+            .has_route = peer->has_route,
+            .is_public = peer->is_public};
     }
     pthread_mutex_unlock(&podnet->lock);
     *ret_count = count;

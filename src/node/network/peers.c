@@ -57,6 +57,7 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
                                               .prefix_bits = has_pods ? node->prefix_bits : 0,
                                               .may_tunnel = node->may_tunnel,
                                               .encrypts = node->encrypts,
+                                              .is_public = node->is_public,
                                               .rank = i,
                                               .dirty = true};
         memcpy(peers[count - 1].key, node->key, sizeof(node->key));
@@ -72,7 +73,8 @@ static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
 {
     return a->node == b->node && a->gossip_port == b->gossip_port && a->network == b->network &&
            a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel &&
-           a->encrypts == b->encrypts && memcmp(a->key, b->key, sizeof(a->key)) == 0;
+           a->encrypts == b->encrypts && a->is_public == b->is_public &&
+           memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
 /* Merges the old and new sorted lists. Unchanged peers keep their state, and routes to departed

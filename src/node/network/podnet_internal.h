@@ -35,7 +35,7 @@ struct podnet_peer {
     uint16_t gossip_port;
     uint32_t network;
     uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
-    bool may_tunnel, encrypts;
+    bool may_tunnel, encrypts, is_public;
     uint8_t key[PODNET_KEY_BYTES];      /* WireGuard public key; all zeros if none. */
     size_t rank;                        /* The lower rank wins if subnets overlap. */
     bool has_route;                     /* To `node`. */

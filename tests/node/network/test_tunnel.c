@@ -3,6 +3,7 @@
  * are attached to the router like pods. */
 #include <check.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -210,16 +211,32 @@ static void connect_directly(struct side *one, struct side *two)
     ck_assert_int_eq(address_parse("10.99.0.2", 0, &two->node, &error), 0);
 }
 
+enum secrecy { PRIVATE, PUBLIC, REQUIRED };
+
 static enum podnet_path way_with(const struct side *side, const struct side *other,
-                                 const char *cidr, bool encrypts, bool has_key)
+                                 const char *cidr, enum secrecy secrecy, bool has_key)
 {
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
-    node.encrypts = encrypts;
+    node.encrypts = secrecy == REQUIRED;
+    node.is_public = secrecy == PUBLIC;
     netns_enter(side->netns);
     ck_assert(!has_key || podnet_key(other->network, node.key));
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
     return path_of(side->network);
+}
+
+/* Returns true if a datagram from the pod of `from` arrives. A response is not needed. */
+static bool datagram_arrives(const struct side *from, const struct side *to)
+{
+    struct pollfd wait = {.fd = netns_listen(to->pod, &to->pod_address, SOCK_DGRAM, 81),
+                          .events = POLLIN};
+    const int sender = netns_client(from->pod, &to->pod_address, 81);
+    ck_assert_int_eq(send(sender, "x", 1, 0), 1);
+    const bool arrives = poll(&wait, 1, 2000) == 1;
+    close(sender);
+    close(wait.fd);
+    return arrives;
 }
 
 START_TEST(encryption_applies_on_a_direct_link)
@@ -234,10 +251,15 @@ START_TEST(encryption_applies_on_a_direct_link)
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
     connect_directly(&one, &two);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, false, true), PODNET_PATH_LINK);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, false), PODNET_PATH_NONE);
-    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, true), PODNET_PATH_WIREGUARD);
-    ck_assert_int_eq(way_with(&two, &one, cidr_one, true, true), PODNET_PATH_WIREGUARD);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, PRIVATE, true), PODNET_PATH_LINK);
+    ck_assert_int_eq(way_with(&two, &one, cidr_one, PRIVATE, true), PODNET_PATH_LINK);
+    ck_assert(datagram_arrives(&two, &one));
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, PUBLIC, false), PODNET_PATH_LINK);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, PUBLIC, true), PODNET_PATH_WIREGUARD);
+    ck_assert_msg(!datagram_arrives(&two, &one), "plaintext is accepted");
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, false), PODNET_PATH_NONE);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, true), PODNET_PATH_WIREGUARD);
+    ck_assert_int_eq(way_with(&two, &one, cidr_one, REQUIRED, true), PODNET_PATH_WIREGUARD);
     transfer(&one, &two);
     transfer(&two, &one);
     tear_down(router, &one, &two);

@@ -21,6 +21,7 @@ struct podnet_paths {
     struct path_peer peer;
     enum podnet_path tunnel; /* What PATH_TUNNEL uses. */
     bool has_route;          /* The peer is another host, and this one has a route to it. */
+    bool is_public;          /* As in `struct podnet_node`. */
 };
 /* Returns what the pods use to reach the peer. */
 enum podnet_path podnet_chosen_path(const struct podnet_paths *paths);

@@ -144,6 +144,7 @@ struct podnet_node {
     uint8_t prefix_bits;
     bool may_tunnel; /* Unencrypted VXLAN is allowed if direct routing does not work. */
     bool encrypts;   /* The node requires WireGuard for pod traffic. */
+    bool is_public; /* Traffic to the node may cross the internet: use WireGuard if both have it. */
     uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
 };
 /* Replaces the list of nodes. If subnets overlap, the node listed first wins. Takes about 50 us per
