@@ -200,13 +200,28 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
     return podnet_add_route(podnet->socket, route, error);
 }
 
+/* With offload, TCP segments cross a virtual network as one large packet, which a filter that
+ * limits the size drops even though each segment would fit. WireGuard always sends them singly. */
+static bool needs_single_packets(const struct podnet_peer *peer)
+{
+    return peer->choice.mtu != 0 && peer->paths[peer->choice.kind] == PODNET_PATH_VXLAN;
+}
+
 int podnet_repair_peers(struct podnet *podnet, struct error *error)
 {
+    bool has_changed = false, may_offload = true;
     int result = 0;
-    for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].prefix_bits != 0 && podnet->peers[i].dirty &&
-            connect_peer(podnet, &podnet->peers[i], error) < 0)
-            result = -1; /* Continue with the other peers. */
+    for (size_t i = 0; i < podnet->peers_count; i++) {
+        struct podnet_peer *peer = &podnet->peers[i];
+        if (peer->prefix_bits != 0 && peer->dirty) {
+            has_changed = true;
+            if (connect_peer(podnet, peer, error) < 0)
+                result = -1; /* Continue with the other peers. */
+        }
+        may_offload = may_offload && !needs_single_packets(peer);
+    }
+    if (has_changed)
+        podnet_set_tunnel_offload(podnet, may_offload);
     return result;
 }
 

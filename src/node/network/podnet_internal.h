@@ -315,6 +315,8 @@ void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ])
 /* `index` is the interface that leads to the peer. */
 int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
                        struct error *error);
+/* Turns segmentation offload (GSO) on or off, if the device exists. Ignores failures. */
+void podnet_set_tunnel_offload(struct podnet *podnet, bool is_enabled);
 int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
 
 /* Returns 0 if the interface does not exist. */

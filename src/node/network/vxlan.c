@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include <linux/neighbour.h>
+#include <netlink/msg.h>
 #include <netlink/route/link.h>
 #include <netlink/route/link/vxlan.h>
 #include <netlink/route/neighbour.h>
@@ -91,6 +92,17 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
         return -1;
     /* Add the rule that drops VXLAN packets from unknown hosts. */
     return is_new && podnet->synced ? podnet_write_rules(podnet, error) : 0;
+}
+
+void podnet_set_tunnel_offload(struct podnet *podnet, bool is_enabled)
+{
+    struct ifinfomsg link = {.ifi_index = podnet->tunnel_index};
+    if (podnet->tunnel_index == 0)
+        return;
+    struct nl_msg *message = nlmsg_alloc_simple(RTM_SETLINK, 0);
+    ASSERT(message != NULL && nlmsg_append(message, &link, sizeof(link), NLMSG_ALIGNTO) == 0 &&
+           nla_put_u32(message, IFLA_GSO_MAX_SEGS, is_enabled ? UINT16_MAX : 1) == 0);
+    (void)nl_send_sync(podnet->socket, message); /* It frees the message. */
 }
 
 int podnet_remove_tunnel(struct podnet *podnet, struct error *error)
