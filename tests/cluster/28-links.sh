@@ -56,7 +56,7 @@ case_machines_on_two_links() {
     for pod in $(pods m1 '.items[].metadata.name'); do
         expect_equal "what $pod does not reach" "" "$(fetch_all "$pod" "${urls[@]}")"
     done
-    expect_match "direct routes on one link" "via $(machine_address m2) dev eth0" "$(machine_exec m1 ip route show proto 83)"
+    expect_match "direct routes on one link" "/24 via $(machine_address m2) dev eth0" "$(machine_exec m1 ip route show proto 83)"
     expect_no_match "and only there" "via $(machine_address m4) dev eth0" "$(machine_exec m1 ip route show proto 83)"
     # If the kernel lacks WireGuard, Shoal reports the consequences.
     expect_equal "plain VXLAN is named" "$(machine_exec m1 ip link | grep -c ' vxshoal0')" \
@@ -71,5 +71,14 @@ RULES
     expect_fail 1 machine_exec m2 shoal net check
     expect_match "the pair, and why" "m1 +pods +m4 +no response within 1 s.*UDP port 760[12]" "$output"
     expect_no_match "no others" "m[235] +pods +m" "$output"
+    machine_exec m4 nft delete table ip cut
+
+    # The link starts to drop the addresses of pods, as most clouds do, and the nodes change to the tunnel.
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n nft -f - <<'RULES'
+table bridge cloud { chain ports { type filter hook forward priority 0; ip saddr != 10.77.0.0/24 drop; }; }
+RULES
+    expect_soon 30 "no direct route is left" eval '[[ $(machine_exec m1 ip route show proto 83) != *"/24 via 10.77."* ]]'
+    pod=$(pods m1 '.items[] | select(.spec.nodeName == "m1") | .metadata.name')
+    expect_soon 15 "its pod reaches all others" eval '[[ -z $(fetch_all "$pod" "${urls[@]:0:5}") ]]'
     machine_signal m6 page TERM
 }

@@ -123,7 +123,7 @@ inside a shoal doctor | grep -q "UDP 7600 is in use" || fail "doctor does not se
 # Pod traffic is encrypted between the links, and routed directly within a link.
 tunnels=$(inside a /opt/ip -d link show type wireguard)
 [ -n "$tunnels" ] || fail "there is no WireGuard device"
-inside a /opt/ip route show proto 83 | grep -q "via $(cat /run/b.address) dev eth0" || fail "no direct route to b"
+inside a /opt/ip route show proto 83 | grep -q "/24 via $(cat /run/b.address) dev eth0" || fail "no direct route to b"
 inside a /opt/ip route show proto 83 | grep "via $(cat /run/d.address) dev eth0" && fail "a direct route to d"
 grep "do not work" /run/*.log && fail "an agent says so"
 say "all is well"
