@@ -31,6 +31,8 @@ case_a_machine_that_leaves_is_as_it_was() {
     given_disposable_cluster
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
         echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
+    # The previous case may have just rebooted the machine.
+    expect_soon 10 "its IPv6 address is settled" eval '[[ $(network_of m6) != *tentative* ]]'
     before=$(network_of m6)
     _pod_cidr_is_refused 10.77.0.0/24 "overlaps the host route 10.77.0.0/24 dev eth0"
     _pod_cidr_is_refused 10.100.0.0/24 "is in the Service range"
