@@ -91,19 +91,23 @@ json_t *inventory_connect(const struct inventory *inventory, struct ssh *ssh, st
 
 /* ---- Saving */
 
-/* Returns true if the server of the current context responds and has the right certificate. */
-static bool is_reachable(const struct cli *cli, const json_t *config)
+/* Returns true if the server of the current context responds and has the right certificate. A
+ * compromised host could name a local file as its token, so this uses only what merging keeps. */
+static bool is_reachable(const struct cli *cli, const json_t *untrusted)
 {
     struct error ignored = ERROR_INIT;
-    struct kubeconfig_context context;
+    struct kubeconfig_context context = {.namespace_name = NULL};
+    json_t *config = json_pack("{s:[], s:[], s:[]}", "clusters", "contexts", "users");
     struct client *client = NULL;
-    if (kubeconfig_select(config, NULL, &context, &ignored) == 0) {
+    if (kubeconfig_merge(config, untrusted, KUBECONFIG_SHARED_CONTEXT, false, &ignored) == 0 &&
+        kubeconfig_select(config, NULL, &context, &ignored) == 0) {
         context.server.urls_count = 1;
         client = client_new(cli->program->transport_factory, &context.server, &ignored);
     }
     bool responds = client != NULL && client_get(client, "/version", NULL, &ignored) == 0;
     client_free(client);
     kubeconfig_context_fini(&context);
+    json_decref(config);
     return responds;
 }
 
