@@ -35,7 +35,7 @@ static int stop_agent(const char *run_dir, struct error *error)
 
 static int remove_files(struct error *error)
 {
-    static const char *const paths[] = {UNIT, PODS_UNIT, TOKEN, FLAGS, BINARY};
+    static const char *const paths[] = {UNIT, PODS_UNIT, TOKEN, FLAGS, BINARY ".previous", BINARY};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         if (access(paths[i], F_OK) == 0 && unlink(paths[i]) < 0)
             return error_set_errno(error, errno, "cannot remove %s", paths[i]);

@@ -12,6 +12,8 @@
 
 #define UPGRADE_TIMEOUT_TEXT "5m"
 #define UPGRADE_PREVIOUS     "/usr/local/bin/shoal.previous"
+#define UPGRADE_RESTORE                                                                            \
+    "echo Restoring the previous binary.; " UPGRADE_PREVIOUS " install && rm " UPGRADE_PREVIOUS
 /* Consecutive healthy reports, one second apart, so that an agent that keeps crashing fails. */
 #define UPGRADE_HEALTHY_COUNT 5
 
@@ -60,20 +62,27 @@ static void show_health(struct ssh *host)
 }
 
 /* Waits until the cluster is no worse than before the upgrade. A restarted agent reports a warning
- * until it has caught up with its peers. */
+ * until it has caught up with its peers. Fails with ERROR_UNAVAILABLE if the agent does not respond
+ * steadily, and otherwise with ERROR_TIMEOUT. */
 static int await_health(const struct upgrade *upgrade, struct ssh *host, struct error *error)
 {
     const uint64_t until_ms = monotonic_ms() + upgrade->timeout_ms;
     ssh_report(host, "waiting until the cluster is healthy");
-    for (unsigned healthy_count = 0;; (void)sleep(1)) {
+    for (unsigned healthy_count = 0, responses_count = 0;; (void)sleep(1)) {
         struct health now;
-        bool is_healthy = read_health(host, &now) &&
-                          now.problems_count <= upgrade->before.problems_count &&
+        bool responds = read_health(host, &now);
+        bool is_healthy = responds && now.problems_count <= upgrade->before.problems_count &&
                           now.warnings_count <= upgrade->before.warnings_count;
+        responses_count = responds ? responses_count + 1 : 0;
         healthy_count = is_healthy ? healthy_count + 1 : 0;
         if (healthy_count == UPGRADE_HEALTHY_COUNT)
             return 0;
-        if (!is_healthy && monotonic_ms() >= until_ms)
+        if (is_healthy || monotonic_ms() < until_ms)
+            continue;
+        if (!responds)
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "the agent does not respond; see `journalctl -u shoal` on the node");
+        if (responses_count >= UPGRADE_HEALTHY_COUNT)
             break;
     }
     show_health(host);
@@ -168,14 +177,26 @@ static int install_binary(struct ssh *host, struct error *error)
 {
     ssh_report(host, "restarting the agent with the new binary");
     /* One script, so that it also restores the node if the connection breaks. */
-    int result =
-        ssh_show(host,
-                 "trap '' HUP PIPE; ln -f /usr/local/bin/shoal " UPGRADE_PREVIOUS
-                 " || exit; " REMOTE_UPLOAD " install; status=$?; "
-                 "if [ $status -ne 0 ]; then echo Restoring the previous binary.; " UPGRADE_PREVIOUS
-                 " install; fi; rm " UPGRADE_PREVIOUS "; exit $status",
-                 error);
+    int result = ssh_show(host,
+                          "trap '' HUP PIPE; ln -f /usr/local/bin/shoal " UPGRADE_PREVIOUS
+                          " || exit; " REMOTE_UPLOAD " install; status=$?; "
+                          "if [ $status -ne 0 ]; then " UPGRADE_RESTORE "; fi; exit $status",
+                          error);
     return result < 0 ? error_prefix(error, "shoal install") : 0;
+}
+
+/* Removes the previous binary only when the cluster is healthy or that binary runs again. */
+static int confirm_binary(const struct upgrade *upgrade, struct ssh *host, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    if (await_health(upgrade, host, error) == 0) {
+        (void)ssh_test(host, "rm " UPGRADE_PREVIOUS);
+        return 0;
+    }
+    if (error->code != ERROR_UNAVAILABLE ||
+        ssh_show(host, "trap '' HUP PIPE; " UPGRADE_RESTORE, &ignored) < 0)
+        ssh_report(host, "to go back, run `" UPGRADE_PREVIOUS " install` on the node");
+    return -1;
 }
 
 /* A shim is the parent of its containers, so they must stop with it. Leaving moves them first. */
@@ -200,7 +221,7 @@ static bool has_old_shim(struct ssh *host)
 
 static int upgrade_host(struct upgrade *upgrade, struct ssh *host, struct error *error)
 {
-    if (install_binary(host, error) < 0 || await_health(upgrade, host, error) < 0)
+    if (install_binary(host, error) < 0 || confirm_binary(upgrade, host, error) < 0)
         return -1;
     if (cli_flag(upgrade->arguments, "replace-shims", false) && has_old_shim(host) &&
         replace_shim(upgrade, host, error) < 0)
