@@ -22,10 +22,15 @@
 
 /* ---- Service configuration */
 
-/* Formats the options as given, except that --token-file points to the installed copy. */
+/* Formats the options as given, except that --token-file points to the installed copy. The
+ * saved data directory stays unless the user names another: it has the node's identity and volumes.
+ */
 static int format_flags(const struct cli_arguments *arguments, struct buf *text,
                         struct error *error)
 {
+    struct installation saved;
+    if (installation_read(&saved, error) < 0)
+        return -1;
     buf_append_text(text, "# Options for `shoal agent`; see `shoal agent --help`.\n"
                           "SHOAL_AGENT=\"");
     for (const struct cli_option *option = agent_command_options; option->name != NULL; option++)
@@ -41,6 +46,9 @@ static int format_flags(const struct cli_arguments *arguments, struct buf *text,
                        option->name, option->value != NULL ? " " : "",
                        option->value != NULL ? value : "");
         }
+    if (cli_value(arguments, "data-dir") == NULL &&
+        strcmp(saved.data_dir, AGENT_DATA_DIR_DEFAULT) != 0)
+        buf_printf(text, " --data-dir %s", saved.data_dir);
     buf_append_text(text, "\"\n");
     return 0;
 }
