@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "logs/cri_format.h"
 #include "metrics/history.h"
+#include "metrics/memory_usage.h"
 #include "metrics/meter.h"
 #include "policy/backoff.h"
 #include "policy/capabilities.h"
@@ -628,6 +629,23 @@ START_TEST(pressure_ends_five_minutes_after_the_last_shortage)
 }
 END_TEST
 
+START_TEST(kernel_memory_counts_without_its_caches)
+{
+#define STAT_V2                                                                                    \
+    "anon 3\nkernel_stack 10\npagetables 20\nsock 4\ninactive_anon 1\nactive_anon 2\nactive_file " \
+    "9000\nslab_reclaimable 500\nslab_unreclaimable 40\n"
+    ck_assert_uint_eq(memory_usage_parse_v2_bytes(STAT_V2 "kernel 8570\n"), 8077);
+    ck_assert_uint_eq(memory_usage_parse_v2_bytes(STAT_V2 "kernel 499\n"), 77);
+    ck_assert_uint_eq(memory_usage_parse_v2_bytes(STAT_V2), 77);
+    const char *stat = "cache 9000\ntotal_inactive_anon 1\ntotal_active_anon 2\n";
+    const char *meminfo = "Slab: 9 kB\nSReclaimable:    2 kB\n";
+    ck_assert_uint_eq(memory_usage_parse_v1_bytes(stat, "10048\n", meminfo), 8003);
+    ck_assert_uint_eq(memory_usage_parse_v1_bytes(stat, "2000\n", meminfo), 3);
+    ck_assert_uint_eq(memory_usage_parse_v1_bytes(stat, "10048\n", ""), 3);
+    ck_assert_uint_eq(memory_usage_parse_v1_bytes(stat, "", meminfo), 3);
+}
+END_TEST
+
 START_TEST(usage_is_metered)
 {
     struct meter meter = {.last_ms = 0};
@@ -746,6 +764,7 @@ int main(void)
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
     tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, COUNT(shortages));
+    tcase_add_test(tcase, kernel_memory_counts_without_its_caches);
     tcase_add_test(tcase, pressure_ends_five_minutes_after_the_last_shortage);
     tcase_add_loop_test(tcase, output_becomes_lines, 0, COUNT(lines));
     tcase_add_loop_test(tcase, long_lines_are_split, 0, COUNT(long_lines));

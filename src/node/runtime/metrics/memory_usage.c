@@ -17,9 +17,11 @@
  * grow, because the statistics lag behind that counter. */
 static const char *const unreclaimable_v1[] = {"\ntotal_active_anon ", "\ntotal_inactive_anon ",
                                                "\ntotal_unevictable ", NULL};
-static const char *const unreclaimable_v2[] = {
-    "\nactive_anon ",  "\ninactive_anon ", "\nunevictable ", "\nslab_unreclaimable ",
-    "\nkernel_stack ", "\npagetables ",    "\nsock ",        NULL};
+static const char *const unreclaimable_v2[] = {"\nactive_anon ", "\ninactive_anon ",
+                                               "\nunevictable ", "\nsock ", NULL};
+/* The parts of "kernel" that are listed before Linux 5.18, which added it. Pipes are in none. */
+static const char *const kernel_parts_v2[] = {"\nslab_unreclaimable ", "\nkernel_stack ",
+                                              "\npagetables ", NULL};
 
 /* Avoids libcgroup, which a node without pods has not initialized. */
 static bool read_memory_file(bool v2, const char *name, const char *file,
@@ -36,16 +38,45 @@ static uint64_t line_value(const char *text, const char *line_start, uint64_t ot
     return at != NULL ? strtoull(at + strlen(line_start), NULL, 10) : otherwise;
 }
 
+static uint64_t sum_lines(const char *text, const char *const *lines)
+{
+    uint64_t sum = 0;
+    for (; *lines != NULL; lines++)
+        sum += line_value(text, *lines, 0);
+    return sum;
+}
+
+static uint64_t excess_over(uint64_t value, uint64_t base)
+{
+    return value > base ? value - base : 0;
+}
+
+uint64_t memory_usage_parse_v1_bytes(const char *stat, const char *kmem_usage, const char *meminfo)
+{
+    const uint64_t slab_kib = line_value(meminfo, "\nSReclaimable:", UINT64_MAX / 1024);
+    return sum_lines(stat, unreclaimable_v1) +
+           excess_over(strtoull(kmem_usage, NULL, 10), slab_kib * 1024);
+}
+
+uint64_t memory_usage_parse_v2_bytes(const char *stat)
+{
+    const uint64_t parts_bytes = sum_lines(stat, kernel_parts_v2);
+    const uint64_t kernel_bytes =
+        excess_over(line_value(stat, "\nkernel ", 0), line_value(stat, "\nslab_reclaimable ", 0));
+    return sum_lines(stat, unreclaimable_v2) +
+           (kernel_bytes > parts_bytes ? kernel_bytes : parts_bytes);
+}
+
 uint64_t memory_usage_unreclaimable_bytes(const char *name)
 {
-    char text[MEMORY_TEXT_BYTES];
-    uint64_t sum_bytes = 0;
-    const bool v2 = !read_memory_file(false, name, "memory.stat", text);
-    if (v2 && !read_memory_file(true, name, "memory.stat", text))
-        return 0;
-    for (const char *const *line = v2 ? unreclaimable_v2 : unreclaimable_v1; *line != NULL; line++)
-        sum_bytes += line_value(text, *line, 0);
-    return sum_bytes;
+    char stat[MEMORY_TEXT_BYTES], kmem_usage[MEMORY_TEXT_BYTES] = "",
+                                  meminfo[MEMORY_TEXT_BYTES] = "";
+    if (!read_memory_file(false, name, "memory.stat", stat))
+        return read_memory_file(true, name, "memory.stat", stat) ? memory_usage_parse_v2_bytes(stat)
+                                                                 : 0;
+    (void)read_memory_file(false, name, "memory.kmem.usage_in_bytes", kmem_usage);
+    (void)file_read_string(AT_FDCWD, "/proc/meminfo", meminfo, sizeof(meminfo));
+    return memory_usage_parse_v1_bytes(stat, kmem_usage, meminfo);
 }
 
 uint64_t memory_usage_available_bytes(const char *name)
@@ -57,8 +88,7 @@ uint64_t memory_usage_available_bytes(const char *name)
         exists && is_digit(text[0]) ? strtoull(text, NULL, 10) : UINT64_MAX;
     if (limit_bytes >= MEMORY_UNLIMITED_BYTES)
         return UINT64_MAX;
-    const uint64_t used_bytes = memory_usage_unreclaimable_bytes(name);
-    return limit_bytes > used_bytes ? limit_bytes - used_bytes : 0;
+    return excess_over(limit_bytes, memory_usage_unreclaimable_bytes(name));
 }
 
 uint64_t memory_usage_host_available_bytes(void)
