@@ -13,6 +13,8 @@
 
 #define CA_DATA       "certificate-authority-data"
 #define CA_FILE       "certificate-authority"
+#define PEM_BEGIN     "-----BEGIN CERTIFICATE-----\n"
+#define PEM_END       "-----END CERTIFICATE-----\n"
 #define SSH_EXTENSION "shoal.dev/ssh"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
@@ -149,10 +151,48 @@ static int read_authority(const json_t *cluster, struct buf *pem, struct error *
     return 0;
 }
 
+/* Appends the DER encoding of a cluster's CA, or nothing unless that is exactly one certificate. */
+static void decode_authority(const json_t *cluster, struct buf *der)
+{
+    struct buf pem = BUF_INIT, body = BUF_INIT;
+    if (base64_is_valid(field_text(cluster, CA_DATA)))
+        base64_decode(field_text(cluster, CA_DATA), &pem);
+    const char *text = buf_text(&pem);
+    if (strlen(text) == pem.size_bytes && string_has_prefix(text, PEM_BEGIN)) {
+        for (text += strlen(PEM_BEGIN); *text != '\0' && *text != '-'; text++)
+            if (*text != '\n')
+                buf_append_byte(&body, (uint8_t)*text);
+        if (strcmp(text, PEM_END) == 0 && base64_is_valid(buf_text(&body)))
+            base64_decode(buf_text(&body), der);
+    }
+    buf_fini(&pem);
+    buf_fini(&body);
+}
+
+/* Returns the tbsCertificate (RFC 5280, section 4.1), or no bytes. In a Shoal CA, both it and the
+ * certificate are sequences with a length of two bytes. */
+static struct bytes find_signed_part(const struct buf *der)
+{
+    if (der->size_bytes < 8 || der->data[1] != 0x82 || der->data[5] != 0x82)
+        return (struct bytes){.data = NULL};
+    size_t size_bytes = (size_t)der->data[6] << 8 | der->data[7];
+    return (struct bytes){der->data + 8, size_bytes <= der->size_bytes - 8 ? size_bytes : 0};
+}
+
+/* Ignores the signature, which differs between nodes and changes when an agent restarts. */
 static bool has_same_authority(const json_t *a, const json_t *b)
 {
-    return optional_text(a, CA_DATA) != NULL &&
-           strcmp(field_text(a, CA_DATA), field_text(b, CA_DATA)) == 0;
+    struct buf a_der = BUF_INIT, b_der = BUF_INIT;
+    if (strcmp(field_text(a, CA_DATA), field_text(b, CA_DATA)) == 0)
+        return optional_text(a, CA_DATA) != NULL;
+    decode_authority(a, &a_der);
+    decode_authority(b, &b_der);
+    struct bytes a_part = find_signed_part(&a_der), b_part = find_signed_part(&b_der);
+    bool is_same = a_part.size_bytes > 0 && a_part.size_bytes == b_part.size_bytes &&
+                   memcmp(a_part.data, b_part.data, a_part.size_bytes) == 0;
+    buf_fini(&a_der);
+    buf_fini(&b_der);
+    return is_same;
 }
 
 static void add_url(struct cli_server *server, const char *url)
