@@ -40,6 +40,8 @@ machines_begin() {
     trap _machines_on_exit EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
+    (($(df --output=pcent "$MACHINES_DIR" | tr -dc 0-9) < 75)) ||
+        die "nodes refuse copies on a disk as full as that of $MACHINES_HOME; set SHOAL_MACHINES to a directory on an emptier one"
 }
 
 # machines_open RUN: attaches to a run that another process created, such as scripts/demo --keep.

@@ -1,7 +1,5 @@
 #include "health.h"
 
-#include <sys/statvfs.h>
-
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api/host/metrics.h"
@@ -11,6 +9,7 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "metrics.h"
 #include "network/policies.h"
+#include "os/space.h"
 #include "problems.h"
 #include "runtime/log.h"
 #include "state/crashes.h"
@@ -28,14 +27,12 @@ struct health {
     boot_ms_t files_due_boot_ms;
 };
 
-/* Measures disk usage like df(1): blocks reserved for root are neither used nor available. */
 static struct limit_usage disk_space(const char *path)
 {
-    struct statvfs info;
-    if (statvfs(path, &info) != 0)
+    struct space info;
+    if (space_of_path(path, &info) != 0)
         return (struct limit_usage){.max = 0};
-    uint64_t used_bytes = (uint64_t)(info.f_blocks - info.f_bfree) * info.f_frsize;
-    return (struct limit_usage){used_bytes, used_bytes + (uint64_t)info.f_bavail * info.f_frsize};
+    return (struct limit_usage){info.total_bytes - info.free_bytes, info.total_bytes};
 }
 
 static struct limit_usage open_files(struct agent *agent)

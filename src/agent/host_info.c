@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include "base/memory.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
+#include "os/space.h"
 #include "pods/devices.h"
 
 #define PODS_DEFAULT 250
@@ -147,15 +147,14 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
     struct wire_resources capacity = {.pods = PODS_DEFAULT,
                                       .memory_bytes =
                                           host_pods_memory_bytes() - host_eviction_memory_bytes()};
-    struct statvfs disk;
+    struct space disk;
     cpu_set_t cpus;
     long online = sysconf(_SC_NPROCESSORS_ONLN);
     if (sched_getaffinity(0, sizeof(cpus), &cpus) == 0)
         online = CPU_COUNT(&cpus);
     capacity.cpu_milli = (uint64_t)(online > 0 ? online : 1) * 1000;
-    if (statvfs(agent->options->data_dir, &disk) == 0)
-        capacity.ephemeral_bytes =
-            (uint64_t)disk.f_blocks * disk.f_frsize / 100 * (100 - EVICTION_DISK_PERCENT);
+    if (space_of_path(agent->options->data_dir, &disk) == 0)
+        capacity.ephemeral_bytes = disk.total_bytes / 100 * (100 - EVICTION_DISK_PERCENT);
     if (agent->options->capacity != NULL &&
         apply_option(agent->options->capacity, &capacity, error) < 0)
         return -1;

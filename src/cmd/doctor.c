@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <sys/timex.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
@@ -22,6 +21,7 @@
 #include "network/host_address.h"
 #include "network/podnet.h"
 #include "os/sockaddr.h"
+#include "os/space.h"
 
 #define FREE_BYTES_MIN   ((uint64_t)2 << 30)
 #define KERNEL_MAJOR_MIN 5
@@ -241,13 +241,13 @@ static enum finding check_disk(struct report *report)
 {
     const char *path =
         access(AGENT_DATA_DIR_DEFAULT, F_OK) == 0 ? AGENT_DATA_DIR_DEFAULT : "/var/lib";
-    struct statvfs space;
+    struct space space;
     struct statfs type;
-    if (statvfs(path, &space) < 0 || statfs(path, &type) < 0) {
+    if (space_of_path(path, &space) < 0 || statfs(path, &type) < 0) {
         buf_printf(&report->text, "%s: %s", path, strerror(errno));
         return FINDING_FAILURE;
     }
-    uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
+    uint64_t free_bytes = space.free_bytes;
     buf_printf(&report->text, "%.1f GiB free in %s", (double)free_bytes / (1 << 30), path);
     if (type.f_type == OVERLAYFS_SUPER_MAGIC || type.f_type == NFS_MAGIC) {
         buf_append_text(&report->text, ", but its file system cannot hold containers");

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
@@ -15,6 +14,7 @@
 #include "dirtree/dirtree.h"
 #include "images/loaded_images.h"
 #include "model/encoding/json_field.h"
+#include "os/space.h"
 #include "runtime/runtime.h"
 
 #define CLUSTER_NAME     "_cluster"
@@ -67,14 +67,14 @@ static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
 {
     char namespace_name[NAME_MAX], current[NAME_MAX];
     struct stat status;
-    struct statvfs disk;
+    struct space disk;
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)strcspn(name, "."), name);
     bool is_cluster = strcmp(name, CLUSTER_NAME) == 0;
     format_name(agent, is_cluster ? NULL : namespace_name, current);
     return strcmp(name, current) == 0 && (is_cluster || strchr(name, '.') != NULL) &&
            fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
            (uint64_t)status.st_mtime + UNUSED_S_MAX > agent_now().wall_ms / 1000 &&
-           fstatvfs(dir_fd, &disk) == 0 && disk.f_bavail * 100 >= disk.f_blocks * FREE_PERCENT_MIN;
+           space_of_fd(dir_fd, &disk) == 0 && space_keeps_bytes(&disk, FREE_PERCENT_MIN, 0);
 }
 
 void cache_mounts_expire(struct agent *agent)

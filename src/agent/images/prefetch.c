@@ -3,12 +3,12 @@
 #include "prefetch.h"
 
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "images_internal.h"
+#include "os/space.h"
 #include "prefetch_list.h"
 #include "pulls.h"
 
@@ -74,22 +74,21 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 /* A disk that cannot be measured has no space. */
 static struct free_space measure_disk(const struct agent_options *options)
 {
-    struct statvfs info;
-    if (statvfs(options->data_dir, &info) != 0 || info.f_frsize == 0)
+    struct space info;
+    if (space_of_path(options->data_dir, &info) != 0)
         return (struct free_space){.is_low = true};
-    uint64_t total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
-    uint64_t free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
     /* A file system that allocates inodes on demand reports none. */
-    uint64_t free_files = info.f_files > 0 ? info.f_favail : UINT32_MAX;
-    uint64_t spare_bytes = surplus(free_bytes, total_bytes / 100 * FREE_PERCENT_MIN);
+    uint64_t free_files = info.total_files > 0 ? info.free_files : UINT32_MAX;
+    uint64_t spare_bytes = surplus(info.free_bytes, info.total_bytes / 100 * FREE_PERCENT_MIN);
     return (struct free_space){
-        .budget_bytes = options->prefetch_bytes + total_bytes / 100 * options->prefetch_percent,
+        .budget_bytes =
+            options->prefetch_bytes + info.total_bytes / 100 * options->prefetch_percent,
         .spare_bytes = spare_bytes,
         /* Each file takes a block, however small it is. */
-        .spare_files = smaller(surplus(free_files, info.f_files / 100 * FREE_PERCENT_MIN),
-                               spare_bytes / info.f_frsize),
-        .is_low = free_bytes < total_bytes / 100 * FREE_PERCENT_LOW ||
-                  free_files < info.f_files / 100 * FREE_PERCENT_LOW,
+        .spare_files = smaller(surplus(free_files, info.total_files / 100 * FREE_PERCENT_MIN),
+                               spare_bytes / info.block_bytes),
+        .is_low = !space_keeps_bytes(&info, FREE_PERCENT_LOW, 0) ||
+                  !space_keeps_files(&info, FREE_PERCENT_LOW),
     };
 }
 

@@ -1,7 +1,6 @@
 #include "prune.h"
 
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "agent_internal.h"
 #include "base/memory.h"
@@ -9,6 +8,7 @@
 #include "images_internal.h"
 #include "jobs.h"
 #include "loaded_images.h"
+#include "os/space.h"
 #include "prefetch.h"
 #include "shoal/quarantine.h"
 
@@ -261,11 +261,11 @@ static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
 
 void prune_if_full(struct agent *agent)
 {
-    struct statvfs disk;
+    struct space disk;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (now_boot_ms < agent->images->prune_boot_ms ||
-        statvfs(agent->options->data_dir, &disk) != 0 ||
-        disk.f_bavail * 100 >= disk.f_blocks * PRUNE_FREE_PERCENT)
+        space_of_path(agent->options->data_dir, &disk) != 0 ||
+        space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0))
         return;
     agent->images->prune_boot_ms = now_boot_ms + PAUSE_MS;
     prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);

@@ -1,12 +1,11 @@
 #include "volume_usage.h"
 
-#include <sys/statvfs.h>
-
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
+#include "os/space.h"
 #include "transfer/volume_send.h"
 #include "volume/import.h"
 #include "volume/manifest.h"
@@ -78,11 +77,11 @@ static bool add_replica(void *context, const struct replica *replica)
 /* Returns a new object with the figures that df shows, or NULL if they are unknown. */
 static json_t *describe_filesystem(const char *path)
 {
-    struct statvfs disk;
-    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+    struct space disk;
+    if (space_of_path(path, &disk) != 0 || disk.total_bytes == 0)
         return NULL;
-    return json_pack("{s:I, s:I}", "capacityBytes", (json_int_t)(disk.f_blocks * disk.f_frsize),
-                     "usedBytes", (json_int_t)((disk.f_blocks - disk.f_bfree) * disk.f_frsize));
+    return json_pack("{s:I, s:I}", "capacityBytes", (json_int_t)disk.total_bytes, "usedBytes",
+                     (json_int_t)(disk.total_bytes - disk.free_bytes));
 }
 
 static void work(uv_work_t *request)

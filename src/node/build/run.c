@@ -4,7 +4,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -12,6 +11,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "build_internal.h"
+#include "os/space.h"
 #include "run_mounts.h"
 #include "runtime/log.h"
 #include "runtime/runtime.h"
@@ -281,8 +281,8 @@ static void follow(struct runner *runner)
 
 static bool disk_is_full(const struct build *build)
 {
-    struct statvfs disk;
-    return fstatvfs(build->work_fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < FULL_BYTES;
+    struct space disk;
+    return space_of_fd(build->work_fd, &disk) == 0 && disk.free_bytes < FULL_BYTES;
 }
 
 static int step_result(const struct runner *runner, struct error *error)

@@ -5,12 +5,12 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <sys/xattr.h>
 
 #include "base/memory.h"
 #include "open.h"
 #include "os/file.h"
+#include "os/space.h"
 
 /* Bytes written between two checks of the free space. */
 #define CHECK_BYTES ((uint64_t)4 << 20)
@@ -38,12 +38,10 @@ static int fail(struct receiver *receiver, const char *action)
 
 int space_check_ahead(const struct space_check *check, uint64_t size_bytes, struct error *error)
 {
-    struct statvfs disk;
-    /* A tmpfs without a size limit has zero blocks. */
-    if (fstatvfs(check->fd, &disk) < 0 || disk.f_blocks == 0 ||
-        (disk.f_bavail >=
-             disk.f_blocks / 100 * check->free_percent_min + size_bytes / disk.f_frsize &&
-         disk.f_favail >= disk.f_files / 100 * check->free_percent_min))
+    struct space disk;
+    if (space_of_fd(check->fd, &disk) < 0 ||
+        (space_keeps_bytes(&disk, check->free_percent_min, size_bytes) &&
+         space_keeps_files(&disk, check->free_percent_min)))
         return 0;
     return error_set(error, ERROR_NO_SPACE,
                      "the received data would leave less than %u%% of the disk free",

@@ -6,13 +6,13 @@
 #include <pthread.h>
 #include <sched.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/space.h"
 #include "record.h"
 
 #define BLOCK_BYTES 4096
@@ -47,11 +47,11 @@ int update_check_time(const struct dirtree_pass *pass)
 
 int update_check_space(const struct dirtree_pass *pass, int fd)
 {
-    struct statvfs disk;
-    if (fstatvfs(fd, &disk) < 0)
+    struct space disk;
+    if (space_of_fd(fd, &disk) < 0)
         return -1;
     errno = ENOSPC;
-    return disk.f_bavail >= disk.f_blocks / 100 * pass->free_percent_min ? 0 : -1;
+    return space_keeps_bytes(&disk, pass->free_percent_min, 0) ? 0 : -1;
 }
 
 /* ---- Contents */

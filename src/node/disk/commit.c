@@ -1,8 +1,8 @@
 #include <errno.h>
 #include <inttypes.h>
-#include <sys/statvfs.h>
 
 #include "disk_internal.h"
+#include "os/space.h"
 
 static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)
 {
@@ -22,14 +22,14 @@ static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)
  * disk usually shows up. */
 static bool is_full(const struct disk *disk, const struct disk_batch *batch)
 {
-    struct statvfs info;
-    if (statvfs(disk->path, &info) != 0)
+    struct space info;
+    if (space_of_path(disk->path, &info) != 0)
         return false;
     /* Assume one extra page per change. A rough estimate suffices, because it only selects the
      * error message. */
     uint64_t needed_bytes =
         disk_batch_bytes(batch) + disk_batch_count(batch) * 4096 + ((uint64_t)1 << 20);
-    return (uint64_t)info.f_bavail * info.f_frsize < needed_bytes;
+    return info.free_bytes < needed_bytes;
 }
 
 static int commit_failed(const struct disk *disk, const struct disk_batch *batch, int status,

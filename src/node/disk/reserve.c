@@ -3,9 +3,9 @@
  * the file are allocated as well. */
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/statvfs.h>
 
 #include "disk_internal.h"
+#include "os/space.h"
 
 /* Maximum disk space to reserve. This is enough for months of deletions, which need only a few
  * hundred bytes each because old pages are reused. */
@@ -15,10 +15,10 @@
 
 static uint64_t reserve_bytes(const struct disk *disk)
 {
-    struct statvfs info;
-    if (statvfs(disk->path, &info) != 0)
+    struct space info;
+    if (space_of_path(disk->path, &info) != 0)
         return RESERVE_BYTES_MAX;
-    uint64_t share_bytes = (uint64_t)info.f_blocks * info.f_frsize / RESERVE_SHARE;
+    uint64_t share_bytes = info.total_bytes / RESERVE_SHARE;
     return share_bytes < RESERVE_BYTES_MAX ? share_bytes : RESERVE_BYTES_MAX;
 }
 
@@ -56,7 +56,7 @@ void reserve_keep(struct disk *disk)
 /* Checks the disk again, because space may have been freed since the last commit. */
 bool disk_is_low(const struct disk *disk)
 {
-    struct statvfs info;
-    return atomic_load(&disk->is_low) && statvfs(disk->path, &info) == 0 &&
-           (uint64_t)info.f_bavail * info.f_frsize < disk->reserve_bytes;
+    struct space info;
+    return atomic_load(&disk->is_low) && space_of_path(disk->path, &info) == 0 &&
+           info.free_bytes < disk->reserve_bytes;
 }

@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/space.h"
 #include "volume/receipt.h"
 
 static int create_directory(const char *path, struct error *error)
@@ -66,15 +66,15 @@ int volume_import(const char *data_dir, const char *name, const struct volume_ar
 
 uint64_t volume_available_bytes(const char *data_dir)
 {
-    struct statvfs disk;
+    struct space disk;
     struct buf path = BUF_INIT;
     buf_printf(&path, "%s/volumes", data_dir);
-    bool known = statvfs(buf_text(&path), &disk) == 0 || statvfs(data_dir, &disk) == 0;
+    bool known = space_of_path(buf_text(&path), &disk) == 0 || space_of_path(data_dir, &disk) == 0;
     buf_fini(&path);
     if (!known)
         return 0;
-    if (disk.f_blocks == 0) /* Zero blocks means a tmpfs without a size limit. */
+    if (disk.total_bytes == 0)
         return INT64_MAX;
-    uint64_t reserved_count = disk.f_blocks / 100 * VOLUME_FREE_PERCENT_MIN;
-    return disk.f_bavail > reserved_count ? (disk.f_bavail - reserved_count) * disk.f_frsize : 0;
+    uint64_t reserved_bytes = disk.total_bytes / 100 * VOLUME_FREE_PERCENT_MIN;
+    return disk.free_bytes > reserved_bytes ? disk.free_bytes - reserved_bytes : 0;
 }

@@ -2,3 +2,5 @@ test('base/os/file', executable('test_os_file', 'test_file.c', dependencies: [os
   suite: 'unit')
 test('base/os/sockaddr', executable('test_os_sockaddr', 'test_sockaddr.c', dependencies: [os_dep, check_dep], c_args: gnu_source,
   link_args: ['-Wl,--wrap=socket']), suite: 'unit')
+test('base/os/space', executable('test_os_space', 'test_space.c', dependencies: [os_dep, check_dep], c_args: gnu_source,
+  link_args: ['-Wl,--wrap=statvfs,--wrap=statvfs64']), suite: 'unit')

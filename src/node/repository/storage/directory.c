@@ -5,13 +5,13 @@
 #include <limits.h>
 #include <sodium.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "open.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/space.h"
 #include "storage/backend.h"
 
 #define TEMPORARY_PREFIX ".shoal-incomplete-"
@@ -82,10 +82,9 @@ static int directory_read(struct storage *storage, const char *path, struct stor
 
 static bool has_space(const struct directory *directory, size_t size_bytes)
 {
-    struct statvfs disk;
-    return fstatvfs(directory->fd, &disk) < 0 || disk.f_blocks == 0 || disk.f_frsize == 0 ||
-           disk.f_bavail >=
-               disk.f_blocks / 100 * directory->free_percent_min + size_bytes / disk.f_frsize;
+    struct space disk;
+    return space_of_fd(directory->fd, &disk) < 0 ||
+           space_keeps_bytes(&disk, directory->free_percent_min, size_bytes);
 }
 
 /* Returns 0, or -1 with errno. */

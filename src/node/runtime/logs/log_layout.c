@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "base/ascii.h"
 #include "base/container_id.h"
 #include "common/fs.h"
+#include "os/space.h"
 
 /* With the longest namespace and container names, this still fits a file name. */
 #define POD_NAME_CHARS_MIN 32
@@ -72,9 +72,9 @@ static int create_parents(const struct runtime *runtime)
 /* Returns false if less than 1% of the space or inodes in LOG_DIR is free. */
 static bool has_room(const struct runtime *runtime)
 {
-    struct statvfs disk;
-    return statvfs(runtime->log_dir, &disk) == 0 && disk.f_bavail >= disk.f_blocks / 100 &&
-           disk.f_favail >= disk.f_files / 100;
+    struct space disk;
+    return space_of_path(runtime->log_dir, &disk) == 0 && space_keeps_bytes(&disk, 1, 0) &&
+           space_keeps_files(&disk, 1);
 }
 
 /* Creates the directory in LOG_DIR. The link comes first, so that a crash leaves no directory

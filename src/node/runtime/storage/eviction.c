@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "logs/log_history.h"
+#include "os/space.h"
 #include "policy/evict.h"
 #include "runtime/log.h"
 #include "runtime_internal.h"
@@ -51,13 +51,13 @@ static void job_free(struct eviction_job *job)
 
 static int stat_disk(const char *path, struct evict_disk *disk)
 {
-    struct statvfs info;
-    if (statvfs(path, &info) != 0)
+    struct space info;
+    if (space_of_path(path, &info) != 0)
         return -1;
-    disk->total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
-    disk->free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
-    disk->total_files = info.f_files;
-    disk->free_files = info.f_favail;
+    disk->total_bytes = info.total_bytes;
+    disk->free_bytes = info.free_bytes;
+    disk->total_files = info.total_files;
+    disk->free_files = info.free_files;
     return 0;
 }
 
