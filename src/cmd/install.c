@@ -61,21 +61,30 @@ static bool has_flags(const struct cli_arguments *arguments)
     return false;
 }
 
-static int write_settings(const struct cli_arguments *arguments, struct error *error)
+static int write_settings(const struct cli_arguments *arguments, const struct buf *flags,
+                          struct error *error)
 {
     const char *token = cli_value(arguments, "token-file");
-    struct buf flags = BUF_INIT;
     if (mkdir(SETTINGS, 0755) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cannot create " SETTINGS);
     if (token != NULL && strcmp(token, TOKEN) != 0 &&
         installation_copy(token, TOKEN, 0600, error) < 0)
         return -1;
-    int result = format_flags(arguments, &flags, error);
     /* An upgrade without options keeps the existing ones. */
-    if (result == 0 && (has_flags(arguments) || access(FLAGS, F_OK) != 0))
-        result = installation_write(FLAGS, flags.data, flags.size_bytes, 0644, error);
+    if (!has_flags(arguments) && access(FLAGS, F_OK) == 0)
+        return 0;
+    return installation_write(FLAGS, flags->data, flags->size_bytes, 0644, error);
+}
+
+/* The binary comes last, so that rejected options or a missing token replace nothing. */
+static int install_files(const struct cli_arguments *arguments, struct error *error)
+{
+    struct buf flags = BUF_INIT;
+    bool failed = format_flags(arguments, &flags, error) < 0 ||
+                  write_settings(arguments, &flags, error) < 0 ||
+                  installation_copy("/proc/self/exe", BINARY, 0755, error) < 0;
     buf_fini(&flags);
-    return result;
+    return failed ? -1 : 0;
 }
 
 /* ---- The service */
@@ -147,8 +156,7 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
                         "installing the service requires root: sudo ./shoal install");
         return cli_fail(cli, &error);
     }
-    if (installation_copy("/proc/self/exe", BINARY, 0755, &error) < 0 ||
-        write_settings(arguments, &error) < 0 || installation_read(&installation, &error) < 0 ||
+    if (install_files(arguments, &error) < 0 || installation_read(&installation, &error) < 0 ||
         firewalls_configure(cli, &installation, &error) < 0 ||
         start_service(&installation, &error) < 0)
         return cli_fail(cli, &error);
