@@ -82,17 +82,25 @@ int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer
 
 /* ---- Opening the paths */
 
+static bool have_wireguard(const struct podnet *podnet, const struct podnet_peer *peer)
+{
+    static const uint8_t none[PODNET_KEY_BYTES] = {0};
+    return podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0;
+}
+
+bool podnet_must_encrypt(const struct podnet *podnet, const struct podnet_peer *peer)
+{
+    return podnet->encrypts || peer->encrypts || (peer->is_public && have_wireguard(podnet, peer));
+}
+
 /* Returns what the kernels, the link and the need for encryption allow for a path of `kind`. */
 static enum podnet_path allowed_path(const struct podnet *podnet, const struct podnet_peer *peer,
                                      enum path_kind kind, bool on_link)
 {
-    static const uint8_t none[PODNET_KEY_BYTES] = {0};
-    const bool has_wireguard =
-        podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0;
-    const bool encrypts = podnet->encrypts || peer->encrypts || (peer->is_public && has_wireguard);
+    const bool encrypts = podnet_must_encrypt(podnet, peer);
     if (kind == PATH_DIRECT)
         return on_link && !encrypts ? PODNET_PATH_LINK : PODNET_PATH_NONE;
-    if (has_wireguard)
+    if (have_wireguard(podnet, peer))
         return PODNET_PATH_WIREGUARD;
     return peer->may_tunnel && !encrypts ? PODNET_PATH_VXLAN : PODNET_PATH_NONE;
 }

@@ -28,7 +28,7 @@
  *       ct status dnat accept
  *       iifname "sh*" accept    # local pods
  *       ip saddr @pods accept   # remote pods
- *       ip saddr @nodes accept
+ *       ip saddr @nodes accept  # those that need no encryption
  *       drop }                  # other hosts that route to the pod subnet
  *   chain syn {
  *       ip saddr @pods tcp option maxseg size set rt mtu
@@ -306,14 +306,17 @@ static int compare_nodes(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+/* Omits the nodes whose pod traffic must be encrypted. They send from their pod subnets, so a
+ * packet from such a node's own address is forged. */
 static void put_nodes(const struct podnet *podnet, struct nft *nft)
 {
     uint32_t *nodes = MEM_NEW_ARRAY(uint32_t, podnet->peers_count + 1);
+    size_t count = 0;
     for (size_t i = 0; i < podnet->peers_count; i++)
-        nodes[i] = htonl(podnet->peers[i].node);
-    if (podnet->peers_count > 1)
-        qsort(nodes, podnet->peers_count, sizeof(nodes[0]), compare_nodes);
-    for (size_t i = 0; i < podnet->peers_count; i++)
+        if (!podnet_must_encrypt(podnet, &podnet->peers[i]))
+            nodes[count++] = htonl(podnet->peers[i].node);
+    qsort(nodes, count, sizeof(nodes[0]), compare_nodes);
+    for (size_t i = 0; i < count; i++)
         if (i == 0 || nodes[i] != nodes[i - 1])
             nft_element_add(nft, "nodes",
                             &(struct nft_element){.key = &nodes[i], .key_bytes = sizeof(nodes[i])});

@@ -304,6 +304,7 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 bool podnet_find_overlaps(struct podnet *podnet);
 
 /* ---- peer_routes.c */
+bool podnet_must_encrypt(const struct podnet *podnet, const struct podnet_peer *peer);
 int podnet_disconnect_peer(struct podnet *podnet, const struct podnet_peer *peer,
                            struct error *error);
 int podnet_repair_peers(struct podnet *podnet, struct error *error);

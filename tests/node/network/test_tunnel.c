@@ -226,13 +226,15 @@ static enum podnet_path way_with(const struct side *side, const struct side *oth
     return path_of(side->network);
 }
 
-/* Returns true if a datagram from the pod of `from` arrives. A response is not needed. */
-static bool datagram_arrives(const struct side *from, const struct side *to)
+/* Returns true if a datagram from `source` in `netns` arrives. A response is not needed. */
+static bool datagram_arrives(int netns, const struct address *source, const struct side *to)
 {
+    struct sockaddr_in pod = {.sin_family = AF_INET, .sin_port = htons(81)};
+    memcpy(&pod.sin_addr, to->pod_address.ip + 12, sizeof(pod.sin_addr));
     struct pollfd wait = {.fd = netns_listen(to->pod, &to->pod_address, SOCK_DGRAM, 81),
                           .events = POLLIN};
-    const int sender = netns_client(from->pod, &to->pod_address, 81);
-    ck_assert_int_eq(send(sender, "x", 1, 0), 1);
+    const int sender = netns_listen(netns, source, SOCK_DGRAM, 82);
+    ck_assert_int_eq(sendto(sender, "x", 1, 0, (struct sockaddr *)&pod, sizeof(pod)), 1);
     const bool arrives = poll(&wait, 1, 2000) == 1;
     close(sender);
     close(wait.fd);
@@ -253,10 +255,12 @@ START_TEST(encryption_applies_on_a_direct_link)
     connect_directly(&one, &two);
     ck_assert_int_eq(way_with(&one, &two, cidr_two, PRIVATE, true), PODNET_PATH_LINK);
     ck_assert_int_eq(way_with(&two, &one, cidr_one, PRIVATE, true), PODNET_PATH_LINK);
-    ck_assert(datagram_arrives(&two, &one));
+    ck_assert(datagram_arrives(two.pod, &two.pod_address, &one));
+    ck_assert(datagram_arrives(two.netns, &two.node, &one));
     ck_assert_int_eq(way_with(&one, &two, cidr_two, PUBLIC, false), PODNET_PATH_LINK);
     ck_assert_int_eq(way_with(&one, &two, cidr_two, PUBLIC, true), PODNET_PATH_WIREGUARD);
-    ck_assert_msg(!datagram_arrives(&two, &one), "plaintext is accepted");
+    ck_assert_msg(!datagram_arrives(two.pod, &two.pod_address, &one), "a pod can be forged");
+    ck_assert_msg(!datagram_arrives(two.netns, &two.node, &one), "a node can be forged");
     ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, false), PODNET_PATH_NONE);
     ck_assert_int_eq(way_with(&one, &two, cidr_two, REQUIRED, true), PODNET_PATH_WIREGUARD);
     ck_assert_int_eq(way_with(&two, &one, cidr_one, REQUIRED, true), PODNET_PATH_WIREGUARD);
