@@ -189,7 +189,8 @@ static void check_privileges(const struct creation *creation, struct buf *proble
     if (model_key_set(&name, MODEL_KIND_NAMESPACE, "", creation->key.namespace_name) &&
         core_object(api->host.core, model_key_format(&name, key), &namespace))
         (void)slice_text(
-            slice_member(slice_member(slice_member(namespace.body, "metadata"), "labels"), ENFORCE),
+            slice_member(slice_from_member(slice_from_member(namespace.body, "metadata"), "labels"),
+                         ENFORCE),
             level, sizeof(level));
     const struct model_pod_security enforced = model_pod_security_of(namespace.body, "enforce");
     if (model_pod_security_check(after, &enforced, false, &issues) > 0)

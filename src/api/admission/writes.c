@@ -289,9 +289,9 @@ static void choose_uid(struct api_connection *connection, uint8_t ret_uid[static
  * autoscaler is deleted, so admission must see it. */
 static void show_written_replicas(struct bytes before, struct bytes after, json_t *shown)
 {
-    const struct bytes replicas = slice_member(slice_member(after, "spec"), "replicas");
+    const struct bytes replicas = slice_member(slice_from_member(after, "spec"), "replicas");
     if (replicas.size_bytes > 0 &&
-        !bytes_equal(replicas, slice_member(slice_member(before, "spec"), "replicas")))
+        !bytes_equal(replicas, slice_member(slice_from_member(before, "spec"), "replicas")))
         (void)json_object_set_new(json_object_get(shown, "spec"), "replicas",
                                   slice_parse(replicas));
 }

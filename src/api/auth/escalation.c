@@ -107,7 +107,7 @@ static void account_of(const struct model_key *key, struct bytes body,
 {
     for (const char *const *at = model_kind_info(key->kind)->pod_keys; *at != NULL; at++)
         body = slice_member(body, *at);
-    json_t *name = slice_parse(slice_member(slice_member(body, "spec"), "serviceAccountName"));
+    json_t *name = slice_parse(slice_member(slice_from_member(body, "spec"), "serviceAccountName"));
     (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s",
                    json_string_length(name) > 0 ? json_text(name) : "default");
     json_decref(name);
@@ -177,8 +177,8 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
                                        MODEL_ANNOTATION_FILES,
                                        MODEL_ANNOTATION_SEED_VOLUMES,
                                        MODEL_ANNOTATION_IMAGE_HEALTH_CHECK};
-    before = slice_member(slice_member(before, "metadata"), "annotations");
-    after = slice_member(slice_member(after, "metadata"), "annotations");
+    before = slice_member(slice_from_member(before, "metadata"), "annotations");
+    after = slice_member(slice_from_member(after, "metadata"), "annotations");
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
         if (!bytes_equal(slice_member(before, keys[i]), slice_member(after, keys[i])))
             return true;
@@ -197,8 +197,8 @@ bool escalation_allows_metadata(struct api_connection *connection, const struct 
     if (spec.size_bytes > 0 && changes_node_annotations(before, after))
         return escalation_allows_pods(connection, key, before);
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && spec.size_bytes > 0; i++)
-        if (!bytes_equal(slice_member(slice_member(before, "metadata"), fields[i].name),
-                         slice_member(slice_member(after, "metadata"), fields[i].name)) &&
+        if (!bytes_equal(slice_member(slice_from_member(before, "metadata"), fields[i].name),
+                         slice_member(slice_from_member(after, "metadata"), fields[i].name)) &&
             memmem(spec.data, spec.size_bytes, fields[i].reference, strlen(fields[i].reference)) !=
                 NULL)
             return escalation_allows_pods(connection, key, before);

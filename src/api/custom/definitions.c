@@ -185,7 +185,8 @@ static struct definition *read_definition(struct definitions *definitions, struc
     definition->spec_hash = spec_hash;
     definition->created_wall_ms = object->created_wall_ms;
     definition->is_terminating =
-        slice_member(slice_member(object->body, "metadata"), "deletionTimestamp").size_bytes > 0;
+        slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp").size_bytes >
+        0;
     return definition;
 }
 

@@ -219,7 +219,7 @@ static void add_records(struct api *api, const struct resource_path *path, const
     model_custom_set_origin(definition->name, definition->uid, body);
     if (path->name == NULL || !core_raw_object(api->host.core, key, &current))
         return;
-    json_t *before = slice_parse(slice_member(slice_member(current.body, "shoal"), "changes"));
+    json_t *before = slice_parse(slice_member(slice_from_member(current.body, "shoal"), "changes"));
     const json_int_t changes_count = (json_integer_value(before) & INT32_MAX) + has_changed;
     const struct stored_status status = status_of(api, &current);
     json_decref(before);

@@ -210,7 +210,7 @@ static bool visit(void *context, const struct core_object *object)
         return false;
     (void)snprintf(rescaler->after, sizeof(rescaler->after), "%s", object->key);
     json_t *reference =
-        slice_parse(slice_member(slice_member(object->body, "spec"), "scaleTargetRef"));
+        slice_parse(slice_member(slice_from_member(object->body, "spec"), "scaleTargetRef"));
     if (model_scale_target_is_custom(reference) && model_key_parse(object->key, &key)) {
         rescaler->has_targets = true;
         if (core_coordinates_autoscaler(rescaler->api->host.core, object->key) &&

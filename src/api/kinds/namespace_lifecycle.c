@@ -41,7 +41,8 @@ struct remaining {
 static bool count_object(void *context, const struct core_object *object)
 {
     struct remaining *remaining = context;
-    json_t *names = slice_parse(slice_member(slice_member(object->body, "metadata"), "finalizers"));
+    json_t *names =
+        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "finalizers"));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_text(json_array_get(names, i));
         json_int_t count = json_integer_value(json_object_get(remaining->finalizers, name));
@@ -115,7 +116,7 @@ json_t *namespace_status(struct api *api, const struct core_object *object)
         return json_pack("{s:s}", "phase", "Active");
     json_t *list = json_array();
     json_t *since =
-        slice_parse(slice_member(slice_member(object->body, "metadata"), "deletionTimestamp"));
+        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp"));
     describe_remaining(api, strrchr(object->key, '/') + 1, &problems[CONDITIONS_COUNT - 2],
                        &problems[CONDITIONS_COUNT - 1]);
     for (size_t i = 0; i < CONDITIONS_COUNT; i++) {

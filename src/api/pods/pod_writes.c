@@ -132,8 +132,8 @@ static bool gated_update_is_allowed(struct api_connection *connection, const cha
     const struct bytes body = bytes_of_buf(after);
     struct model_issues issues = {.items = NULL};
     if (slice_equal(slice_member(before, "spec"), slice_member(body, "spec")) &&
-        slice_equal(slice_member(slice_member(before, "metadata"), "annotations"),
-                    slice_member(slice_member(body, "metadata"), "annotations")))
+        slice_equal(slice_member(slice_from_member(before, "metadata"), "annotations"),
+                    slice_member(slice_from_member(body, "metadata"), "annotations")))
         return true;
     const bool is_valid = model_check_update(before, body, &issues) == 0;
     if (!is_valid)

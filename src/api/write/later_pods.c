@@ -267,7 +267,7 @@ static bool autoscaler_is_allowed(struct api_connection *connection, const char 
         (before.size_bytes > 0 && escalation_excludes_tenants(api, &workload->key, before)))
         return true;
     json_t *replicas =
-        slice_parse(slice_member(slice_member(body_of(workload), "spec"), "replicas"));
+        slice_parse(slice_member(slice_from_member(body_of(workload), "spec"), "replicas"));
     struct scaler_search search = {.target = &workload->key,
                                    .replicas = json_integer_value(replicas)};
     json_decref(replicas);

@@ -142,7 +142,7 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
     demand->is_served = collect_hosts(&ingress, subject->secret, demand->hosts);
     model_ingress_fini(&ingress);
     demand->annotations =
-        slice_parse(slice_member(slice_member(object.body, "metadata"), "annotations"));
+        slice_parse(slice_member(slice_from_member(object.body, "metadata"), "annotations"));
     demand->request = model_acme_request_of(demand->annotations);
     demand->revision = object.version.hlc;
     demand->is_requested = demand->is_served && demand->request.issuer != NULL;

@@ -119,14 +119,14 @@ struct model_custom_version *model_definition_api_version(const struct model_def
 
 struct bytes model_definition_schema(struct bytes body, const char *version)
 {
-    const struct bytes versions = slice_member(slice_member(body, "spec"), "versions");
+    const struct bytes versions = slice_member(slice_from_member(body, "spec"), "versions");
     char name[MODEL_NAMESPACE_CHARS_MAX + 1];
     struct bytes item;
     for (size_t i = 0; i < MODEL_VERSIONS_MAX && (item = slice_item(versions, i)).size_bytes > 0;
          i++)
         if (slice_text(slice_member(item, "name"), name, sizeof(name)) &&
             strcmp(name, version) == 0)
-            return slice_member(slice_member(item, "schema"), "openAPIV3Schema");
+            return slice_member(slice_from_member(item, "schema"), "openAPIV3Schema");
     return (struct bytes){.data = NULL};
 }
 
@@ -136,7 +136,7 @@ bool model_definition_key_type(struct bytes body,
     const struct bytes spec = slice_member(body, "spec");
     char group[MODEL_NAME_CHARS_MAX + 1], kind[MODEL_NAME_CHARS_MAX + 1];
     if (!slice_text(slice_member(spec, "group"), group, sizeof(group)) ||
-        !slice_text(slice_member(slice_member(spec, "names"), "kind"), kind, sizeof(kind)))
+        !slice_text(slice_member(slice_from_member(spec, "names"), "kind"), kind, sizeof(kind)))
         return false;
     (void)model_key_type(group, kind, ret_text);
     return true;

@@ -186,7 +186,7 @@ void model_custom_set_origin(const char *name, const uint8_t uid[static 16], jso
 
 bool model_custom_status_is_superseded(struct bytes body, uint64_t status_hlc)
 {
-    const struct bytes mark = slice_member(slice_member(body, "shoal"), "status");
+    const struct bytes mark = slice_member(slice_from_member(body, "shoal"), "status");
     char text[24];
     return slice_text(mark, text, sizeof(text)) && strtoull(text, NULL, 10) == status_hlc;
 }

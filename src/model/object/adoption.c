@@ -43,7 +43,8 @@ bool model_controller_of(struct bytes object, struct model_owner *ret_owner)
     size_t count = model_owners_of(object, owners);
     if (count == 0)
         return false;
-    struct bytes references = slice_member(slice_member(object, "metadata"), "ownerReferences");
+    struct bytes references =
+        slice_member(slice_from_member(object, "metadata"), "ownerReferences");
     for (size_t i = 0; i < count; i++)
         if (bytes_equal_string(slice_member(slice_item(references, i), "controller"), "true")) {
             *ret_owner = owners[i];
@@ -58,7 +59,7 @@ bool model_workload_selects(const struct model_kind_info *kind, struct bytes wor
     struct model_decoder decoder = {.invalid_field = ""};
     struct model_selector selector = {.match_labels.count = 0};
     model_json_prepare();
-    json_t *given = slice_parse(slice_member(slice_member(workload, "spec"), "selector"));
+    json_t *given = slice_parse(slice_member(slice_from_member(workload, "spec"), "selector"));
     bool is_empty = json_object_size(given) == 0;
     json_t *spec = model_json_require(json_pack("{s:o?}", "selector", given));
     if (rules[kind->kind].has_plain_selector)
@@ -74,7 +75,7 @@ bool model_workload_selects(const struct model_kind_info *kind, struct bytes wor
 
 int64_t model_replicas_of(struct bytes object)
 {
-    struct bytes text = slice_member(slice_member(object, "spec"), "replicas");
+    struct bytes text = slice_member(slice_from_member(object, "spec"), "replicas");
     int64_t replicas = -1;
     return model_number_parse((const char *)text.data, text.size_bytes, &replicas) && replicas >= 0
                ? (replicas < MODEL_REPLICAS_MAX ? replicas : MODEL_REPLICAS_MAX)

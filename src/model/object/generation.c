@@ -41,8 +41,8 @@ static json_t *parse_around_metadata(struct bytes body)
 /* Compares the labels or the annotations, apart from the revision, which the server adds. */
 static bool same_map(struct bytes a, struct bytes b, const char *name)
 {
-    json_t *maps[] = {slice_parse(slice_member(slice_member(a, "metadata"), name)),
-                      slice_parse(slice_member(slice_member(b, "metadata"), name))};
+    json_t *maps[] = {slice_parse(slice_member(slice_from_member(a, "metadata"), name)),
+                      slice_parse(slice_member(slice_from_member(b, "metadata"), name))};
     for (size_t i = 0; i < 2; i++)
         (void)json_object_del(maps[i], MODEL_ANNOTATION_REVISION);
     bool same =

@@ -116,7 +116,7 @@ size_t model_owners_of(struct bytes canonical,
     if (canonical.size_bytes == 0 || !mentions_owners(canonical))
         return 0;
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    struct bytes metadata = slice_member(canonical, "metadata");
+    struct bytes metadata = slice_from_member(canonical, "metadata");
     struct bytes references = slice_member(metadata, "ownerReferences");
     (void)slice_text(slice_member(metadata, "namespace"), namespace_name, sizeof(namespace_name));
     for (; count < MODEL_OWNERS_MAX; count++) {

@@ -71,14 +71,14 @@ uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
 
 bool model_spec_is_zero(struct bytes body, const char *field)
 {
-    const struct bytes value = slice_member(slice_member(body, "spec"), field);
+    const struct bytes value = slice_member(slice_from_member(body, "spec"), field);
     return value.size_bytes == 1 && value.data[0] == '0';
 }
 
 uint64_t model_decided_node(struct bytes body)
 {
     char text[17];
-    return slice_text(slice_member(slice_member(body, "spec"), "node"), text, sizeof(text))
+    return slice_text(slice_member(slice_from_member(body, "spec"), "node"), text, sizeof(text))
                ? strtoull(text, NULL, 16)
                : 0;
 }

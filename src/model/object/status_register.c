@@ -47,7 +47,7 @@ bool model_status_subject(struct bytes body, char ret_key[static MODEL_KEY_TEXT_
 
 bool model_status_condition(struct bytes body, const char *type)
 {
-    json_t *conditions = slice_parse(slice_member(slice_member(body, "status"), "conditions"));
+    json_t *conditions = slice_parse(slice_member(slice_from_member(body, "status"), "conditions"));
     bool holds = strcmp(field_text(field_find(conditions, "type", type), "status"), "True") == 0;
     json_decref(conditions);
     return holds;

@@ -491,7 +491,7 @@ void model_object_set_managed(struct model_object *object, json_t *managed)
     if (managed == NULL)
         return;
     /* Keys are sorted, and no field of the metadata lies between these two. */
-    const struct bytes name = slice_member(slice_member(body, "metadata"), "name");
+    const struct bytes name = slice_member(slice_from_member(body, "metadata"), "name");
     ASSERT(name.size_bytes > 0);
     size_t head_bytes = (size_t)(name.data - body.data) - strlen(key);
     buf_append(&text, body.data, head_bytes);

@@ -112,7 +112,8 @@ void model_admitted_workload(struct bytes workload, uint64_t template_hash, stru
     json_t *own = json_object_get(root, "metadata");
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
         (void)json_object_set_new(
-            metadata, kept[i], slice_parse(slice_member(slice_member(pod, "metadata"), kept[i])));
+            metadata, kept[i],
+            slice_parse(slice_member(slice_from_member(pod, "metadata"), kept[i])));
     (void)json_object_set_new(json_object_get(root, "spec"), "template",
                               json_pack("{s:o, s:o*}", "metadata", metadata, "spec",
                                         slice_parse(slice_member(pod, "spec"))));
@@ -135,7 +136,7 @@ bool model_admitted_is_mutated(const json_t *workload, uint64_t *ret_template_ha
 
 struct bytes model_admitted_template(struct bytes workload)
 {
-    return slice_member(slice_member(workload, "spec"), "template");
+    return slice_member(slice_from_member(workload, "spec"), "template");
 }
 
 bool model_admitted_is_gated(struct bytes workload)
@@ -146,7 +147,8 @@ bool model_admitted_is_gated(struct bytes workload)
 
 bool model_admitted_has_finalizers(struct bytes workload)
 {
-    return slice_member(slice_member(model_admitted_template(workload), "metadata"), "finalizers")
+    return slice_member(slice_from_member(model_admitted_template(workload), "metadata"),
+                        "finalizers")
                .size_bytes > 0;
 }
 

@@ -125,8 +125,8 @@ bool model_pod_mirror_build(struct bytes workload, const struct model_mirror_sou
 
 json_t *model_pod_mirror_spec(struct bytes workload)
 {
-    json_t *spec =
-        slice_parse(slice_member(slice_member(slice_member(workload, "spec"), "template"), "spec"));
+    json_t *spec = slice_parse(
+        slice_member(slice_from_member(slice_from_member(workload, "spec"), "template"), "spec"));
     if (spec == NULL)
         return NULL;
     json_t *pod =
@@ -168,7 +168,7 @@ void model_pod_mirror_bind(struct bytes mirror, uint64_t node, struct bytes node
 
 static struct bytes label_of(struct bytes pod, const char *name)
 {
-    return slice_member(slice_member(slice_member(pod, "metadata"), "labels"), name);
+    return slice_member(slice_from_member(slice_from_member(pod, "metadata"), "labels"), name);
 }
 
 /* Returns true if the pod's controller selects it. The selectors of a Job and of a Deployment's
@@ -178,7 +178,7 @@ static bool is_selected(struct bytes before, struct bytes after, const struct mo
 {
     const bool is_by_uid =
         kind->runs_to_completion &&
-        slice_member(slice_member(workload, "spec"), "manualSelector").size_bytes == 0;
+        slice_member(slice_from_member(workload, "spec"), "manualSelector").size_bytes == 0;
     const char *name = is_by_uid ? MODEL_LABEL_CONTROLLER_UID
                        : kind->revisions != NULL && model_kind_is_workload(kind->revisions)
                            ? kind->revisions->revision_label

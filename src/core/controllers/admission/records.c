@@ -224,7 +224,7 @@ const struct store_object *records_failure(const struct store *store,
 
 void records_failure_message(const struct store_object *failure, struct buf *message)
 {
-    json_t *text = slice_parse(slice_member(slice_member(failure->body, "spec"), "message"));
+    json_t *text = slice_parse(slice_member(slice_from_member(failure->body, "spec"), "message"));
     buf_append_text(message, json_text(text));
     json_decref(text);
 }

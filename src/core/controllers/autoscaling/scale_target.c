@@ -67,8 +67,9 @@ static bool add_candidate(void *context, const struct store_object *workload)
         return true;
     for (const char *const *key = scan->kind->pod_keys; *key != NULL; key++)
         pod = slice_member(pod, *key);
-    json_t *labeled = json_pack("{s:{s:o*}}", "metadata", "labels",
-                                slice_parse(slice_member(slice_member(pod, "metadata"), "labels")));
+    json_t *labeled =
+        json_pack("{s:{s:o*}}", "metadata", "labels",
+                  slice_parse(slice_member(slice_from_member(pod, "metadata"), "labels")));
     MEM_GROW(cache->candidates, cache->candidates_count, cache->candidates_capacity);
     cache->candidates[cache->candidates_count++] = (struct scale_candidate){workload, labeled};
     return true;
@@ -131,13 +132,14 @@ static json_t *read_paths(const struct store *store, const struct store_object *
     const char *slash = strchr(api_version, '/');
     if (definition == NULL || slash == NULL)
         return NULL;
-    const struct bytes versions = slice_member(slice_member(definition->body, "spec"), "versions");
+    const struct bytes versions =
+        slice_member(slice_from_member(definition->body, "spec"), "versions");
     for (size_t i = 0; i < MODEL_VERSIONS_MAX; i++) {
         const struct bytes version = slice_item(versions, i);
         if (!slice_text(slice_member(version, "name"), name, sizeof(name)))
             break;
         if (strcmp(name, slash + 1) == 0)
-            return slice_parse(slice_member(slice_member(version, "subresources"), "scale"));
+            return slice_parse(slice_member(slice_from_member(version, "subresources"), "scale"));
     }
     return NULL;
 }

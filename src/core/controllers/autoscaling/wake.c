@@ -24,7 +24,8 @@ void autoscaler_wake(const struct reconcile_context *ctx, const struct store_obj
     const struct decision decision = {
         .replicas = 1,
         .reason = "a request has arrived",
-        .metrics = slice_parse(slice_member(slice_member(before->body, "spec"), "currentMetrics")),
+        .metrics =
+            slice_parse(slice_member(slice_from_member(before->body, "spec"), "currentMetrics")),
         .node = model_decided_node(before->body)};
     object_create_owned(ctx, autoscaler, autoscaler_document(target->key, &decision));
     json_decref(decision.metrics);

@@ -41,7 +41,7 @@ struct revisions {
 static void copy_hash(const struct model_kind_info *workload, struct bytes revision,
                       char hash[static MODEL_REVISION_HASH_BYTES])
 {
-    struct bytes labels = slice_member(slice_member(revision, "metadata"), "labels");
+    struct bytes labels = slice_member(slice_from_member(revision, "metadata"), "labels");
     (void)slice_text(slice_member(labels, workload->revisions->revision_label), hash,
                      MODEL_REVISION_HASH_BYTES);
 }
@@ -259,7 +259,7 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
 
 static struct bytes pod_spec_of(struct bytes workload)
 {
-    return slice_member(slice_member(slice_member(workload, "spec"), "template"), "spec");
+    return slice_member(slice_from_member(slice_from_member(workload, "spec"), "template"), "spec");
 }
 
 /* Returns the replicas that the revision `name` keeps if it is an adopted ReplicaSet. Users can
@@ -390,7 +390,8 @@ bool revision_status(const struct control_view *view, const struct store_object 
         return false;
     (void)model_owners_of(object->body, owners);
     const struct model_kind_info *workload = model_key_kind(owners[0].key);
-    json_t *json = slice_parse(slice_member(slice_member(object->body, "spec"), "minReadySeconds"));
+    json_t *json =
+        slice_parse(slice_member(slice_from_member(object->body, "spec"), "minReadySeconds"));
     struct revision_use use = {.workload = workload,
                                .now_wall_ms = view->now.wall_ms,
                                .min_ready_seconds = (uint32_t)json_integer_value(json)};

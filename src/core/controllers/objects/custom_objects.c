@@ -64,7 +64,8 @@ static bool prefix_of(const struct store_object *definition, const char *namespa
 /* Is cheap for a large definition, because its metadata comes before its schemas. */
 static bool is_terminating(const struct store_object *object)
 {
-    return slice_member(slice_member(object->body, "metadata"), "deletionTimestamp").size_bytes > 0;
+    return slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp")
+               .size_bytes > 0;
 }
 
 void custom_objects_each_affected(const struct store *store, const char *key,
@@ -163,7 +164,7 @@ static enum fate fate_of(const struct store *store, const struct store_object *o
 static void delete_object(const struct object_view *view, const struct object_writer *writer)
 {
     const struct bytes finalizers =
-        slice_member(slice_member(view->object->body, "metadata"), "finalizers");
+        slice_member(slice_from_member(view->object->body, "metadata"), "finalizers");
     const enum fate fate = fate_of(view->store, view->object);
     json_t *first = slice_parse(slice_item(finalizers, 0));
     if (fate == FATE_DELETED && !is_terminating(view->object))

@@ -26,8 +26,9 @@ static bool are_gates_open(const struct reconcile_context *ctx, const struct con
     const struct model_kind_info *kind = model_key_kind(workload->key);
     bool is_standalone = kind != NULL && kind->standalone;
     struct bytes template =
-        is_standalone ? body : slice_member(slice_member(body, "spec"), "template");
-    json_t *gates = slice_parse(slice_member(slice_member(template, "spec"), "readinessGates"));
+        is_standalone ? body : slice_member(slice_from_member(body, "spec"), "template");
+    json_t *gates =
+        slice_parse(slice_member(slice_from_member(template, "spec"), "readinessGates"));
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *stored = NULL;
     if (gates != NULL &&
@@ -35,7 +36,7 @@ static bool are_gates_open(const struct reconcile_context *ctx, const struct con
         stored = store_object(ctx->view->store, key);
     json_t *conditions =
         stored != NULL
-            ? slice_parse(slice_member(slice_member(stored->body, "status"), "conditions"))
+            ? slice_parse(slice_member(slice_from_member(stored->body, "status"), "conditions"))
             : NULL;
     bool are_open = true;
     for (size_t i = 0; i < json_array_size(gates) && are_open; i++) {

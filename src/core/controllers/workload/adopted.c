@@ -100,7 +100,7 @@ enum adopted_pod adopted_pod_state(const struct control *control, const struct s
         return ADOPTED_POD_FINISHED;
     store_each_assignment_brief_of(store, pod->uid, note_state, &state);
     if (state == ADOPTED_POD_ABSENT &&
-        slice_member(slice_member(pod->body, "spec"), "nodeName").size_bytes == 0)
+        slice_member(slice_from_member(pod->body, "spec"), "nodeName").size_bytes == 0)
         return ADOPTED_POD_ACTIVE;
     return state;
 }

@@ -38,7 +38,7 @@ static json_t *written_capacity(const struct core *core)
     const struct store_object *status =
         core->config.safe_mode ? NULL : store_object(core->store, own_status_key(core, key));
     return status != NULL
-               ? slice_parse(slice_member(slice_member(status->body, "status"), "capacity"))
+               ? slice_parse(slice_member(slice_from_member(status->body, "status"), "capacity"))
                : NULL;
 }
 
