@@ -246,6 +246,28 @@ START_TEST(a_rollout_replaces_a_pod_that_was_to_move)
 }
 END_TEST
 
+/* Returns the cost of offering the one slot that no zone can take, beside other workloads. */
+static size_t cost_of_offer(uint32_t others_count)
+{
+    size_t cost_bytes = 0;
+    world_crowd(&world, 0, others_count, 1);
+    world_apply(&world, 0,
+                &(struct world_spec){
+                    .replicas = 4, .image = 1, .pod = REQUIRE("podAntiAffinity", ALL "," ZONE)});
+    world_run(&world, 1000);
+    for (uint32_t ordinal = 0; ordinal < 4; ordinal++)
+        cost_bytes += world_offer(&world, 0, ordinal);
+    return cost_bytes;
+}
+
+/* One message may hold hundreds of offers. Without a charge, they could block the node. */
+START_TEST(offers_are_charged_for_the_rules_that_they_check)
+{
+    const size_t few_bytes = cost_of_offer(1);
+    ck_assert_uint_ge(cost_of_offer(101), few_bytes + 100);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/affinity");
@@ -254,6 +276,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, required_anti_affinity_separates_pods);
     tcase_add_loop_test(tcase, anti_affinity_is_symmetric, 0, 2);
+    tcase_add_test(tcase, offers_are_charged_for_the_rules_that_they_check);
     tcase_add_test(tcase, required_affinity_colocates_pods);
     tcase_add_loop_test(tcase, preferred_rules_are_honored_but_reject_nothing, 0, 2);
     tcase_add_test(tcase, a_violated_spread_is_repaired);

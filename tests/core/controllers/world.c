@@ -760,6 +760,22 @@ static void object_changed(struct world_node *node, const struct wire_object *ob
     buf_fini(&key);
 }
 
+size_t world_offer(struct world *world, size_t at, uint32_t ordinal)
+{
+    struct world_node *node = &world->nodes[at];
+    struct port port = {.world = world, .node = node};
+    const struct control_output output = output_of(&port);
+    const struct control_view view = view_of(world, node);
+    struct wire_offer offer = {.slot.ordinal = ordinal,
+                               .object_generation =
+                                   workload_find(node->control, world->workload_uid)->generation};
+    memcpy(offer.slot.workload_uid, world->workload_uid, sizeof(offer.slot.workload_uid));
+    const size_t before_bytes = node->control->run_bytes;
+    control_offered(node->control, &view, &offer, &output);
+    take_effects(world, node);
+    return node->control->run_bytes - before_bytes;
+}
+
 /* ---- time */
 
 static void deliver(struct world *world, struct world_node *node, struct bytes payload)

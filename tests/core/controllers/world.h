@@ -110,6 +110,9 @@ void world_crowd(struct world *world, size_t at, uint32_t count, uint32_t replic
 /* Returns one of those Deployments (1 to `count`), or NULL if node `at` does not have it. */
 const struct control_workload *world_crowd_workload(const struct world *world, size_t at,
                                                     uint32_t number);
+/* Offers a slot of the most recently applied workload to node `at`, and returns the work budget
+ * that this uses. */
+size_t world_offer(struct world *world, size_t at, uint32_t ordinal);
 void world_delete(struct world *world, size_t at);
 /* Writes the Pod "p". */
 void world_apply_pod(struct world *world, size_t at, int image);

@@ -10,6 +10,9 @@
 
 /* Delay before notifying dependent workloads, to batch changes to several pods. */
 #define NOTIFY_DELAY_MS 5
+/* The work budget that comparing one rule with a node, a workload or a pod uses; see
+ * RUN_BYTES_MAX. */
+#define COMPARISON_BYTES 2
 
 /* ---- Which workloads a rule selects */
 
@@ -101,6 +104,7 @@ struct visit {
     store_assignment_brief_visit visit;
     void *context;
     bool stopped;
+    size_t comparisons_count;
 };
 
 /* Visits the assignment if the rule counts its pod. Terminating pods count only for
@@ -110,6 +114,7 @@ static bool visit_assignment(void *context, const struct store_assignment_brief 
     struct visit *visit = context;
     const struct model_pod_rule *rule = visit->rule->rule;
     const struct pod_info pod_info = pod_info_of(assignment);
+    visit->comparisons_count++;
     bool is_same_template =
         visit->is_workload && assignment->template_hash == visit->workload->template_hash;
     if (pod_info_is_finished(&pod_info) ||
@@ -121,24 +126,26 @@ static bool visit_assignment(void *context, const struct store_assignment_brief 
     return !visit->stopped;
 }
 
-void affinity_each_assignment(const struct control *control, const struct control_view *view,
-                              const struct control_workload *workload,
-                              const struct affinity_rule *rule, store_assignment_brief_visit visit,
-                              void *context)
+size_t affinity_each_assignment(const struct control *control, const struct control_view *view,
+                                const struct control_workload *workload,
+                                const struct affinity_rule *rule,
+                                store_assignment_brief_visit visit, void *context)
 {
     struct visit each = {.workload = workload, .rule = rule, .visit = visit, .context = context};
     /* The rule belongs to another workload, so count that workload's pods. */
     if (rule->owner != workload) {
         store_each_assignment_brief_of(view->store, rule->owner->uid, visit_assignment, &each);
-        return;
+        return each.comparisons_count;
     }
     struct counter counter = counter_of(view, rule->rule, workload);
     const struct control_workload *other = workloads_first(control);
     for (; other != NULL && !each.stopped; other = workloads_after(other)) {
         each.is_workload = other == workload;
+        each.comparisons_count++;
         if (counts(&counter, other))
             store_each_assignment_brief_of(view->store, other->uid, visit_assignment, &each);
     }
+    return each.comparisons_count;
 }
 
 struct tally {
@@ -229,17 +236,20 @@ static void add_rule(const struct control *control, const struct control_view *v
                                 rule->rule->kind == MODEL_RULE_SPREAD &&
                                     is_spread_domain(rule->rule, spec, view->members[i].record));
     struct tally tally = {.view = view, .topology = &added->topology};
-    affinity_each_assignment(control, view, workload, added, count_pod, &tally);
+    size_t count = affinity_each_assignment(control, view, workload, added, count_pod, &tally);
+    affinity->cost_bytes += COMPARISON_BYTES * (view->members_count + count);
 }
 
-void affinity_find(const struct control *control, const struct control_view *view,
-                   const struct control_workload *workload, const struct model_workload *spec,
-                   struct affinity *ret_affinity)
+static void find_rules(const struct control *control, const struct control_view *view,
+                       const struct control_workload *workload, const struct model_workload *spec,
+                       bool apart_only, struct affinity *ret_affinity)
 {
     const struct control_workload *other = NULL;
     *ret_affinity = (struct affinity){.rules = NULL};
     for (size_t i = 0; i < spec->pod_rules_count; i++) {
         const struct model_pod_rule *rule = &spec->pod_rules[i];
+        if (apart_only && !is_hard(rule, MODEL_RULE_ANTI_AFFINITY))
+            continue;
         struct counter counter = counter_of(view, rule, workload);
         const struct affinity_rule own = {
             .rule = rule, .owner = workload, .counts_itself = counts(&counter, workload)};
@@ -249,11 +259,19 @@ void affinity_find(const struct control *control, const struct control_view *vie
         for (size_t i = 0; i < other->spec->pod_rules_count && other != workload; i++) {
             const struct model_pod_rule *rule = &other->spec->pod_rules[i];
             struct counter counter = counter_of(view, rule, other);
+            ret_affinity->cost_bytes += COMPARISON_BYTES;
             if (is_hard(rule, MODEL_RULE_ANTI_AFFINITY) && counts(&counter, workload))
                 add_rule(control, view, workload, spec,
                          &(struct affinity_rule){.rule = rule, .owner = other}, ret_affinity);
         }
     }
+}
+
+void affinity_find(const struct control *control, const struct control_view *view,
+                   const struct control_workload *workload, const struct model_workload *spec,
+                   struct affinity *ret_affinity)
+{
+    find_rules(control, view, workload, spec, false, ret_affinity);
 }
 
 void affinity_fini(struct affinity *affinity)
@@ -331,7 +349,7 @@ bool affinity_applies(const struct control *control, const struct control_view *
     return false;
 }
 
-bool affinity_forbids(const struct control *control, const struct control_view *view,
+bool affinity_forbids(struct control *control, const struct control_view *view,
                       const struct control_workload *workload,
                       char ret_reason[static PLACE_REASON_BYTES])
 {
@@ -341,11 +359,11 @@ bool affinity_forbids(const struct control *control, const struct control_view *
     bool forbid = false;
     if (self == NULL)
         return false;
-    affinity_find(control, view, workload, workload->spec, &affinity);
+    find_rules(control, view, workload, workload->spec, true, &affinity);
+    control->run_bytes += affinity.cost_bytes;
     for (size_t i = 0; i < affinity.count && !forbid; i++) {
         struct affinity_rule *rule = &affinity.rules[i];
-        forbid = is_hard(rule->rule, MODEL_RULE_ANTI_AFFINITY) &&
-                 !place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member);
+        forbid = !place_rule_allows(rule->rule, &rule->topology, rule->counts_itself, member);
         if (forbid)
             place_rule_explain(rule->rule, &rule->topology, member, ret_reason);
     }

@@ -29,6 +29,7 @@ struct affinity {
         size_t rule, member;
     } * excluded;
     size_t excluded_count, excluded_capacity;
+    size_t cost_bytes; /* The work of finding the rules; see RUN_BYTES_MAX. */
 };
 
 /* Finds the rules that affect a workload. `spec` is the workload's and must outlive the result.
@@ -57,17 +58,18 @@ void affinity_restore(struct affinity *affinity);
 bool affinity_applies(const struct control *control, const struct control_view *view,
                       const struct control_workload *workload);
 /* Returns true if anti-affinity forbids a pod of the workload on this node. The node that offers
- * the slot checks the other rules, because it knows its own recent placements. */
-bool affinity_forbids(const struct control *control, const struct control_view *view,
+ * the slot checks the other rules, because it knows its own recent placements. Adds its work
+ * to `control->run_bytes`. */
+bool affinity_forbids(struct control *control, const struct control_view *view,
                       const struct control_workload *workload,
                       char ret_reason[static PLACE_REASON_BYTES]);
 
 /* Visits the assignments that the rule selects, in no particular order. The callback returns false
- * to stop. */
-void affinity_each_assignment(const struct control *control, const struct control_view *view,
-                              const struct control_workload *workload,
-                              const struct affinity_rule *rule, store_assignment_brief_visit visit,
-                              void *context);
+ * to stop. Returns the number of workloads and assignments that it examined. */
+size_t affinity_each_assignment(const struct control *control, const struct control_view *view,
+                                const struct control_workload *workload,
+                                const struct affinity_rule *rule,
+                                store_assignment_brief_visit visit, void *context);
 
 /* Schedules the workloads whose placement depends on this workload's pods, after those have
  * changed. O(1) if no workload has a required rule. */

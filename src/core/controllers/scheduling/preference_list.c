@@ -177,6 +177,7 @@ struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
         candidates_find(ctx, workload, spec, candidates);
     }
     struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
+    ctx->control->run_bytes += others.affinity.cost_bytes;
     candidates_fini(&others);
     version_fini(&own);
     return preferences;

@@ -432,6 +432,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
         fill_vacancies(ctx, workload, &candidates, slots, actions);
     waiting_reconcile(ctx, workload, &candidates, slots);
     respread_check(ctx, workload);
+    ctx->control->run_bytes += candidates.affinity.cost_bytes;
     candidates_fini(&candidates);
     workload_view_fini(&view);
     mem_free(all_actions);
