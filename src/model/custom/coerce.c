@@ -115,7 +115,7 @@ static void default_members(const json_t *schema, json_t *object, struct allowan
     void *next = NULL;
     json_object_foreach(json_object_get(schema, "properties"), name, member)
     {
-        allowance->steps_left -= 8 + (int64_t)strlen(name) / 8;
+        allowance->steps_left -= 16 + (int64_t)strlen(name) / 8;
         if (json_object_get(member, "default") != NULL && json_object_get(object, name) == NULL)
             (void)json_object_set_new(object, name, default_for(member, NULL, allowance));
     }

@@ -43,6 +43,7 @@ static bool fails(struct validation *validation, const struct model_path *path)
 {
     struct model_checker *checker = validation->checker;
     validation->errors_count++;
+    *validation->steps_left -= checker != NULL ? 32 : 0;
     if (checker == NULL || *validation->steps_left < 0)
         return false;
     if (model_check_is_shown(checker, MODEL_REASON_INVALID))
