@@ -23,7 +23,7 @@ cluster_start() {
     cluster_await_members m1 "$CLUSTER_SIZE"
 }
 
-cluster_names() { printf 'm%s\n' $(seq "$CLUSTER_SIZE"); }
+cluster_names() { seq -f m%g "$CLUSTER_SIZE"; } # One write, so a reader that stops early causes no SIGPIPE.
 
 # cluster_agent_start NAME: starts the agent with its original flags, as a service manager would after a reboot.
 # cluster_agent_spawn does the same, but does not wait for the agent to respond.
