@@ -195,7 +195,7 @@ START_TEST(containers_of_a_pod)
         "while ! test -e /var/disk/ready; do sleep 0.01; done; cat /var/memory/word "
         "/dev/shm/shared; "
         "test -e /tmp/private || echo private; ps | grep -c '[s]leep 77' ; hostname; "
-        "until nc 127.0.0.1 8888; do sleep 0.05; done"};
+        "until nc 127.0.0.1 8888 2>/dev/null; do sleep 0.05; done"};
     struct rig_spec spec;
     rig_script(&rig, &spec, 1,
                "echo word > /var/memory/word; echo shared > /dev/shm/shared; touch /tmp/private; "
