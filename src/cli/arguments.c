@@ -211,6 +211,14 @@ const char *cli_value_at(const struct cli_arguments *arguments, const char *name
     return NULL;
 }
 
+bool arguments_accepts(const struct cli_arguments *arguments, const char *name)
+{
+    for (size_t i = 0; i < arguments->options_count; i++)
+        if (strcmp(arguments->options[i]->name, name) == 0)
+            return true;
+    return false;
+}
+
 size_t cli_values_count(const struct cli_arguments *arguments, const char *name)
 {
     const struct cli_option *option = option_of(arguments, name);

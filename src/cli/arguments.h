@@ -34,6 +34,9 @@ int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsi
 /* Copies the options given before the command name. Asserts that the command accepts them. */
 void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before);
 
+/* Returns true if the command has this option. */
+bool arguments_accepts(const struct cli_arguments *arguments, const char *name);
+
 /* Returns true if the value must come from a list ("json|yaml") instead of being free-form. */
 bool arguments_has_choices(const struct cli_option *option);
 /* Parses an integer from `minimum` to `maximum`. Leaves `ret_number` unchanged if the option was

@@ -27,6 +27,8 @@ const struct cli_option cli_options_remote[] = {
     {.name = NULL},
 };
 const struct cli_option cli_options_namespace[] = {CLI_OPTION_NAMESPACE, {.name = NULL}};
+const struct cli_option cli_options_namespace_yes[] = {
+    CLI_OPTION_NAMESPACE, CLI_OPTION_YES, {.name = NULL}};
 
 const struct cli_option cli_options_help[] = {
     {.name = "help", .letter = 'h', .help = "Show help for the command"},
@@ -111,7 +113,8 @@ static const struct {
         &command_volume_move,
         &command_volume_failover,
         &command_volume_snapshot,
-        &command_volume_snapshots}},
+        &command_volume_snapshots,
+        &command_volume_restore}},
     {"Nodes", {
         &command_node_add,
         &command_node_upgrade,
@@ -133,8 +136,9 @@ static const struct {
         &command_backup_list,
         &command_backup_verify,
         &command_backup_disable,
-        &command_backup,
-        &command_restore}},
+        &command_restore,
+        &command_state_save,
+        &command_state_restore}},
     {"Access and keys", {
         &command_kubeconfig,
         &command_kubeconfig_merge,
@@ -310,11 +314,8 @@ static bool inherited_are_known(const struct cli_arguments *arguments,
                                 const struct cli_arguments *before, const char **ret_name)
 {
     for (size_t i = 0; i < before->given_count; i++) {
-        bool known = false;
         *ret_name = before->given[i].option->name;
-        for (size_t j = 0; j < arguments->options_count; j++)
-            known = known || strcmp(arguments->options[j]->name, *ret_name) == 0;
-        if (!known)
+        if (!arguments_accepts(arguments, *ret_name))
             return false;
     }
     return true;
@@ -408,6 +409,7 @@ void cli_io_standard(struct cli_io *ret_io)
         .in = stdin,
         .out = stdout,
         .err = stderr,
+        .in_terminal = isatty(STDIN_FILENO) == 1,
         .out_terminal = isatty(STDOUT_FILENO) == 1,
         .err_terminal = isatty(STDERR_FILENO) == 1 && !dumb,
         .environment = real_environment,

@@ -15,6 +15,8 @@ struct cli {
     struct cli_target *target; /* The agent to talk to. NULL unless the command is remote. */
     struct client *client;     /* Created on first use. */
     struct catalog *catalog;   /* See client/catalog.h. Created on first use. */
+    json_t *confirmed;         /* The set of warnings that the user has accepted, or NULL. */
+    const char *averted_harm;  /* The code of a warning that the command prevents, or NULL. */
 };
 
 /* ---- cli.c */
@@ -62,7 +64,6 @@ extern const struct cli_command command_api_resources;
 extern const struct cli_command command_apply;
 extern const struct cli_command command_attach;
 extern const struct cli_command command_autoscale;
-extern const struct cli_command command_backup;
 extern const struct cli_command command_backup_configure;
 extern const struct cli_command command_backup_disable;
 extern const struct cli_command command_backup_list;
@@ -140,6 +141,8 @@ extern const struct cli_command command_port_forward;
 extern const struct cli_command command_run;
 extern const struct cli_command command_scale;
 extern const struct cli_command command_set_image;
+extern const struct cli_command command_state_restore;
+extern const struct cli_command command_state_save;
 extern const struct cli_command command_status;
 extern const struct cli_command command_top;
 extern const struct cli_command command_version;
@@ -148,6 +151,7 @@ extern const struct cli_command command_volume_failover;
 extern const struct cli_command command_volume_delete;
 extern const struct cli_command command_volume_list;
 extern const struct cli_command command_volume_move;
+extern const struct cli_command command_volume_restore;
 extern const struct cli_command command_volume_snapshot;
 extern const struct cli_command command_volume_snapshots;
 

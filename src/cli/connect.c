@@ -18,6 +18,7 @@
 #include "client/catalog.h"
 #include "client/client.h"
 #include "client/kubeconfig_file.h"
+#include "confirm.h"
 
 struct cli_target {
     json_t *config; /* NULL unless the agent comes from a kubeconfig. */
@@ -125,8 +126,10 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
                          arguments->command->name);
     if (cli->client == NULL)
         cli->client = client_new(cli->program->transport_factory, &target->context.server, error);
-    if (cli->client != NULL)
+    if (cli->client != NULL) {
         client_on_wait(cli->client, report_wait, cli);
+        confirm_requests(cli, arguments);
+    }
     *ret_client = cli->client;
     return cli->client != NULL ? 0 : -1;
 }
@@ -135,6 +138,7 @@ void cli_disconnect(struct cli *cli)
 {
     client_free(cli->client);
     catalog_free(cli->catalog);
+    json_decref(cli->confirmed);
     if (cli->target == NULL)
         return;
     kubeconfig_context_fini(&cli->target->context);

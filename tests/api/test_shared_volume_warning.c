@@ -76,6 +76,123 @@ START_TEST(a_rolling_update_with_two_writers_gets_a_warning)
 }
 END_TEST
 
+#define WORKLOAD(name, spec, volume, container)                                                    \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec "\"selector\":{\"matchLabels\":{"      \
+    "\"a\":\"" name "\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"" name "\"}},\"spec\":{" \
+    "\"volumes\":[{\"name\":\"v\"," volume "}],\"containers\":[{\"name\":\"c\"," container         \
+    ",\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\"}]}]}}}}"
+#define IMAGE(name)      "\"image\":\"" name "\""
+#define RECREATE         "\"strategy\":{\"type\":\"Recreate\"},"
+#define DB(spec, volume) WORKLOAD("db", spec, volume, IMAGE("db:1"))
+#define SCALE(replicas)  "{\"spec\":{\"replicas\":" #replicas "}}"
+#define AUTOSCALERS      "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+#define AUTOSCALER(limit)                                                                          \
+    "{\"metadata\":{\"name\":\"h\"},\"spec\":{\"maxReplicas\":" #limit ",\"scaleTargetRef\":{"     \
+    "\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"name\":\"db\"}}}"
+#define LATE(mode)                                                                                 \
+    "{\"metadata\":{\"name\":\"late\"},\"spec\":{\"accessModes\":[\"" mode "\"],\"resources\":{"   \
+    "\"requests\":{\"storage\":\"1Mi\"}}}}"
+#define CORDON "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"unschedulable\":true}}"
+#define ONCE   CLAIM("once")
+#define ONE_DB DB(RECREATE, ONCE)
+
+static const struct {
+    const char *existing; /* A Deployment, or NULL. */
+    const char *method, *url, *body;
+    bool is_harmful;
+} writes[] = {
+    {ONE_DB, "PUT", DEPLOYMENTS "/db/scale", SCALE(2), true},
+    {ONE_DB, "PUT", DEPLOYMENTS "/db/scale", SCALE(0), false},
+    {ONE_DB, "PUT", DEPLOYMENTS "/db", DB("\"replicas\":2," RECREATE, ONCE), true},
+    {NULL, "POST", DEPLOYMENTS, DB("\"replicas\":2,", ONCE), true},
+    {NULL, "POST", "/apis/apps/v1/namespaces/default/statefulsets", DB("\"replicas\":2,", ONCE),
+     true},
+    {NULL, "POST", DEPLOYMENTS, DB("", ONCE), false},
+    {DB("\"replicas\":2,", ONCE), "PUT", DEPLOYMENTS "/db/scale", SCALE(3), false},
+    {DB("", CLAIM("many")), "PUT", DEPLOYMENTS "/db/scale", SCALE(2), false},
+    {DB("", CLAIM("pod")), "PUT", DEPLOYMENTS "/db/scale", SCALE(2), false},
+    {DB("", HOST_PATH("/srv/db")), "PUT", DEPLOYMENTS "/db/scale", SCALE(2), true},
+    {DB("", HOST_PATH("/dev/fuse")), "PUT", DEPLOYMENTS "/db/scale", SCALE(2), false},
+    {NULL, "POST", DEPLOYMENTS, DB("\"replicas\":2,", HOST_PATH("/srv/db")), false},
+    {DB("\"replicas\":2,", "\"emptyDir\":{}"), "PUT", DEPLOYMENTS "/db",
+     DB("\"replicas\":2," RECREATE, ONCE), true},
+    {ONE_DB, "POST", AUTOSCALERS, AUTOSCALER(2), true},
+    {ONE_DB, "POST", AUTOSCALERS, AUTOSCALER(1), false},
+    {DB("", ONCE), "PUT", DEPLOYMENTS "/db", WORKLOAD("db", "", ONCE, IMAGE("db:2")), true},
+    {DB("", ONCE), "PUT", DEPLOYMENTS "/db", WORKLOAD("db", RECREATE, ONCE, IMAGE("db:2")), false},
+    {ONE_DB, "POST", DEPLOYMENTS, WORKLOAD("copy", RECREATE, ONCE, IMAGE("db:2")), true},
+    {ONE_DB, "POST", DEPLOYMENTS, WORKLOAD("web", RECREATE, ONCE, IMAGE("web:1")), false},
+    {DB("\"replicas\":0,", ONCE), "POST", DEPLOYMENTS, WORKLOAD("copy", "", ONCE, IMAGE("db:1")),
+     false},
+    {DB("\"replicas\":2,", CLAIM("late")), "POST", CLAIMS, LATE("ReadWriteOnce"), true},
+    {DB("\"replicas\":2,", CLAIM("late")), "POST", CLAIMS, LATE("ReadWriteMany"), false},
+};
+
+static void send_asking(const char *method, const char *url, const char *body,
+                        struct response *response)
+{
+    struct rig_connection connection;
+    rig_connect(&rig, &connection);
+    put_request(&connection, method, url, "Shoal-Confirm: ask\r\n", body);
+    rig_turn(&rig, 0);
+    take_response(&connection, response);
+    rig_hang_up(&connection);
+}
+
+START_TEST(a_second_writer_needs_a_confirmation)
+{
+    char dry_run[256];
+    struct response response;
+    rig_init(&rig);
+    create_claim("once", "ReadWriteOnce");
+    create_claim("many", "ReadWriteMany");
+    create_claim("pod", "ReadWriteOncePod");
+    if (writes[_i].existing != NULL) {
+        EXPECT(&rig, "POST", DEPLOYMENTS, writes[_i].existing, 201, &response);
+        response_free(&response);
+    }
+    (void)snprintf(dry_run, sizeof(dry_run), "%s?dryRun=All", writes[_i].url);
+    /* The warning is repeated in the last round only if the 428 changed nothing. */
+    for (int round = 0; round < (writes[_i].is_harmful ? 3 : 2); round++) {
+        if (round == 1)
+            send_asking(writes[_i].method, writes[_i].url, writes[_i].body, &response);
+        else
+            ask(&rig, writes[_i].method, round == 0 ? dry_run : writes[_i].url, NULL,
+                writes[_i].body, &response);
+        ck_assert_msg(round == 1 && writes[_i].is_harmful ? response.status == 428
+                                                          : response.status / 100 == 2,
+                      "%s", response.text);
+        ck_assert_msg((strstr(response.head, "299 - \"SecondWriter: ") != NULL) ==
+                          writes[_i].is_harmful,
+                      "%s", response.head);
+        response_free(&response);
+    }
+}
+END_TEST
+
+START_TEST(a_cordon_warns_of_pods_that_no_other_node_can_run)
+{
+    char url[300], body[400];
+    struct response response;
+    rig_init(&rig);
+    EXPECT(&rig, "GET", "/api/v1/nodes", NULL, 200, &response);
+    const json_t *node = json_array_get(json_object_get(response.json, "items"), 0);
+    const char *name =
+        json_string_value(json_object_get(json_object_get(node, "metadata"), "name"));
+    (void)snprintf(url, sizeof(url), "/api/v1/nodes/%s", name);
+    (void)snprintf(body, sizeof(body), CORDON, name);
+    response_free(&response);
+    EXPECT(&rig, "POST", DEPLOYMENTS, DEPLOYMENT("web", 5), 201, &response);
+    response_free(&response);
+    rig_turn(&rig, 2000);
+    send_asking("PUT", url, body, &response);
+    ck_assert_int_eq(response.status, 428);
+    ck_assert_ptr_nonnull(strstr(response.head, "StrandedPod: if pod default/web-"));
+    ck_assert_ptr_nonnull(strstr(response.head, "StrandedPod: the same applies to 2 more"));
+    response_free(&response);
+}
+END_TEST
+
 static const struct {
     const char *method, *url;
     int status;
@@ -113,6 +230,9 @@ int main(void)
     tcase_add_checked_fixture(c, NULL, teardown);
     tcase_add_loop_test(c, a_rolling_update_with_two_writers_gets_a_warning, 0,
                         sizeof(updates) / sizeof(updates[0]));
+    tcase_add_loop_test(c, a_second_writer_needs_a_confirmation, 0,
+                        sizeof(writes) / sizeof(writes[0]));
+    tcase_add_test(c, a_cordon_warns_of_pods_that_no_other_node_can_run);
     tcase_add_test(c, a_node_without_state_serves_no_objects);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);

@@ -64,7 +64,7 @@ def restart_agent(cluster, random):
 
 def drain(cluster, random):
     node, via = cluster.pick(random, cluster.running()), random.choice(cluster.running())
-    words = ('drain', node, *TIMEOUT)
+    words = ('drain', node, '--yes', *TIMEOUT)
     result = _attempt(cluster, via, *words)
     if result.ok and '--move-volumes' in result.output and len(cluster.members()) > 1 and random.random() < 0.5:
         result = _attempt(cluster, via, *words, '--move-volumes')
@@ -109,13 +109,13 @@ def reinstall(cluster, random):
 
 def back_up(cluster, random):
     path = SHARED / f'backup-{random.getrandbits(32):08x}'
-    if _attempt(cluster, random.choice(cluster.healthy()), 'backup', '--with-keys', path).ok:
+    if _attempt(cluster, random.choice(cluster.healthy()), 'state', 'save', '--with-keys', path).ok:
         cluster.backup = path
 
 
 def _restore(cluster, node, *flags):
     cluster.lose_state(node)
-    result = node.shoal('restore', cluster.backup, *flags)
+    result = node.shoal('state', 'restore', cluster.backup, *flags)
     if not result.ok:
         raise journal.Failure(f'{node} cannot restore the backup: {result.output}')
 

@@ -15,7 +15,7 @@
 
 size_t fake_pieces;
 const char *fake_input;
-bool fake_terminal;
+bool fake_terminal, fake_input_terminal;
 const char *fake_server_variable;
 const char *fake_editor;
 const char *fake_kubeconfig_variable;
@@ -300,6 +300,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
         .in = tmpfile(),
         .out = open_memstream(&run.out, &out_bytes),
         .err = open_memstream(&run.err, &err_bytes),
+        .in_terminal = fake_input_terminal,
         .out_terminal = fake_terminal,
         .err_terminal = fake_terminal,
         .color = fake_terminal,

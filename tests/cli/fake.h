@@ -38,6 +38,7 @@ struct fake_run {
 extern size_t fake_pieces;
 extern const char *fake_input;               /* Contents of stdin; NULL means empty. */
 extern bool fake_terminal;                   /* Whether stdout and stderr are terminals. */
+extern bool fake_input_terminal;             /* Whether stdin is a terminal. */
 extern const char *fake_server_variable;     /* $SHOAL_SERVER */
 extern const char *fake_editor;              /* $EDITOR */
 extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */

@@ -311,8 +311,8 @@ static const struct {
     const char *first, *second, *message;
 } mistakes[] = {
     {"deploy/web", "deploy/wbe", "the backup has no deployment web in namespace default"},
-    {"deploy/web", "--force", "use --overwrite"},
-    {"--dry-run", "--force", "select objects"},
+    {"deploy/web", "--force", "unknown option --force"},
+    {"--dry-run", "--overwrite", "use `shoal state restore`"},
 };
 
 START_TEST(invalid_arguments_change_nothing)

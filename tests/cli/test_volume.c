@@ -303,10 +303,13 @@ START_TEST(failover_states_the_loss_and_waits_for_the_lease)
          .body = "{\"done\":false,\"waitsFor\":\"the lease\"}"},
         {.request = "POST " FAILOVER, .status = 200, .body = "{\"done\":true}"}};
     fake_input = "y\n";
+    fake_input_terminal = true;
     struct fake_run run = FAKE_RUN(script, "volume", "failover", "db");
     fake_input = NULL;
+    fake_input_terminal = false;
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "Writes since 2026-01-31T11:59:20Z (40s ago) may be lost.\nContinue?");
+    EXPECT_HAS(run.out, "Writes since 2026-01-31T11:59:20Z (40s ago) may be lost.\n");
+    EXPECT_HAS(run.err, "Continue?");
     EXPECT_HAS(run.err, "Waiting: the lease");
     fake_run_fini(&run);
 }
@@ -393,10 +396,61 @@ START_TEST(a_drain_reports_a_volume_that_can_get_no_replica)
 }
 END_TEST
 
+#define HARM(code)                                                                                 \
+    {                                                                                              \
+        .status = 428, .headers = "Warning: 299 - \"" code ": why\"\r\n", .body = "{}"             \
+    }
+
+static const struct {
+    const char *input;
+    bool is_terminal;
+    const char *error; /* NULL if the request is sent again. */
+} answers[] = {
+    {"y\n", true, NULL},
+    {"\n", true, "not confirmed"},
+    {NULL, true, "not confirmed"},
+    {"y\n", false, "add --yes"},
+};
+
+START_TEST(a_harmful_request_is_repeated_only_with_consent)
+{
+    static const struct fake_exchange script[] = {
+        HARM("SecondWriter"),
+        {.status = 200, .headers = "Warning: 299 - \"SecondWriter: why\"\r\n", .body = "{}"}};
+    fake_input = answers[_i].input;
+    fake_input_terminal = answers[_i].is_terminal;
+    struct fake_run run =
+        fake_run_list(script, answers[_i].error == NULL ? 2 : 1,
+                      (const char *const[]){"scale", "deployment/db", "--replicas", "2", NULL});
+    fake_input = NULL;
+    fake_input_terminal = false;
+    ck_assert_int_eq(run.code, answers[_i].error != NULL);
+    EXPECT_HAS(run.err, answers[_i].error != NULL ? answers[_i].error : "Continue?");
+    const char *warning = strstr(run.err, "Warning: SecondWriter: why");
+    ck_assert(warning != NULL && strstr(warning + 1, "Warning") == NULL);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(no_node_is_cordoned_before_all_drains_are_confirmed)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "PATCH /api/v1/nodes/m2?dryRun=All", .status = 200, .body = "{}"},
+        HARM("StrandedPod")};
+    struct fake_run run = FAKE_RUN(script, "drain", "m2", "m3", "--move-volumes");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "node/m3: not confirmed");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/volume");
     TCase *tcase = tcase_create("all");
+    tcase_add_loop_test(tcase, a_harmful_request_is_repeated_only_with_consent, 0,
+                        sizeof(answers) / sizeof(answers[0]));
+    tcase_add_test(tcase, no_node_is_cordoned_before_all_drains_are_confirmed);
     tcase_add_test(tcase, claims_are_joined_with_nodes_and_pods);
     tcase_add_test(tcase, nodes_may_be_forbidden);
     tcase_add_test(tcase, move_stops_the_pods_and_copies);

@@ -21,7 +21,10 @@ spec:
       containers:
         - name: main
           image: shoal.example/busybox:1
-          volumeMounts: [{name: usr, mountPath: /usr}, {name: lib, mountPath: /lib}, {name: lib64, mountPath: /lib64}]
+          volumeMounts:
+            - {name: usr, mountPath: /usr, readOnly: true}
+            - {name: lib, mountPath: /lib, readOnly: true}
+            - {name: lib64, mountPath: /lib64, readOnly: true}
           ports: [{name: page, containerPort: 8080}, {name: talk, containerPort: 5300, protocol: UDP}]
           readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 1}
           command:

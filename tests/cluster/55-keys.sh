@@ -115,7 +115,10 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     cluster_await_members m2 4
     expect_equal "m5 as m2 sees it after its restart" banned "$(member_state m2 m5)"
     before=$(authority m2)
-    expect_match "what the rotation says" 'certificate authority was replaced' "$(machine_exec m1 shoal key rotate)"
+    expect_fail 1 machine_exec m1 shoal key rotate </dev/null
+    expect_match "the question" 'Lockout: .*every kubeconfig file stops working.*add --yes' "$output"
+    expect_no_match "the keys after a refusal" installed "$(machine_exec m1 shoal key list)"
+    expect_match "what the rotation says" 'certificate authority was replaced' "$(machine_exec m1 shoal key rotate --yes)"
     expect_soon 5 "m2 shows a certificate of the new authority" eval '[[ $(authority m2) != "$before" ]]'
     expect_no_match "a further rotation" 'authority' "$(machine_exec m1 shoal key rotate)"
     machine_exec m3 shoal node unban m5

@@ -160,7 +160,10 @@ case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     expect_soon 40 "the pod starts again where it was" diary_says 2
     expect_equal "the node" "$node" "$(diary_node)"
 
-    expect_match "the drain" "pod/diary-.* will wait for node $node" "$(machine_exec m1 shoal drain "$node")"
+    expect_fail 1 machine_exec m1 shoal drain "$node" </dev/null
+    expect_match "the question" "StrandedByVolume: if pod default/diary-.* --move-volumes.*add --yes" "$output"
+    expect_no_match "the nodes after a refusal" SchedulingDisabled "$(machine_exec m1 shoal get nodes)"
+    expect_match "the drain" "stays down until $node is uncordoned.*drained" "$(machine_exec m1 shoal drain --yes "$node" 2>&1)"
     expect_match "the drain" "diary moved to m" "$(machine_exec m1 shoal drain --move-volumes "$node")"
     expect_soon 20 "the pod finds its data" diary_says 3
     machine_exec m1 shoal uncordon "$node"

@@ -22,7 +22,7 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_match "the metric" 'shoal_volume_replica_age_seconds\{[^}]*replica_node="m2"\} [0-9]' \
         "$(machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics)"
 
-    expect_match "the drain" "node/m1 drained" "$(machine_exec m2 shoal drain m1)"
+    expect_match "the drain" "node/m1 drained" "$(machine_exec m2 shoal drain --yes m1)"
     expect_equal "the replica is complete" true \
         "$(machine_exec m2 shoal get pvc diary -o json | jq '.status.shoal.replication.replicas[0].complete')"
     machine_power_off m1
@@ -67,7 +67,7 @@ case_a_drain_replicates_data_that_was_adopted_while_no_pod_ran() {
 
     adopted_ms=$(date +%s%3N)
     machine_exec m1 shoal volume adopt other diary --replace
-    machine_exec m1 shoal drain m1
+    machine_exec m1 shoal drain --yes m1
     expect_equal "the replica is from after the adoption" true "$(has_replica_since m2 "$adopted_ms")"
     discard_cluster
 }

@@ -114,7 +114,7 @@ case_slow_post_hooks_are_left_to_the_next_agent() {
     given_cluster
     apply_two_volumes
     left=$(pvc_directory left) node=$(pods m1 '.items[0].spec.nodeName')
-    machine_exec m1 shoal scale deployment/writer --replicas 5
+    machine_exec m1 shoal scale deployment/writer --replicas 5 --yes
     await_ready m1 5
     for pod in $(pods m1 '.items[].metadata.name'); do
         machine_exec "$node" shoal annotate pod "$pod" --overwrite shoal.dev/post-snapshot-command='hostname >>/left/posts; exec sleep 1000'

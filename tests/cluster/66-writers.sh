@@ -25,11 +25,16 @@ _expect_start() { # NUMBER WHAT
 }
 
 case_a_pod_waits_for_the_one_that_it_replaces() {
-    local node
+    local node change
     given_cluster
     _writer_claim ReadWriteOnce | machine_exec m1 shoal apply -f -
     expect_match "a rolling update" "Warning: a rolling update of writer" "$(_writer Deployment | machine_exec m1 shoal apply -f - 2>&1)"
     _expect_start 1 "the first"
+    for change in 'scale deployment/writer --replicas 2' 'autoscale deployment/writer --max 2' 'rollout restart deployment/writer'; do
+        # shellcheck disable=SC2086
+        expect_fail 1 machine_exec m2 shoal $change </dev/null
+        expect_match "$change" 'SecondWriter: .*add --yes' "$output"
+    done
     machine_exec m2 shoal delete pod --all --wait=false
     _expect_start 2 "delete pod"
     machine_exec m2 shoal delete deployment writer --wait=false
@@ -38,7 +43,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     machine_exec m3 shoal rollout restart deployment/writer
     _expect_start 4 "Recreate"
     node=$(pods m1 '.items[] | select(ready) | .spec.nodeName')
-    machine_exec m1 shoal drain "$node"
+    machine_exec m1 shoal drain --yes "$node"
     machine_exec m1 shoal uncordon "$node"
     _expect_start 5 "drain"
     machine_exec m2 shoal delete deployment writer --wait=false

@@ -1,4 +1,5 @@
 /* Lists backups, and reads the objects of one. */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,6 +7,7 @@
 #include "base/ascii.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
+#include "shoal/backups.h"
 
 /* The number of digits that `shoal backup list` and restic show. */
 #define ID_CHARS_MIN 8
@@ -109,7 +111,20 @@ static int list(struct operation *operation, struct target *target, struct error
     return 0;
 }
 
-const struct operation_type operation_list = {.name = "list", .run = list};
+/* With "existing", selects the newest backup of the PVC that now has the name. */
+static int prepare_list(struct operation *operation, struct error *error)
+{
+    struct core_object pvc;
+    if (!field_true(operation->request, "existing"))
+        return 0;
+    if (!core_object(operation->agent->core, field_text(operation->request, "claim"), &pvc))
+        return error_set(error, ERROR_NOT_FOUND, "the PVC does not exist");
+    (void)json_object_set_new(operation->request, "subject",
+                              json_sprintf("%016" PRIx64, core_backup_subject(&pvc)));
+    return 0;
+}
+
+const struct operation_type operation_list = {.name = "list", .prepare = prepare_list, .run = list};
 
 /* ---- Objects */
 

@@ -7,7 +7,8 @@
  * | Operation | Request                                         | Other lines              |
  * |-----------|-------------------------------------------------|--------------------------|
  * | configure | settings, force                                 |                          |
- * | list      | For a volume: claim, cluster, subject, until    | One for each backup      |
+ * | list      | For a volume: claim, cluster, subject, until,   | One for each backup      |
+ * |           | existing                                        |                          |
  * | objects   | backup                                          | The backup, and export.h |
  * | image     | image, digest                                   | {"result"}               |
  * | volume    | claim, source, cluster, snapshot                | {"volume"}               | */

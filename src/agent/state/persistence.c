@@ -149,11 +149,12 @@ int state_restore(struct agent *agent, struct error *error)
         if (disk_each(agent->disk, disk_tables[order[i]], restore_one, &restoring, error) < 0)
             return -1;
         if (restoring.result < 0)
-            return error_prefix(error,
-                                "%s/state.mdb is damaged (move only this file away and start the "
-                                "agent with --join, or run `shoal restore`; keep the rest of the "
-                                "directory, which holds the volumes)",
-                                agent->options->data_dir);
+            return error_prefix(
+                error,
+                "%s/state.mdb is damaged (move only this file away and start the "
+                "agent with --join, or run `shoal state restore`; keep the rest of the "
+                "directory, which holds the volumes)",
+                agent->options->data_dir);
     }
     agent->state->origin.restored_at = agent_now();
     agent->state->origin.restored_hlc = core_hlc(agent->core);

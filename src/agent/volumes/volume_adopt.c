@@ -44,7 +44,10 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
         return error_set(error, ERROR_UNAVAILABLE,
                          "an object related to the volume is quarantined; see `shoal status`");
     enum volume_state state = ret_inquiry->verdict.state;
-    if (state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
+    if (wanted->exchange && (state != VOLUME_BOUND || strcmp(wanted->volume, wanted->name) == 0))
+        return error_set(error, ERROR_CONFLICT, "volume %s is not bound to another PVC",
+                         wanted->volume);
+    if (!wanted->exchange && state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
         return error_set(error, ERROR_CONFLICT, "volume %s is %s, not Orphaned or Released",
                          wanted->volume, volume_state_name(state));
     if (ret_inquiry->facts.in_use)
@@ -56,27 +59,46 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
     return 0;
 }
 
-/* Adopts the volume. Its manifest stays marked stale until the binding names this node, so that the
- * volume remains orphaned if adoption fails partway. */
+/* The volume's manifest stays marked stale until the binding names this node, so that the volume
+ * remains orphaned if adoption fails partway. */
+static void rename_volume(struct adoption *adoption, const struct volume_manifest *old)
+{
+    const struct api_volume_assignment *wanted = &adoption->wanted;
+    const char *data_dir = adoption->agent->options->data_dir;
+    /* Retain by default: the volume may be orphaned because this node missed a change of the
+     * reclaim policy to Retain. */
+    struct volume_manifest manifest = {
+        .retain = !wanted->discard, .history = old->history, .stale = true};
+    (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
+    (void)model_uid_format(wanted->pvc_uid, manifest.uid);
+    memcpy(manifest.size, old->size, sizeof(manifest.size));
+    if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
+        (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
+}
+
+static void stop_users_on_loop(void *owner, void *context)
+{
+    volume_facts_stop_users(owner, context);
+}
+
 static void run(void *context)
 {
     struct adoption *adoption = context;
-    const struct api_volume_assignment *wanted = &adoption->wanted;
-    const char *data_dir = adoption->agent->options->data_dir;
+    struct api_volume_assignment *wanted = &adoption->wanted;
+    struct agent *agent = adoption->agent;
     struct volume_inquiry inquiry = {.name = NULL};
-    uv_mutex_lock(volume_review_lock(adoption->agent));
+    uv_mutex_lock(volume_review_lock(agent));
     if (check(adoption, &inquiry) == 0) {
-        /* Retain by default: the volume may be orphaned because this node missed a change of the
-         * reclaim policy to Retain. */
-        struct volume_manifest manifest = {
-            .retain = !wanted->discard, .history = inquiry.manifest.history, .stale = true};
-        (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
-        (void)model_uid_format(wanted->pvc_uid, manifest.uid);
-        memcpy(manifest.size, inquiry.manifest.size, sizeof(manifest.size));
-        if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
-            (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
+        /* Stop the pods first, so that none runs on with the old data if the agent crashes. */
+        if (adoption->displaced)
+            jobs_call(agent->jobs, stop_users_on_loop, wanted->name);
+        if (adoption->displaced && wanted->exchange)
+            (void)volume_exchange(agent->options->data_dir, wanted->volume, wanted->name,
+                                  &adoption->error);
+        else
+            rename_volume(adoption, &inquiry.manifest);
     }
-    uv_mutex_unlock(volume_review_lock(adoption->agent));
+    uv_mutex_unlock(volume_review_lock(agent));
 }
 
 static void on_volume_deleted(void *user, enum error_code code, const char *message,
@@ -108,7 +130,7 @@ static void on_ended(void *context)
     if (agent->closing)
         (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
     bool assigned = adoption->error.code == ERROR_NONE;
-    /* The PVC's pods still have the old directory mounted. */
+    /* A pod may have started with the old directory in the meantime. */
     if (assigned && wanted->is_bound_here) {
         core_volume_replaced(agent->core, wanted->pvc);
         volume_facts_stop_users(agent, wanted->name);

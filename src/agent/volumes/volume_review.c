@@ -285,11 +285,12 @@ static void report(struct agent *agent, const struct review *review)
     if (review->missing_count > 1)
         (void)snprintf(more, sizeof(more), " and %zu more", review->missing_count - 1);
     if (review->missing_count > 0)
-        (void)snprintf(missing, sizeof(missing),
-                       "the data of PVC %.70s%s is missing, so its pods wait. Mount or restore the "
-                       "volumes directory, use `shoal volume adopt`, or delete the PVC to start "
-                       "empty",
-                       short_name(review->missing), more);
+        (void)snprintf(
+            missing, sizeof(missing),
+            "the data of PVC %.70s%s is missing, so its pods wait. Mount the volumes "
+            "directory, use `shoal volume restore` or `adopt`, or delete the PVC and its "
+            "pods to start empty",
+            short_name(review->missing), more);
     agent_problem(agent, "OrphanedVolumes", PROBLEM_WARNING, orphans);
     agent_problem(agent, "VolumeMissing", PROBLEM_ERROR, missing);
     if (review->recoveries_count == 0)

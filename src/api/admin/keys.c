@@ -6,6 +6,7 @@
 #include "api/host/keys.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "model/object/harm.h"
 #include "server/pending.h"
 
 /* ---- Reading */
@@ -147,16 +148,37 @@ static bool note_ban(void *context, const struct core_object *object)
     return true;
 }
 
-/* Replaces the CA only if a node has been banned since the CA was created, because that node could
- * impersonate the API server. Replacing the CA invalidates all kubeconfig files. */
+/* Returns true if a node has been banned since the CA was created. That node could impersonate the
+ * API server, so a rotation replaces the CA. */
+static bool authority_is_exposed(struct api *api)
+{
+    struct wire_ring_key key;
+    wall_ms_t banned_wall_ms = 0;
+    core_each_object(api->host.core, CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
+    bool is_exposed =
+        api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) &&
+        key.created_wall_ms <= banned_wall_ms;
+    explicit_bzero(&key, sizeof(key));
+    return is_exposed;
+}
+
+static bool confirm_lockout(struct api_connection *connection)
+{
+    if (authority_is_exposed(connection->api))
+        respond_harm(
+            connection, MODEL_HARM_LOCKOUT
+            "a banned node has the key of the certificate authority, so the rotation "
+            "replaces it, and every kubeconfig file stops working. Afterward, run `shoal "
+            "kubeconfig` as root on a node, and `shoal kubeconfig merge --replace` on each "
+            "workstation");
+    return respond_allows_harm(connection);
+}
+
 static void renew_authority(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct wire_ring_key key;
-    wall_ms_t banned_wall_ms = 0;
-    core_each_object(api->host.core, CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
-    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) ||
-        key.created_wall_ms > banned_wall_ms) {
+    if (!authority_is_exposed(api)) {
         respond_json(connection, 200, present_ring(api));
     } else {
         api->host.keys->generate(api->host.context, &key);
@@ -204,6 +226,14 @@ void keys_step(struct api_connection *connection)
     good =
         renews || reseals || (good && verb_of(action, &request.verb) && id >= 0 && id <= UINT8_MAX);
     json_decref(json);
+    const char *dry_run = request_query(&connection->request, "dryRun");
+    bool installs = good && !renews && !reseals && request.verb == CORE_KEY_INSTALL;
+    if ((renews || installs) && !confirm_lockout(connection))
+        return;
+    if (good && dry_run != NULL && dry_run[0] != '\0') {
+        keys_list(connection);
+        return;
+    }
     if (renews) {
         renew_authority(connection);
         return;
@@ -218,7 +248,7 @@ void keys_step(struct api_connection *connection)
                         "\"reseal\", \"id\": 1 to 255, \"force\": true or false}");
         return;
     }
-    if (request.verb == CORE_KEY_INSTALL) {
+    if (installs) {
         api->host.keys->generate(api->host.context, &fresh);
         request.ring_key = &fresh;
         id = fresh.id;

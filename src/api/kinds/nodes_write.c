@@ -10,6 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/validation/node.h"
 #include "node_forward.h"
+#include "write/drain_warning.h"
 #include "write/write.h"
 
 /* Applies the request to `*node`. Sends an error response and returns false on failure. */
@@ -39,13 +40,22 @@ static bool apply_change(struct api_connection *connection, json_t *old, json_t 
     return false;
 }
 
+/* A drain starts with a cordon, also of a node that is cordoned already. */
+static bool confirm_cordon(struct api_connection *connection, const json_t *old, const json_t *node)
+{
+    if (field_true(node, "spec.unschedulable") &&
+        (!field_true(old, "spec.unschedulable") || json_equal(old, node)))
+        drain_warn_of_node(connection);
+    return respond_allows_harm(connection);
+}
+
 static void write_local(struct api_connection *connection, const struct resource_path *path,
                         json_t *old)
 {
     json_t *node = json_deep_copy(old);
     const struct api_host *host = &connection->api->host;
     const char *dry_run = request_query(&connection->request, "dryRun");
-    if (apply_change(connection, old, &node)) {
+    if (apply_change(connection, old, &node) && confirm_cordon(connection, old, node)) {
         if (dry_run == NULL || dry_run[0] == '\0') {
             access_log(connection, http1_method_str(connection->request.method), path->name);
             host->node->set_metadata(host->context, node);

@@ -12,6 +12,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
+#include "model/object/harm.h"
 #include "model/schema/limits.h"
 #include "write/defaults.h"
 #include "write/runtime_classes.h"
@@ -122,6 +123,28 @@ void respond_warning(struct api_connection *connection, const char *text)
     buf_append_byte(&warning, '"');
     respond_header(connection, "Warning", buf_text(&warning));
     buf_fini(&warning);
+}
+
+void respond_harm(struct api_connection *connection, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    respond_warning(connection, buf_text(&text));
+    connection->request.attempt.is_harmful = true;
+    buf_fini(&text);
+}
+
+bool respond_allows_harm(struct api_connection *connection)
+{
+    if (!connection->request.attempt.is_harmful || connection->request.confirm.size_bytes == 0)
+        return true;
+    respond_failure(connection, MODEL_CONFIRM_STATUS, "ConfirmationRequired", NULL,
+                    "the request has warnings that need a confirmation; to accept them, repeat it "
+                    "without the header " MODEL_CONFIRM_HEADER);
+    return false;
 }
 
 void respond_warnings(struct api_connection *connection, const struct model_issues *issues)

@@ -49,6 +49,7 @@ static const struct {
     {"impersonate-user", offsetof(struct request, as_user), REPEAT_INVALIDATES},
     {"sec-websocket-key", offsetof(struct request, websocket_key), REPEAT_INVALIDATES},
     {"sec-websocket-protocol", offsetof(struct request, subprotocols), REPEAT_LISTS},
+    {"shoal-confirm", offsetof(struct request, confirm), REPEAT_REPLACES},
     {"shoal-user", offsetof(struct request, on_behalf), REPEAT_INVALIDATES},
     {"upgrade", offsetof(struct request, upgrade), REPEAT_INVALIDATES},
     {"user-agent", offsetof(struct request, user_agent), REPEAT_REPLACES},

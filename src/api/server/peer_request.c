@@ -1,6 +1,7 @@
 #include "peer_request.h"
 
 #include "auth/authorize.h"
+#include "model/object/harm.h"
 #include "streams/upgrade.h"
 
 struct head {
@@ -48,6 +49,8 @@ static void add_own_headers(struct head *head, const struct request *request)
         add_header(head, "Accept", buf_text(&request->accept));
     if (request->user_agent.size_bytes > 0) /* It names the default field manager. */
         add_header(head, "User-Agent", buf_text(&request->user_agent));
+    if (request->confirm.size_bytes > 0)
+        add_header(head, MODEL_CONFIRM_HEADER, MODEL_CONFIRM_VALUE);
     add_header(head, "Content-Type", buf_text(&request->content_type));
 }
 

@@ -35,6 +35,7 @@ void request_clear(struct request *request)
     buf_fini(&request->as_user);
     buf_fini(&request->as_group);
     buf_fini(&request->user_agent);
+    buf_fini(&request->confirm);
     buf_fini(&request->body);
     json_decref(request->duplicates);
     json_decref(request->chain.response);

@@ -51,6 +51,7 @@ struct attempt {
     bool is_admitted;        /* See admission/admit.h. */
     bool has_new_uid;        /* Admission has seen a new object, which must get `new_uid`. */
     uint8_t new_uid[16];
+    bool is_harmful; /* See `respond_harm`. */
 };
 
 /* The request that a connection is processing. */
@@ -74,6 +75,7 @@ struct request {
     struct query *queries;
     size_t queries_count, queries_capacity;
     struct buf content_type, accept, user_agent, host;
+    struct buf confirm;       /* MODEL_CONFIRM_HEADER (model/object/harm.h). */
     struct buf authorization; /* The Authorization header. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
     struct buf upgrade, websocket_key;
@@ -251,6 +253,12 @@ void route(struct api_connection *connection);
 void respond_issues(struct api_connection *connection, int status, const char *reason,
                     const struct model_issues *issues);
 void respond_warning(struct api_connection *connection, const char *text);
+/* Adds a warning whose text starts with a code from model/object/harm.h. */
+void respond_harm(struct api_connection *connection, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Returns false if there is such a warning, and the client wants to ask its user first. Call it
+ * before the request has any effect. */
+bool respond_allows_harm(struct api_connection *connection);
 void respond_warnings(struct api_connection *connection, const struct model_issues *issues);
 struct preconditions {
     uint64_t hlc; /* 0 if there is no version precondition. */

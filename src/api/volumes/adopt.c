@@ -216,6 +216,7 @@ static void adopt_local(struct api_connection *connection)
     struct api *api = connection->api;
     struct api_volume_assignment wanted = {
         .replace = strcmp(query(connection, "replace"), "true") == 0,
+        .exchange = strcmp(query(connection, "exchange"), "true") == 0,
         .discard = strcmp(query(connection, "discard"), "true") == 0};
     struct model_key key;
     struct core_object pvc;

@@ -6,15 +6,15 @@
 #include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "replicas.h"
 
-/* ---- Protection finalizers. A node keeps the data of a volume until no pod uses it, whatever
- * happens to the objects. So these finalizers are shown but not stored, and removing one has no
- * effect. */
+/* ---- Protection finalizers. They are always shown, but only a PVC that was deleted while a pod
+ * used it stores one (docs/adr/0165). A node keeps the data of a volume until no pod uses it,
+ * whatever happens to the objects. */
 
-#define PVC_PROTECTION    "kubernetes.io/pvc-protection"
 #define VOLUME_PROTECTION "kubernetes.io/pv-protection"
 
 static void remove_protection(json_t *json, const char *finalizer)
@@ -66,7 +66,7 @@ static bool find_binding(struct api *api, const struct core_object *pvc,
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
     struct model_binding binding;
-    add_protection(json, PVC_PROTECTION);
+    add_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
     if (find_binding(api, object, &binding))
         (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
                                   json_string(binding.volume));
@@ -79,11 +79,13 @@ bool pvc_choose(struct api_connection *connection, const struct resource_path *p
     struct model_key key;
     struct core_object pvc;
     struct model_binding binding;
-    remove_protection(json, PVC_PROTECTION);
-    if (path->name == NULL ||
-        !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) ||
-        !core_object(connection->api->host.core, model_key_format(&key, text), &pvc) ||
-        !find_binding(connection->api, &pvc, &binding) ||
+    bool exists =
+        path->name != NULL &&
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) &&
+        core_object(connection->api->host.core, model_key_format(&key, text), &pvc);
+    if (!exists || !model_deletion_of(pvc.body).protects)
+        remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
+    if (!exists || !find_binding(connection->api, &pvc, &binding) ||
         strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
         return true;
     json_t *stored = present_body(connection->api, &pvc);

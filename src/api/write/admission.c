@@ -314,7 +314,6 @@ bool admission_allows_usage(struct api_connection *connection, const char *key,
     respond_warnings(connection, &issues);
     model_issues_fini(&issues);
     warn_of_priority(connection, info, after);
-    writers_warn(connection, after);
     return true;
 }
 
@@ -335,6 +334,10 @@ bool admission_allows(struct api_connection *connection, const char *key,
     if (!changes_pods && !only_stops_pods(before, after) &&
         !escalation_allows_pods(connection, &object->key, after))
         return false;
-    return (!changes_pods || admission_allows_usage(connection, key, object)) &&
-           later_pods_allow(connection, key, object, changes_pods);
+    if ((changes_pods && !admission_allows_usage(connection, key, object)) ||
+        !later_pods_allow(connection, key, object, changes_pods))
+        return false;
+    if (changes_pods)
+        writers_warn(connection, &object->key, before, after);
+    return true;
 }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "delete.h"
 #include "disruption_budgets.h"
+#include "drain_warning.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
@@ -170,7 +171,10 @@ void evict_handle(struct api_connection *connection, const struct resource_path 
     if (!forwards_early(connection, path) && admit_subresource(connection, &eviction, NULL) &&
         delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
                             &options) &&
-        budgets_allow(connection, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0')))
+        budgets_allow(connection, path,
+                      options.dry_run || (dry_run != NULL && dry_run[0] != '\0'))) {
+        drain_warn_of_eviction(connection, path);
         delete_submit(connection, path, &options, success);
+    }
     json_decref(eviction);
 }

@@ -231,6 +231,11 @@ static enum stage_result admit(struct write *write)
     return done_if(admission_allows(write->connection, write->key, &write->object));
 }
 
+static enum stage_result confirm_harm(struct write *write)
+{
+    return done_if(respond_allows_harm(write->connection));
+}
+
 static enum stage_result convert_to_storage(struct write *write)
 {
     return custom_store(write->connection, write->path, &write->object) ? set_body(write)
@@ -275,6 +280,7 @@ static const struct {
     {check_quarantine, ANY_SOURCE},
     {validate_update, WHOLE_OBJECT},
     {admit, WHOLE_OBJECT},
+    {confirm_harm, WHOLE_OBJECT},
     {convert_to_storage, WHOLE_OBJECT},
     {review, WHOLE_OBJECT},
     {commit, ANY_SOURCE},

@@ -5,22 +5,72 @@
 #include "kinds/kinds.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/finalizers.h"
+#include "model/object/harm.h"
+#include "model/object/owner.h"
 #include "model/object/volume.h"
+#include "model/pod/compose_settings.h"
 
-static bool is_written_by(const struct model_container *containers, size_t count, size_t volume)
+#define CORRUPTS "which corrupts most databases"
+
+/* One version of a workload whose pods run until they are stopped. */
+struct writer {
+    struct model_workload spec;
+    struct model_pod pod;
+    uint32_t pods_max; /* The number of pods that it or its autoscaler may run. */
+};
+
+struct writer_check {
+    struct api_connection *connection;
+    struct writer before, after; /* `before` is zeroed for a new workload. */
+    /* The PVC that the request creates, or NULL. */
+    const char *new_claim;
+    model_access_modes_t new_modes;
+    const struct model_volume *volume; /* The volume of `after` that is being checked. */
+    bool has_warned;
+};
+
+/* ---- Volumes */
+
+static const struct model_container *find_mounter(const struct model_container *containers,
+                                                  size_t count, size_t volume)
 {
     for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < containers[i].mounts_count; k++)
-            if (containers[i].mounts[k].volume == volume && !containers[i].mounts[k].read_only)
-                return true;
-    return false;
+        for (size_t k = 0; k < containers[i].mounts_count; k++) {
+            const struct model_mount *mount = &containers[i].mounts[k];
+            /* subPathExpr is the usual way to give each pod a directory of its own. */
+            if (mount->volume == volume && !mount->read_only && !mount->sub_path_expands)
+                return &containers[i];
+        }
+    return NULL;
 }
 
-static bool is_written(const struct model_pod *pod, size_t volume)
+static bool is_same_volume(const struct model_volume *a, const struct model_volume *b)
 {
-    return !pod->volumes[volume].read_only &&
-           (is_written_by(pod->containers, pod->containers_count, volume) ||
-            is_written_by(pod->init_containers, pod->init_containers_count, volume));
+    if (a->kind != b->kind)
+        return false;
+    if (a->kind == MODEL_VOLUME_NFS)
+        return strcmp(a->server, b->server) == 0 && strcmp(a->path, b->path) == 0;
+    return a->kind == MODEL_VOLUME_CLAIM
+               ? strcmp(a->claim, b->claim) == 0
+               : a->kind == MODEL_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
+}
+
+/* Returns the first container of the pod that can write to the volume, or NULL. */
+static const struct model_container *find_writer(const struct model_pod *pod,
+                                                 const struct model_volume *volume)
+{
+    const struct model_container *found = NULL;
+    for (size_t i = 0; i < pod->volumes_count && found == NULL; i++) {
+        if (pod->volumes[i].read_only || !is_same_volume(&pod->volumes[i], volume))
+            continue;
+        found = find_mounter(pod->containers, pod->containers_count, i);
+        if (found == NULL)
+            found = find_mounter(pod->init_containers, pod->init_containers_count, i);
+    }
+    return found;
 }
 
 /* Returns false for devices, sockets and system directories, which hold no pod data. */
@@ -38,72 +88,285 @@ static bool is_host_data(const struct model_volume *volume)
            volume->host_path_type != MODEL_HOST_PATH_CHAR_DEVICE;
 }
 
-/* Returns the PVC's access modes, or 0 if it does not exist yet. */
-static model_access_modes_t modes_of(struct api *api, const char *namespace_name, const char *name)
+static bool is_directory(const struct model_volume *volume)
+{
+    return volume->kind == MODEL_VOLUME_NFS ||
+           (volume->kind == MODEL_VOLUME_HOST_PATH && is_host_data(volume));
+}
+
+/* Returns the access modes of the volume's PVC, or 0 if it has none or that does not exist yet. */
+static model_access_modes_t modes_of(const struct writer_check *check)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object pvc;
-    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name) &&
-                   core_object(api->host.core, model_key_format(&key, text), &pvc)
+    if (check->volume->kind != MODEL_VOLUME_CLAIM)
+        return 0;
+    if (check->new_claim != NULL)
+        return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, check->after.spec.namespace_name,
+                         check->volume->claim) &&
+                   core_object(check->connection->api->host.core, model_key_format(&key, text),
+                               &pvc)
                ? model_claim_modes(pvc.body)
                : 0;
 }
 
-/* Describes the risk that a rolling update poses to the volume. Returns NULL if the volume is meant
- * to be shared: a PVC whose access mode says so, or a directory that several replicas use. */
-static const char *danger_of(struct api *api, const struct model_workload *workload,
-                             const struct model_volume *volume)
+/* ---- Workloads */
+
+static bool add_autoscaler(struct writer *writer, struct bytes autoscaler)
+{
+    json_t *json = model_body_parse(autoscaler);
+    const int64_t pods_max = field_number(json, "spec.maxReplicas", 0);
+    if (strcmp(field_text(json, "spec.scaleTargetRef.name"), writer->spec.name) == 0 &&
+        strcmp(field_text(json, "spec.scaleTargetRef.kind"),
+               model_kind_info(writer->spec.kind)->name) == 0 &&
+        pods_max > writer->pods_max && pods_max <= UINT32_MAX)
+        writer->pods_max = (uint32_t)pods_max;
+    json_decref(json);
+    return true;
+}
+
+static bool visit_autoscaler(void *context, const struct core_object *object)
+{
+    struct writer *writer = context;
+    const char *name = writer->spec.name;
+    return memmem(object->body.data, object->body.size_bytes, name, strlen(name)) == NULL ||
+           add_autoscaler(writer, object->body);
+}
+
+static void writer_fini(struct writer *writer)
+{
+    model_pod_fini(&writer->pod);
+    model_workload_fini(&writer->spec);
+    *writer = (struct writer){.pods_max = 0};
+}
+
+/* Leaves `writer` zeroed for pods without volumes, and for those that run to completion, which
+ * usually share a volume on purpose. */
+static bool writer_load(struct api *api, struct bytes body, struct writer *writer)
+{
+    struct error ignored = ERROR_INIT;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (body.size_bytes == 0 || memmem(body.data, body.size_bytes, "\"volumes\"", 9) == NULL ||
+        model_workload_decode(body, &writer->spec, &ignored) < 0 ||
+        writer->spec.restart_policy != MODEL_RESTART_ALWAYS ||
+        model_pod_decode(body, &writer->pod, &ignored) < 0) {
+        writer_fini(writer);
+        return false;
+    }
+    const bool scales = model_kind_info(writer->spec.kind)->scalable;
+    writer->pods_max = scales ? writer->spec.replicas : 1;
+    if (scales)
+        core_each_object(api->host.core,
+                         model_key_prefix(&model_kind_horizontalpodautoscaler,
+                                          writer->spec.namespace_name, prefix),
+                         visit_autoscaler, writer);
+    return true;
+}
+
+/* Returns true if the object mentions the PVC, and its pods are not those of another workload. */
+static bool may_mount(const struct core_object *object, const char *claim)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    return memmem(object->body.data, object->body.size_bytes, claim, strlen(claim)) != NULL &&
+           !model_deletion_of(object->body).marked &&
+           (model_owners_of(object->body, owners) == 0 || model_key_kind(owners[0].key) == NULL ||
+            !model_kind_is_workload(model_key_kind(owners[0].key)));
+}
+
+static void each_workload(struct writer_check *check, const char *namespace_name,
+                          bool (*visit)(void *context, const struct core_object *object))
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int i = 0; i < MODEL_KINDS_COUNT && !check->has_warned; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        if (model_kind_is_workload(kind))
+            core_each_object(check->connection->api->host.core,
+                             model_key_prefix(kind, namespace_name, prefix), visit, check);
+    }
+}
+
+/* ---- A second instance of one program */
+
+static bool strings_equal(struct model_strings a, struct model_strings b)
+{
+    for (size_t i = 0; i < a.count && i < b.count; i++)
+        if (strcmp(a.items[i], b.items[i]) != 0)
+            return false;
+    return a.count == b.count;
+}
+
+/* Returns the length of an image's name without its tag and digest. */
+static size_t repository_length(const char *image)
+{
+    const char *slash = strrchr(image, '/'), *name = slash != NULL ? slash : image;
+    return (size_t)(name - image) + strcspn(name, ":@");
+}
+
+static bool is_same_program(const struct model_container *a, const struct model_container *b)
+{
+    return a != NULL && b != NULL && repository_length(a->image) == repository_length(b->image) &&
+           strncmp(a->image, b->image, repository_length(a->image)) == 0 &&
+           strings_equal(a->command, b->command) && strings_equal(a->args, b->args);
+}
+
+/* Returns true for the same workload, and for two services whose Compose file shares a volume. */
+static bool belong_together(const struct model_workload *a, const struct model_workload *b)
+{
+    const char *first = model_pairs_get(&a->labels, MODEL_LABEL_COMPOSE_PROJECT);
+    const char *second = model_pairs_get(&b->labels, MODEL_LABEL_COMPOSE_PROJECT);
+    return (a->kind == b->kind && strcmp(a->name, b->name) == 0) ||
+           (first != NULL && second != NULL && strcmp(first, second) == 0);
+}
+
+/* Different programs often share a volume, such as an application and its web server. */
+static bool warn_of_other(void *context, const struct core_object *object)
+{
+    struct writer_check *check = context;
+    const struct writer *own = &check->after;
+    struct writer other = {.pods_max = 0};
+    check->has_warned = may_mount(object, check->volume->claim) &&
+                        writer_load(check->connection->api, object->body, &other) &&
+                        other.pods_max > 0 && !belong_together(&own->spec, &other.spec) &&
+                        is_same_program(find_writer(&own->pod, check->volume),
+                                        find_writer(&other.pod, check->volume));
+    if (check->has_warned)
+        respond_harm(check->connection,
+                     MODEL_HARM_SECOND_WRITER
+                     "%s/%s would run the same program as %s/%s on the PVC \"%s\", " CORRUPTS
+                     "; stop the other one first, use another PVC, or mount it read-only",
+                     model_kind_info(own->spec.kind)->singular, own->spec.name,
+                     model_kind_info(other.spec.kind)->singular, other.spec.name,
+                     check->volume->claim);
+    writer_fini(&other);
+    return !check->has_warned;
+}
+
+/* ---- The checks */
+
+/* A PVC's access mode shows whether it is meant to be shared. For a directory, the only sign is
+ * that several replicas use it from the start. `pods_before` could write to it until now. */
+static void warn_of_replicas(struct writer_check *check, uint32_t pods_before)
+{
+    const struct writer *after = &check->after;
+    const model_access_modes_t modes = modes_of(check);
+    const bool is_unshared =
+        modes != 0 && (modes & (MODEL_ACCESS_MANY | MODEL_ACCESS_ONCE_POD)) == 0;
+    check->has_warned =
+        after->pods_max > 1 &&
+        (is_unshared ? pods_before <= 1 : pods_before == 1 && is_directory(check->volume));
+    if (check->has_warned)
+        respond_harm(check->connection,
+                     MODEL_HARM_SECOND_WRITER
+                     "up to %u pods of %s/%s would write to the volume \"%s\" at once, " CORRUPTS
+                     "; keep one replica, mount it read-only, or give each pod its own volume with "
+                     "a StatefulSet's volumeClaimTemplates",
+                     after->pods_max, model_kind_info(after->spec.kind)->singular, after->spec.name,
+                     is_unshared ? check->volume->claim : check->volume->name);
+    else if (is_unshared && pods_before == 0 && after->pods_max > 0)
+        each_workload(check, after->spec.namespace_name, warn_of_other);
+}
+
+/* Describes the risk that a rolling update poses to the volume, or returns NULL. */
+static const char *danger_of(const struct writer_check *check)
 {
     static const char two_writers[] =
         "would run the old and the new pod at once on the writable volume";
-    if (volume->kind == MODEL_VOLUME_CLAIM) {
-        model_access_modes_t modes = modes_of(api, workload->namespace_name, volume->claim);
-        if ((modes & MODEL_ACCESS_ONCE_POD) != 0)
-            return "cannot finish, because the new pod waits for the old one to release the "
-                   "ReadWriteOncePod volume";
-        return (modes & MODEL_ACCESS_MANY) == 0 ? two_writers : NULL;
-    }
-    bool is_directory = volume->kind == MODEL_VOLUME_NFS ||
-                        (volume->kind == MODEL_VOLUME_HOST_PATH && is_host_data(volume));
-    return is_directory && workload->replicas <= 1 ? two_writers : NULL;
+    if (check->volume->kind != MODEL_VOLUME_CLAIM)
+        return is_directory(check->volume) && check->after.spec.replicas <= 1 ? two_writers : NULL;
+    if ((modes_of(check) & MODEL_ACCESS_ONCE_POD) != 0)
+        return "cannot finish, because the new pod waits for the old one to release the "
+               "ReadWriteOncePod volume";
+    return (modes_of(check) & MODEL_ACCESS_MANY) == 0 ? two_writers : NULL;
 }
 
-static bool surges(const struct model_workload *workload)
+/* The warning is a harm only once a write starts such an update. */
+static void warn_of_surge(struct writer_check *check, uint32_t pods_before)
 {
+    const struct model_workload *spec = &check->after.spec;
+    const char *setting = api_kind(model_kind_info(spec->kind))->no_surge_setting;
+    const char *danger = setting != NULL ? danger_of(check) : NULL;
     uint32_t surge = 0, unavailable = 0;
-    if (api_kind(model_kind_info(workload->kind))->no_surge_setting != NULL)
-        model_strategy_resolve(&workload->strategy, workload->replicas > 0 ? workload->replicas : 1,
-                               &surge, &unavailable);
-    return surge > 0;
+    struct buf text = BUF_INIT;
+    model_strategy_resolve(&spec->strategy, spec->replicas > 0 ? spec->replicas : 1, &surge,
+                           &unavailable);
+    check->has_warned = danger != NULL && surge > 0;
+    if (!check->has_warned)
+        return;
+    buf_printf(&text, "a rolling update of %s %s \"%s\"; set %s, or mount it read-only", spec->name,
+               danger, check->volume->name, setting);
+    if (pods_before == 1 && check->after.pods_max > 0 &&
+        spec->template_hash != check->before.spec.template_hash &&
+        (modes_of(check) & MODEL_ACCESS_ONCE_POD) == 0)
+        respond_harm(check->connection, MODEL_HARM_SECOND_WRITER "%s", buf_text(&text));
+    else
+        respond_warning(check->connection, buf_text(&text));
+    buf_fini(&text);
 }
 
-static void warn_of_first(struct api_connection *connection, const struct model_workload *workload,
-                          const struct model_pod *pod)
+/* Calls `warn` for the volumes that the new version writes to, until it has warned. */
+static void each_written(struct writer_check *check,
+                         void (*warn)(struct writer_check *check, uint32_t pods_before))
 {
-    for (size_t i = 0; i < pod->volumes_count; i++) {
-        const char *danger =
-            is_written(pod, i) ? danger_of(connection->api, workload, &pod->volumes[i]) : NULL;
-        if (danger == NULL)
-            continue;
-        struct buf text = BUF_INIT;
-        buf_printf(&text, "a rolling update of %s %s \"%s\"; set %s, or mount it read-only",
-                   workload->name, danger, pod->volumes[i].name,
-                   api_kind(model_kind_info(workload->kind))->no_surge_setting);
-        respond_warning(connection, buf_text(&text));
-        buf_fini(&text);
-        return;
+    for (size_t i = 0; i < check->after.pod.volumes_count && !check->has_warned; i++) {
+        check->volume = &check->after.pod.volumes[i];
+        if (find_writer(&check->after.pod, check->volume) != NULL)
+            warn(check, find_writer(&check->before.pod, check->volume) != NULL
+                            ? check->before.pods_max
+                            : 0);
     }
 }
 
-void writers_warn(struct api_connection *connection, struct bytes workload)
+static void check_autoscaler(struct writer_check *check, const char *namespace_name,
+                             struct bytes autoscaler)
 {
-    struct model_workload spec = {.memory = NULL};
-    struct model_pod pod = {.volumes = NULL};
-    struct error ignored = ERROR_INIT;
-    if (model_workload_decode(workload, &spec, &ignored) == 0 && surges(&spec) &&
-        model_pod_decode(workload, &pod, &ignored) == 0)
-        warn_of_first(connection, &spec, &pod);
-    model_pod_fini(&pod);
-    model_workload_fini(&spec);
+    struct api *api = check->connection->api;
+    json_t *json = model_body_parse(autoscaler);
+    const struct model_kind_info *kind =
+        model_kind_find(field_text(json, "spec.scaleTargetRef.kind"));
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object target;
+    if (kind != NULL && kind->scalable &&
+        model_key_set(&key, kind->kind, namespace_name,
+                      field_text(json, "spec.scaleTargetRef.name")) &&
+        core_object(api->host.core, model_key_format(&key, text), &target) &&
+        writer_load(api, target.body, &check->before) &&
+        writer_load(api, target.body, &check->after) && add_autoscaler(&check->after, autoscaler))
+        each_written(check, warn_of_replicas);
+    json_decref(json);
+}
+
+/* Workloads can be created before their PVC, and their pods then start together. */
+static bool check_waiting_workload(void *context, const struct core_object *object)
+{
+    struct writer_check *check = context;
+    if (may_mount(object, check->new_claim) &&
+        writer_load(check->connection->api, object->body, &check->after))
+        each_written(check, warn_of_replicas);
+    writer_fini(&check->after);
+    return !check->has_warned;
+}
+
+void writers_warn(struct api_connection *connection, const struct model_key *key,
+                  struct bytes before, struct bytes after)
+{
+    const struct model_kind_info *kind = model_kind_info(key->kind);
+    struct writer_check check = {.connection = connection};
+    if (model_kind_is_workload(kind)) {
+        if (writer_load(connection->api, after, &check.after))
+            (void)writer_load(connection->api, before, &check.before);
+        each_written(&check, warn_of_replicas);
+        check.has_warned = false;
+        each_written(&check, warn_of_surge);
+    } else if (kind->autoscales) {
+        check_autoscaler(&check, key->namespace_name, after);
+    } else if (kind->owns_volume_data && before.size_bytes == 0) { /* A new PVC. */
+        check.new_claim = key->name;
+        check.new_modes = model_claim_modes(after);
+        each_workload(&check, key->namespace_name, check_waiting_workload);
+    }
+    writer_fini(&check.before);
+    writer_fini(&check.after);
 }

@@ -4,8 +4,10 @@
 
 #include "server/server.h"
 
-/* Adds a Warning header if a rolling update of the workload (canonical JSON) would run two pods on
- * one writable volume. Only the first such volume is reported. */
-void writers_warn(struct api_connection *connection, struct bytes workload);
+/* Warns if the write of a workload, an autoscaler or a PVC lets two pods write to a volume that is
+ * meant for one. `before` and `after` are canonical; `before` is empty for a new object.
+ * O(workloads in the namespace) if the write adds a user of a PVC. */
+void writers_warn(struct api_connection *connection, const struct model_key *key,
+                  struct bytes before, struct bytes after);
 
 #endif

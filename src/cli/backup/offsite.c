@@ -156,3 +156,46 @@ int offsite_operate(const struct offsite *offsite, const char *name, const char 
     free(text);
     return result;
 }
+
+/* The number of digits that `shoal backup list` shows. */
+#define ID_CHARS_MIN 8
+
+int offsite_find_volume(const struct offsite *offsite, const char *operand, const char *id,
+                        json_t **ret_backup, struct error *error)
+{
+    const bool is_latest = strcmp(id, "latest") == 0;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *backups = NULL;
+    *ret_backup = NULL;
+    if (offsite_claim_key(offsite->arguments, operand, key, error) < 0 ||
+        offsite_operate(
+            offsite, "list", NULL,
+            json_pack("{s:s, s:o*}", "claim", key, "existing", is_latest ? json_true() : NULL),
+            &backups, error) < 0)
+        return -1;
+    for (size_t i = 0; i < json_array_size(backups) && *ret_backup == NULL; i++) {
+        json_t *backup = json_array_get(backups, i);
+        if (is_latest
+                ? field_true(backup, "selected")
+                : strlen(id) >= ID_CHARS_MIN && string_has_prefix(field_text(backup, "id"), id))
+            *ret_backup = json_incref(backup);
+    }
+    json_decref(backups);
+    if (*ret_backup == NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "the PVC has no backup '%.64s'; see `shoal backup list pvc/%s -n %s`", id,
+                         strrchr(key, '/') + 1, resource_namespace(offsite->arguments));
+    (void)json_object_set_new(*ret_backup, "source", json_string(key));
+    return 0;
+}
+
+int offsite_extract(const struct offsite *offsite, const char *node, const char *claim_key,
+                    const json_t *backup, json_t **ret_lines, struct error *error)
+{
+    return offsite_operate(offsite, "volume", node,
+                           json_pack("{s:s, s:s, s:s, s:s}", "claim", claim_key, "source",
+                                     field_text(backup, "source"), "cluster",
+                                     field_text(backup, "cluster"), "snapshot",
+                                     field_text(backup, "id")),
+                           ret_lines, error);
+}

@@ -40,6 +40,15 @@ int offsite_operate(const struct offsite *offsite, const char *name, const char 
 int offsite_claim_key(const struct cli_arguments *arguments, const char *operand,
                       char ret_key[static MODEL_KEY_TEXT_BYTES_MAX], struct error *error);
 
+/* Gets a new reference to a backup of the PVC that `operand` names, with the PVC's key as "source".
+ * `id` is at least 8 digits of its ID, or "latest" for the newest backup of the existing PVC. */
+int offsite_find_volume(const struct offsite *offsite, const char *operand, const char *id,
+                        json_t **ret_backup, struct error *error);
+/* Makes `node` create the volume of the PVC `claim_key` from such a backup. The first of
+ * `ret_lines` has the name of the volume, which is not bound yet. */
+int offsite_extract(const struct offsite *offsite, const char *node, const char *claim_key,
+                    const json_t *backup, json_t **ret_lines, struct error *error);
+
 /* ---- restore_offsite.c */
 
 /* Implements `shoal restore --backup`. Returns an exit code. */

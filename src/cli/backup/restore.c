@@ -1,4 +1,4 @@
-/* shoal restore: restores selected objects or a whole node from a backup. */
+/* shoal restore: restores selected objects from a backup into the running cluster. */
 #include "base/ascii.h"
 #include "offsite.h"
 
@@ -26,39 +26,9 @@ static const struct cli_option options[] = {
     {.name = "dry-run", .help = "Show what would happen to the selected objects"},
     {.name = "data-dir",
      .value = "DIR",
-     .help = "Data directory of this node's agent (default: /var/lib/shoal)"},
-    {.name = "new-identity",
-     .help = "Restore as a new node, without the old node's key, pods or votes"},
-    {.name = "force", .help = "Replace existing state, keeping a copy of it"},
+     .help = "Data directory with the keys for FILE's Secrets (default: /var/lib/shoal)"},
     {.name = NULL},
 };
-
-static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
-{
-    struct error error = ERROR_INIT;
-    struct buf unopened = BUF_INIT;
-    bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
-    if (cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
-                                      cli_flag(arguments, "force", false), &new_identity, &unopened,
-                                      &error) < 0) {
-        buf_fini(&unopened);
-        return cli_fail(cli, &error);
-    }
-    if (new_identity && !requested)
-        cli_print(cli, "this node gets a new identity, because the backup has no node key that "
-                       "belongs to this disk");
-    if (unopened.size_bytes > 0) {
-        cli_print(cli, "only a cluster that still has their key can decrypt these Secrets; "
-                       "otherwise recreate them:");
-        cli_print(cli, buf_text(&unopened));
-    }
-    buf_fini(&unopened);
-    cli_print(
-        cli, new_identity
-                 ? "restored as a new node; start the agent, with --join if other nodes are running"
-                 : "restored; start the agent as before");
-    return CLI_OK;
-}
 
 static int restore_selected(struct cli *cli, const struct cli_arguments *arguments,
                             const struct backup_objects *objects)
@@ -120,44 +90,31 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "%s", mistake);
     if (!lists && cli_value(arguments, "output") != NULL)
         return cli_usage_error(cli, arguments, "--output requires --list");
-    if (selects &&
-        (cli_flag(arguments, "force", false) || cli_flag(arguments, "new-identity", false)))
-        return cli_usage_error(
-            cli, arguments,
-            "--force and --new-identity restore a whole node; to replace selected "
-            "objects, use --overwrite");
-    if (!selects &&
-        (cli_flag(arguments, "dry-run", false) || cli_flag(arguments, "overwrite", false) ||
-         cli_value(arguments, "server") != NULL || cli_value(arguments, "kubeconfig") != NULL ||
-         cli_value(arguments, "context") != NULL))
+    if (!selects)
         return cli_usage_error(cli, arguments,
-                               "select objects: KIND/NAME, KIND, -n NAMESPACE or -A");
-    if (is_offsite)
-        return offsite_restore(cli, arguments);
-    return selects ? use_objects(cli, arguments) : restore_state(cli, arguments);
+                               "select objects: KIND/NAME, KIND, -n NAMESPACE or -A; to replace "
+                               "this node's state, use `shoal state restore`");
+    return is_offsite ? offsite_restore(cli, arguments) : use_objects(cli, arguments);
 }
 
 const struct cli_command command_restore = {
     .name = "restore",
     .synopsis = "(FILE | --backup ID) [KIND [NAME...] | KIND/NAME...]",
-    .summary = "Restore objects, volumes or this node's state from a backup",
+    .summary = "Restore objects from a backup into the running cluster",
     .description =
-        "Given objects, a kind or a namespace, restores them into the running cluster. Existing\n"
-        "objects are kept unless you pass --overwrite. Jobs and PVCs are restored only by name, "
-        "since\n"
-        "a Job would run again and a file has no volume data.\n\n"
+        "Restores the given objects, kinds or namespace. Existing objects are kept unless you "
+        "pass\n"
+        "--overwrite. FILE comes from `shoal state save`. Jobs and PVCs are restored only by "
+        "name,\n"
+        "since a Job would run again and a file has no volume data.\n\n"
         "With --backup, reads an off-site backup, and also restores the volumes of the selected\n"
-        "PVCs and the built images that the objects use. It never overwrites a volume. If it is\n"
-        "interrupted, run it again. New nodes need --storage and --password-file.\n\n"
-        "Given only FILE, replaces the state of this node, whose agent must be stopped. The backup "
-        "is\n"
-        "verified first and installed atomically. If other nodes are running, use --new-identity:\n"
-        "the node then receives newer changes and deletions from them.",
+        "PVCs and the built images that the objects use. If it is interrupted, run it again. New\n"
+        "nodes need --storage and --password-file. It never overwrites a volume; for that, use\n"
+        "`shoal volume restore`.",
     .examples = "shoal restore saved --list\n"
                 "shoal restore saved deployment/web secret/web-tls -n shop\n"
                 "shoal restore saved -n shop --dry-run              # a whole namespace\n"
                 "shoal restore saved configmap/settings --overwrite\n"
-                "shoal restore saved --new-identity                 # this node's whole state\n"
                 "shoal restore --backup latest pvc/data --as data-old -n shop\n"
                 "shoal restore --backup latest -A --storage /mnt/backups --password-file password",
     .options = options,

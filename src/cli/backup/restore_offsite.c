@@ -9,9 +9,6 @@
 #include "offsite.h"
 #include "output/output.h"
 
-/* The number of digits that `shoal backup list` shows. */
-#define ID_CHARS_MIN 8
-
 /* ---- Objects that refer to things of the old cluster */
 
 static bool adapt_claim(json_t *object, const json_t *volume)
@@ -224,22 +221,12 @@ static int find_snapshot(struct volume_restore *restore, json_t *lines, struct e
 {
     const struct cli_arguments *arguments = restore->offsite->arguments;
     const char *id = cli_value(arguments, "snapshot");
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *snapshots = NULL;
     if (id == NULL)
         return 0;
-    if (offsite_claim_key(arguments, cli_operand(arguments, 0), key, error) < 0 ||
-        offsite_operate(restore->offsite, "list", NULL, json_pack("{s:s}", "claim", key),
-                        &snapshots, error) < 0)
+    if (offsite_find_volume(restore->offsite, cli_operand(arguments, 0), id, &restore->snapshot,
+                            error) < 0)
         return -1;
-    for (size_t i = 0; i < json_array_size(snapshots) && restore->snapshot == NULL; i++)
-        if (strlen(id) >= ID_CHARS_MIN &&
-            string_has_prefix(field_text(json_array_get(snapshots, i), "id"), id))
-            restore->snapshot = json_incref(json_array_get(snapshots, i));
-    json_decref(snapshots);
-    if (restore->snapshot == NULL)
-        return error_set(error, ERROR_NOT_FOUND,
-                         "the PVC has no backup '%.64s'; see `shoal backup list pvc/NAME`", id);
+    const char *key = field_text(restore->snapshot, "source");
     if (field_find(lines, "key", key) == NULL)
         (void)json_array_append_new(lines, describe_claim(key, restore->snapshot));
     return 0;

@@ -98,10 +98,15 @@ static int skip_bound(struct volume_restore *restore, const struct backup_object
     /* An earlier run was interrupted just after it had bound the PVC. */
     if (is_adopting(current))
         return patch_claim(restore, &pvc->key, ADOPTING_PATCH("null"), error);
+    if (pvc->is_named && field_at(current, "metadata.deletionTimestamp") != NULL)
+        return error_set(error, ERROR_CONFLICT,
+                         "it is being deleted, and stays while a pod uses it; stop its pods, and "
+                         "run the command again");
     if (pvc->is_named)
-        return error_set(
-            error, ERROR_EXISTS,
-            "it has a volume, which is never overwritten; use --as NAME, or delete it");
+        return error_set(error, ERROR_EXISTS,
+                         "it has a volume, which is never overwritten; use --as NAME, or `shoal "
+                         "volume restore %s --backup latest --replace -n %s`",
+                         pvc->key.name, pvc->key.namespace_name);
     print(restore, &pvc->key, "skipped: it has a volume, which is never overwritten");
     return 0;
 }
@@ -302,12 +307,8 @@ static int restore_one(struct volume_restore *restore, const struct backup_objec
     const char *node = field_text(disk, "node");
     output_progress(restore->offsite->cli, "restoring the data of pvc/%s on %s", pvc->key.name,
                     node);
-    int result = offsite_operate(
-        restore->offsite, "volume", node,
-        json_pack("{s:s, s:s, s:s, s:s}", "claim", model_key_format(&pvc->key, key), "source",
-                  field_text(snapshot, "source"), "cluster", field_text(snapshot, "cluster"),
-                  "snapshot", field_text(snapshot, "id")),
-        &lines, error);
+    int result = offsite_extract(restore->offsite, node, model_key_format(&pvc->key, key),
+                                 pvc->snapshot, &lines, error);
     output_progress_end(restore->offsite->cli);
     if (result == 0)
         result = adopt(restore, pvc, node, field_text(json_array_get(lines, 0), "volume"), error);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "http/response.h"
+#include "model/object/harm.h"
 
 /* Sec-WebSocket-Key. It only defeats caches (RFC 6455 1.3), so a constant is enough here. */
 #define WEBSOCKET_KEY "c2hvYWwgZXhlYyBjbGllbg=="
@@ -25,6 +26,9 @@
 struct client {
     void (*on_wait)(void *context, const char *reason);
     void *on_wait_context;
+    client_harm_handler on_harm;
+    void *on_harm_context;
+    bool asks; /* The request has MODEL_CONFIRM_HEADER. */
     uv_loop_t loop;
     uv_timer_t idle_timeout;
     uv_timer_t pause;
@@ -188,6 +192,8 @@ static void write_head(struct client *client, const struct client_request *reque
     client_format_headers(client, &head);
     buf_printf(&head, "Accept: application/json;%s\r\n",
                request->wants_table ? "as=Table;v=v1;g=meta.k8s.io" : "shoal=diagnostics");
+    if (client->asks)
+        buf_append_text(&head, MODEL_CONFIRM_HEADER ": " MODEL_CONFIRM_VALUE "\r\n");
     if (request->content_type != NULL)
         buf_printf(&head, "Content-Type: %s\r\n", request->content_type);
     if (request->body_next != NULL && request->body_size_bytes == CLIENT_BODY_UNKNOWN)
@@ -384,8 +390,8 @@ static bool should_retry(const struct client *client, const struct client_reques
            http_response_header(&client->http, "Retry-After", 0) != NULL;
 }
 
-int client_request(struct client *client, const struct client_request *request,
-                   struct client_response *ret_response, struct error *error)
+static int request_with_retries(struct client *client, const struct client_request *request,
+                                struct client_response *ret_response, struct error *error)
 {
     uint64_t until_ms = client_now_ms(client) + RETRY_MS_MAX;
     for (bool first = true;; first = false) {
@@ -401,6 +407,28 @@ int client_request(struct client *client, const struct client_request *request,
         (void)fail_over(client);
         client_sleep(client, RETRY_PAUSE_MS);
     }
+}
+
+int client_request(struct client *client, const struct client_request *request,
+                   struct client_response *ret_response, struct error *error)
+{
+    client->asks = client->on_harm != NULL && request->body_next == NULL &&
+                   strcmp(request->method, "GET") != 0;
+    if (request_with_retries(client, request, ret_response, error) < 0)
+        return -1;
+    if (!client->asks || ret_response->status != MODEL_CONFIRM_STATUS)
+        return 0;
+    int result = client->on_harm(client->on_harm_context, ret_response, error);
+    client_response_fini(ret_response);
+    client->asks = false;
+    uv_update_time(&client->loop); /* The user may have taken a long time. */
+    return result < 0 ? -1 : request_with_retries(client, request, ret_response, error);
+}
+
+void client_on_harm(struct client *client, client_harm_handler on_harm, void *context)
+{
+    client->on_harm = on_harm;
+    client->on_harm_context = context;
 }
 
 void client_on_wait(struct client *client, void (*on_wait)(void *context, const char *reason),

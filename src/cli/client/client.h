@@ -61,6 +61,11 @@ int client_request(struct client *client, const struct client_request *request,
 /* Sets the function to call when a request starts retrying after a 503. */
 void client_on_wait(struct client *client, void (*on_wait)(void *context, const char *reason),
                     void *context);
+/* Makes the agent hold back a write that it considers harmful (model/object/harm.h). `on_harm` gets
+ * the warnings. It returns 0 to send the request again without that check, or -1 to fail it. */
+typedef int (*client_harm_handler)(void *context, const struct client_response *response,
+                                   struct error *error);
+void client_on_harm(struct client *client, client_harm_handler on_harm, void *context);
 void client_response_fini(struct client_response *response);
 /* Returns 0 for 2xx. Otherwise fails with the agent's message and an error code for the status. */
 int client_response_check(const struct client_response *response, struct error *error);

@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "client/patch.h"
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
+#include "model/object/harm.h"
 #include "model/units/timestamp.h"
-#include "volumes/volume.h"
 #include "volumes/volume_move.h"
 
 #define POLL_MS      250
@@ -27,6 +28,7 @@ static const struct cli_option drain_options[] = {
      .help = "Accepted for kubectl compatibility; DaemonSet pods are always ignored"},
     {.name = "delete-emptydir-data",
      .help = "Accepted for kubectl compatibility; emptyDir data is always deleted"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -124,28 +126,6 @@ static void print_progress(struct draining *draining, const json_t *pod, const c
     (void)json_object_set_new(draining->reported, uid, json_string(what));
 }
 
-/* Warns if the pod cannot start elsewhere because one of its volumes is on this node. */
-static void warn_of_volumes(const struct draining *draining, const json_t *pod)
-{
-    const json_t *volumes = field_at(pod, "spec.volumes");
-    for (size_t i = 0; i < json_array_size(volumes); i++) {
-        const char *name =
-            field_text(json_array_get(volumes, i), "persistentVolumeClaim.claimName");
-        struct error ignored = ERROR_INIT; /* The user may not be allowed to read PVCs. */
-        json_t *claim = NULL;
-        if (name[0] != '\0' &&
-            resource_get(draining->drain->client, &model_kind_persistentvolumeclaim,
-                         field_text(pod, "metadata.namespace"), name, &claim, &ignored) == 0 &&
-            strcmp(field_text(claim, "status.shoal.node"), draining->node) == 0)
-            (void)fprintf(draining->drain->cli->io.out,
-                          "pod/%s will wait for node %s, which has its volume "
-                          "persistentvolumeclaim/%s; --move-volumes moves the data%s\n",
-                          field_text(pod, "metadata.name"), draining->node, name,
-                          volume_replica_node(claim) != NULL ? ", starting from its replica" : "");
-        json_decref(claim);
-    }
-}
-
 /* Reports a blocked eviction, preferring the budget's explanation to the generic message. */
 static void report_blocked(struct draining *draining, const json_t *pod,
                            const struct client_response *response, const struct error *error)
@@ -180,8 +160,6 @@ static int evict(struct draining *draining, const json_t *pod, struct error *err
     struct buf text = BUF_INIT;
     const char *name = field_text(pod, "metadata.name");
     char *body = eviction_of(pod, draining->drain->grace_s);
-    if (json_object_get(draining->reported, field_text(pod, "metadata.uid")) == NULL)
-        warn_of_volumes(draining, pod);
     resource_path(&model_kind_pod, field_text(pod, "metadata.namespace"), name, &text);
     buf_append_text(&text, "/eviction");
     const struct client_request request = {.method = "POST",
@@ -264,6 +242,26 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
     return result;
 }
 
+/* Lets the user confirm the drain of each node before any is cordoned. */
+static int try_cordons(struct client *client, const struct resources *nodes, struct error *error)
+{
+    int result = 0;
+    for (size_t i = 0; i < nodes->count && result == 0; i++) {
+        struct buf path = BUF_INIT;
+        resource_path(&model_kind_node, NULL, nodes->items[i].name, &path);
+        buf_append_text(&path, "?dryRun=All");
+        const struct client_request request = {
+            .method = "PATCH",
+            .path = buf_text(&path),
+            .content_type = PATCH_MERGE,
+            .body = bytes_of_string("{\"spec\":{\"unschedulable\":true}}")};
+        if ((result = client_call(client, &request, NULL, error)) < 0)
+            (void)error_prefix(error, "node/%s", nodes->items[i].name);
+        buf_fini(&path);
+    }
+    return result;
+}
+
 static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -274,11 +272,16 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
     if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0 ||
         arguments_number(arguments, "grace-period", 0, 86400, &drain.grace_s, &error) < 0)
         return cli_usage_error(cli, arguments, "%s", error.message);
-    int code = set_unschedulable(cli, arguments, true);
-    if (code != CLI_OK || !take_nodes(arguments, &nodes))
-        return code;
-    if (cli_connect(cli, arguments, &drain.client, &error) < 0)
+    if (!take_nodes(arguments, &nodes))
+        return cli_usage_error(cli, arguments, "specify one or more nodes");
+    if (cli_flag(arguments, "move-volumes", false))
+        cli->averted_harm = MODEL_HARM_STRANDED_BY_VOLUME;
+    if (cli_connect(cli, arguments, &drain.client, &error) < 0 ||
+        (nodes.count > 1 && try_cordons(drain.client, &nodes, &error) < 0))
         return cli_fail(cli, &error);
+    int code = set_unschedulable(cli, arguments, true);
+    if (code != CLI_OK)
+        return code;
     const struct volume_mover mover = {
         .cli = cli, .client = drain.client, .timeout_ms = timeout_ms};
     for (size_t i = 0; i < nodes.count && cli_flag(arguments, "move-volumes", false); i++)
@@ -321,8 +324,8 @@ const struct cli_command command_drain = {
         "Cordons the nodes, evicts their pods so that they start elsewhere, and waits until all "
         "are\n"
         "gone. DaemonSet pods are not evicted, and PodDisruptionBudgets can delay an eviction.\n"
-        "A pod whose volume is on the node cannot start elsewhere and waits until the node is\n"
-        "uncordoned. With --move-volumes, the data moves first, as in `shoal volume move`.\n"
+        "It asks first if a pod could not start elsewhere, for example because its volume is on\n"
+        "the node. With --move-volumes, the data moves first, as in `shoal volume move`.\n"
         "If a volume on the node has replicas, the drain waits until they have its last writes.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",

@@ -33,7 +33,7 @@ static int step(struct client *client, const char *action, int64_t id, bool forc
 struct rotation {
     struct cli *cli;
     struct client *client;
-    uint64_t until_ms;
+    uint64_t timeout_ms, until_ms;
     struct error *error;
     bool is_unfinished; /* A new key is installed, and steps remain. */
 };
@@ -151,7 +151,8 @@ static int renew(struct rotation *rotation)
         return -1;
     if (field_true(response, "renewed"))
         cli_print(rotation->cli, "the certificate authority was replaced because a banned node had "
-                                 "its key: regenerate kubeconfig files (shoal kubeconfig)");
+                                 "its key: run `shoal kubeconfig` on a node, and `shoal kubeconfig "
+                                 "merge --replace` on each workstation");
     json_decref(response);
     return 0;
 }
@@ -198,6 +199,8 @@ static int rotate(struct rotation *rotation, int64_t forced)
     int result = install_key(rotation, ring, &id);
     json_decref(ring);
     rotation->is_unfinished = result == 0;
+    /* Do not count the time that the user took to confirm. */
+    rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
     if (result == 0)
         result = retry_step(rotation, "use", id, false);
     if (result < 0)
@@ -229,6 +232,7 @@ static int begin(struct cli *cli, const struct cli_arguments *arguments,
         return error_prefix(error, "--timeout");
     if (cli_connect(cli, arguments, &ret_rotation->client, error) < 0)
         return -1;
+    ret_rotation->timeout_ms = timeout_ms;
     ret_rotation->until_ms = client_now_ms(ret_rotation->client) + timeout_ms;
     return 0;
 }
@@ -248,6 +252,7 @@ static const struct cli_option rotate_options[] = {
     {.name = "timeout",
      .value = "DURATION",
      .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -261,7 +266,8 @@ const struct cli_command command_key_rotate = {
         "all nodes have switched, and removes the old key. A key that an offline node still needs "
         "is\n"
         "kept, and that node receives the new key when it returns. Tokens created before the\n"
-        "rotation become invalid.",
+        "rotation become invalid. After a ban, it also replaces the certificate authority, which\n"
+        "invalidates all kubeconfig files. It asks for confirmation first.",
     .options = rotate_options,
     .remote = true,
     .run = run_rotate,

@@ -30,6 +30,7 @@ static const struct cli_option options[] = {
      .value = "LABELS",
      .help = "Label selector for --prune, such as app=web"},
     {.name = "dry-run", .help = "Validate on the agent without changing anything"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 

@@ -10,6 +10,7 @@
 #include "model/pod/identity.h"
 #include "model/units/timestamp.h"
 #include "output/output.h"
+#include "volumes/volume.h"
 
 #define POLL_MS           200
 #define NAMESPACE_POLL_MS 50
@@ -58,6 +59,7 @@ struct deletion {
     struct buf query; /* Appended to every request; may be empty. */
     struct deleted *deleted;
     size_t deleted_count, deleted_capacity;
+    json_t *claims; /* The deleted PVCs, which stay while pods use them. */
     int code;
 };
 
@@ -82,6 +84,8 @@ static void note_response(struct deletion *deletion, const struct model_kind_inf
     else if (kind->has_rollouts)
         note_deleted(deletion, kind, namespace_name,
                      field_text(json, is_status ? "details.uid" : "metadata.uid"));
+    else if (kind->owns_volume_data && kind->namespaced && remains)
+        (void)json_array_append(deletion->claims, json);
     json_decref(json);
 }
 
@@ -331,6 +335,11 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
         return code;
     if (deletion->deleted_count > 0 && cli_flag(arguments, "wait", true))
         code = await_termination(deletion, timeout_ms, timeout);
+    for (size_t i = 0; i < json_array_size(deletion->claims) && code == CLI_OK; i++)
+        if (cli_flag(arguments, "wait", true) &&
+            volume_await_deletion(deletion->cli, deletion->client,
+                                  json_array_get(deletion->claims, i), timeout_ms, &error) < 0)
+            code = cli_fail(deletion->cli, &error);
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 
@@ -364,7 +373,9 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
     if (policy[0] != '\0')
         buf_printf(&deletion.query, "%cpropagationPolicy=%s",
                    deletion.query.size_bytes > 0 ? '&' : '?', policy);
+    deletion.claims = json_array();
     int code = run(&deletion, arguments);
+    json_decref(deletion.claims);
     buf_fini(&deletion.query);
     for (size_t i = 0; i < deletion.deleted_count; i++) {
         mem_free(deletion.deleted[i].namespace_name);
@@ -381,7 +392,8 @@ const struct cli_command command_delete = {
     .description = "Waits until the pods have terminated (see --wait). A deleted pod of a "
                    "deployment is replaced;\n"
                    "to remove it permanently, delete the deployment. Deleting a namespace deletes "
-                   "its contents.",
+                   "its contents.\n"
+                   "A deleted PVC stays until no pod uses it.",
     .examples = "shoal delete deployment web\n"
                 "shoal delete -f web.yaml\n"
                 "shoal delete pods -l app=web --now\n"

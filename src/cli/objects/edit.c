@@ -215,7 +215,7 @@ const struct cli_command command_edit = {
         "manifest later reverts the edit.",
     .examples = "shoal edit deployment web\n"
                 "EDITOR='code --wait' shoal edit configmap/settings",
-    .options = cli_options_namespace,
+    .options = cli_options_namespace_yes,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_edit,

@@ -17,6 +17,7 @@ static int report_error(struct cli *cli, const struct cli_arguments *arguments,
 static const struct cli_option scale_options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "replicas", .value = "COUNT", .help = "Desired number of replicas"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -61,6 +62,7 @@ static const struct cli_option patch_options[] = {
     {.name = "type",
      .value = "strategic|merge|json",
      .help = "Patch type: strategic merge, JSON merge or JSON Patch (default: strategic)"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -281,7 +283,7 @@ const struct cli_command command_set_image = {
     .description =
         "'*=IMAGE' updates all containers. Use `shoal rollout status` to watch the rolling update.",
     .examples = "shoal set image deployment web main=registry.example/web:2",
-    .options = cli_options_namespace,
+    .options = cli_options_namespace_yes,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_set_image,

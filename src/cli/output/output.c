@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "model/encoding/yaml_writer.h"
 
 const char *output_tone(const struct cli *cli, enum tone tone)
@@ -86,9 +87,17 @@ int output_document(struct cli *cli, const json_t *json, bool yaml, struct error
     return result;
 }
 
+bool output_warning_is_settled(const struct cli *cli, const char *text)
+{
+    return json_object_get(cli->confirmed, text) != NULL ||
+           (cli->averted_harm != NULL && string_has_prefix(text, cli->averted_harm));
+}
+
 void output_warning(struct cli *cli, const char *text)
 {
     struct buf plain = BUF_INIT;
+    if (output_warning_is_settled(cli, text))
+        return;
     output_plain(&plain, strncmp(text, "warning: ", 9) == 0 ? text + 9 : text);
     (void)fprintf(cli->io.err, "Warning: %s\n", buf_text(&plain));
     buf_fini(&plain);

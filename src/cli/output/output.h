@@ -27,6 +27,9 @@ int output_document(struct cli *cli, const json_t *json, bool yaml, struct error
 
 /* Prints "Warning: ..." on stderr. */
 void output_warning(struct cli *cli, const char *text);
+/* Returns true if the user has accepted the warning, or the command averts its harm. It is then not
+ * printed. */
+bool output_warning_is_settled(const struct cli *cli, const char *text);
 /* Flushes stdout and returns `code`, or CLI_FAILURE if writing failed. The failure is reported
  * unless the pipe was closed. */
 int output_finish(struct cli *cli, int code);

@@ -24,6 +24,7 @@ static const struct cli_option options[] = {
      .letter = 'd',
      .help = "Accepted for compatibility: logs are never attached"},
     {.name = "dry-run", .help = "Show what would change, without building images"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 

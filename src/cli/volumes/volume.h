@@ -8,6 +8,9 @@
 #include "base/buf.h"
 #include "base/time.h"
 
+struct cli;
+struct client;
+struct error;
 struct table;
 
 /* Adds a cell such as "5m ago" for a timestamp, or "never" for "". */
@@ -19,6 +22,28 @@ const json_t *volume_on_node(const json_t *nodes, const char *node, const char *
 /* Returns a new array of the volumes that no PVC is bound to. Those whose last PVC was in another
  * namespace are left out, unless `namespace_name` is NULL. */
 json_t *volume_orphans(const json_t *nodes, const char *namespace_name);
+
+/* ---- volume_wait.c */
+
+/* Storage class of temporary PVCs. No such class exists, so the default reclaim policy, Delete,
+ * applies, and the volume gets no replicas or snapshots. */
+#define VOLUME_DISCARD_CLASS "discard.shoal.dev"
+
+/* Gets a new array of the unfinished pods that mount the PVC. */
+int volume_get_users(struct client *client, const json_t *claim, json_t **ret_pods,
+                     struct error *error);
+/* Waits until a deleted PVC is gone, and reports the pod that keeps it. */
+int volume_await_deletion(struct cli *cli, struct client *client, const json_t *claim,
+                          uint64_t timeout_ms, struct error *error);
+/* Waits until the node would move the volume to its trash if its PVC were deleted. */
+int volume_await_discardable(struct client *client, const char *node, const char *volume,
+                             struct error *error);
+
+/* ---- volume_snapshot.c */
+
+/* Waits until a PVC with a dataSource is bound. Fails if its node reports an error. */
+int volume_await_copy(struct client *client, const char *namespace_name, const char *name,
+                      uint64_t timeout_ms, struct error *error);
 
 /* ---- volume_replicas.c */
 

@@ -9,12 +9,6 @@
 #include "model/object/volume.h"
 #include "volume.h"
 
-#define POLL_MS 250
-/* How long to wait for the volume's node to see the PersistentVolume of the temporary PVC. */
-#define POLICY_WAIT_MS 30000
-/* Storage class of the temporary PVC. No such class exists, so the default reclaim policy, Delete,
- * applies. */
-#define DISCARD_CLASS "discard.shoal.dev"
 /* Namespace of the temporary PVC. It must be a restricted one, because anyone who can create pods
  * in it could read the volume. */
 #define DISCARD_NAMESPACE "kube-system"
@@ -76,8 +70,9 @@ static json_t *describe_claim(const struct adoption *adoption)
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:{s:[s], s:s*, s:{s:{s:s}}}}", "apiVersion",
                      "v1", "kind", "PersistentVolumeClaim", "metadata", "name", adoption->claim,
                      "annotations", MODEL_ANNOTATION_ADOPTING, "true", "spec", "accessModes",
-                     "ReadWriteOnce", "storageClassName", adoption->discard ? DISCARD_CLASS : NULL,
-                     "resources", "requests", "storage", size[0] != '\0' ? size : used);
+                     "ReadWriteOnce", "storageClassName",
+                     adoption->discard ? VOLUME_DISCARD_CLASS : NULL, "resources", "requests",
+                     "storage", size[0] != '\0' ? size : used);
 }
 
 static int get_claim(const struct adoption *adoption, json_t **ret_claim, struct error *error)
@@ -187,26 +182,6 @@ const struct cli_command command_volume_adopt = {
 
 /* ---- Delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
 
-static int await_policy(const struct adoption *adoption, struct error *error)
-{
-    uint64_t until_ms = client_now_ms(adoption->client) + POLICY_WAIT_MS;
-    for (;;) {
-        json_t *nodes = NULL;
-        if (client_get(adoption->client, "/shoal/v1/volumes", &nodes, error) < 0)
-            return -1;
-        const json_t *volume =
-            volume_on_node(nodes, field_text(adoption->orphan, "node"), adoption->name);
-        bool ready = strcmp(field_text(volume, "state"), "Bound") == 0 &&
-                     strcmp(field_text(volume, "reclaimPolicy"), "Delete") == 0;
-        json_decref(nodes);
-        if (ready)
-            return 0;
-        if (client_now_ms(adoption->client) >= until_ms)
-            return error_set(error, ERROR_TIMEOUT, "the volume's node did not respond");
-        client_sleep(adoption->client, POLL_MS);
-    }
-}
-
 static int discard(struct adoption *adoption, struct error *error)
 {
     struct error ignored = ERROR_INIT;
@@ -216,7 +191,8 @@ static int discard(struct adoption *adoption, struct error *error)
         (void)send_request(adoption, "DELETE", adoption->claim, NULL, &ignored);
         return -1;
     }
-    if (await_policy(adoption, error) < 0 ||
+    if (volume_await_discardable(adoption->client, field_text(adoption->orphan, "node"),
+                                 adoption->name, error) < 0 ||
         send_request(adoption, "DELETE", adoption->claim, NULL, error) < 0)
         return error_prefix(error,
                             "the volume now belongs to pvc/%s in " DISCARD_NAMESPACE

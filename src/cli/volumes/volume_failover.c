@@ -1,10 +1,10 @@
 /* shoal volume failover: promotes a replica of a volume whose node is down. */
 #include <string.h>
-#include <strings.h>
 
 #include "cli_internal.h"
 #include "client/resource.h"
 #include "cluster/access.h"
+#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 
@@ -65,19 +65,6 @@ static int explain(const struct failover *failover, struct error *error)
                      unfenced);
 }
 
-static int confirm(const struct cli *cli, struct error *error)
-{
-    char line[16] = "";
-    (void)fputs("Continue? [y/N] ", cli->io.out);
-    (void)fflush(cli->io.out);
-    if (fgets(line, sizeof(line), cli->io.in) == NULL)
-        (void)fputc('\n', cli->io.out);
-    line[strcspn(line, "\r\n")] = '\0';
-    if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
-        return 0;
-    return error_set(error, ERROR_CONFLICT, "not confirmed, so nothing was changed; see --yes");
-}
-
 static int carry_out(struct failover *failover, struct error *error)
 {
     uint64_t until_ms = client_now_ms(failover->client) + TIMEOUT_MS;
@@ -110,7 +97,7 @@ static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,
     {.name = "to", .value = "NODE", .help = "Promote this node's replica instead of the newest"},
     {.name = "node-is-off", .help = "Assert that the volume's node is powered off"},
-    {.name = "yes", .letter = 'y', .help = "Do not ask for confirmation"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
@@ -130,8 +117,7 @@ static int run_failover(struct cli *cli, const struct cli_arguments *arguments)
     resource_escape(&failover.path, claim);
     bool is_done = cli_connect(cli, arguments, &failover.client, &error) == 0 &&
                    read_plan(&failover, cli_value(arguments, "to"), &error) == 0 &&
-                   explain(&failover, &error) == 0 &&
-                   (cli_flag(arguments, "yes", false) || confirm(cli, &error) == 0) &&
+                   explain(&failover, &error) == 0 && cli_confirm(cli, arguments, &error) == 0 &&
                    carry_out(&failover, &error) == 0;
     if (is_done)
         (void)fprintf(cli->io.out,

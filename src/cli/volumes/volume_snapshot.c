@@ -9,6 +9,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 #include "model/units/timestamp.h"
+#include "volume.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "1h"
@@ -19,7 +20,7 @@ struct snapshot {
     const char *namespace_name, *claim;
     const char *from; /* The retained snapshot to copy, or NULL for the current data. */
     char name[MODEL_NAME_CHARS_MAX + 1];
-    uint64_t until_ms;
+    uint64_t timeout_ms;
 };
 
 /* Generates a name such as "data-20260131-120000", in UTC. */
@@ -49,20 +50,21 @@ static json_t *describe(const struct snapshot *snapshot, const json_t *claim)
 }
 
 /* Returns true and sets `error` if the copying node has reported a failure. */
-static bool has_failed(const struct snapshot *snapshot, const char *uid, struct error *error)
+static bool has_failed(struct client *client, const json_t *claim, struct error *error)
 {
     struct error ignored = ERROR_INIT;
     struct buf selectors = BUF_INIT;
     json_t *events = NULL;
     buf_append_text(&selectors, "fieldSelector=involvedObject.name%3D");
-    resource_escape(&selectors, snapshot->name);
+    resource_escape(&selectors, field_text(claim, "metadata.name"));
     buf_append_text(&selectors, "%2Creason%3DProvisioningFailed&");
-    (void)resource_select(snapshot->client, &model_kind_event, snapshot->namespace_name,
+    (void)resource_select(client, &model_kind_event, field_text(claim, "metadata.namespace"),
                           buf_text(&selectors), &events, &ignored);
     bool failed = false;
     for (size_t i = 0; i < json_array_size(events) && !failed; i++) {
         const json_t *event = json_array_get(events, i);
-        failed = strcmp(field_text(event, "involvedObject.uid"), uid) == 0;
+        failed =
+            strcmp(field_text(event, "involvedObject.uid"), field_text(claim, "metadata.uid")) == 0;
         if (failed)
             (void)error_set(error, ERROR_UNAVAILABLE, "%s", field_text(event, "message"));
     }
@@ -71,28 +73,30 @@ static bool has_failed(const struct snapshot *snapshot, const char *uid, struct 
     return failed;
 }
 
-static int wait(const struct snapshot *snapshot, struct error *error)
+int volume_await_copy(struct client *client, const char *namespace_name, const char *name,
+                      uint64_t timeout_ms, struct error *error)
 {
+    const uint64_t until_ms = client_now_ms(client) + timeout_ms;
     bool bound = false;
     while (!bound) {
         json_t *claim = NULL;
-        if (resource_get(snapshot->client, &model_kind_persistentvolumeclaim,
-                         snapshot->namespace_name, snapshot->name, &claim, error) < 0)
+        if (resource_get(client, &model_kind_persistentvolumeclaim, namespace_name, name, &claim,
+                         error) < 0)
             return -1;
         bound = strcmp(field_text(claim, "status.phase"), "Bound") == 0;
-        bool failed = !bound && has_failed(snapshot, field_text(claim, "metadata.uid"), error);
+        bool failed = !bound && has_failed(client, claim, error);
         json_decref(claim);
         if (bound)
             break;
         if (failed)
             return -1;
-        if (client_is_interrupted(snapshot->client))
+        if (client_is_interrupted(client))
             return error_set(error, ERROR_DENIED, "interrupted");
-        if (client_now_ms(snapshot->client) >= snapshot->until_ms)
+        if (client_now_ms(client) >= until_ms)
             return error_set(error, ERROR_TIMEOUT,
                              "timed out waiting for the copy of the PVC; check that the node with "
                              "the data is up");
-        client_sleep(snapshot->client, POLL_MS);
+        client_sleep(client, POLL_MS);
     }
     return 0;
 }
@@ -129,7 +133,8 @@ static int take(const struct snapshot *snapshot, struct error *error)
         result = access_request(snapshot->client, "POST", buf_text(&path),
                                 describe(snapshot, claim), &response, error);
     if (result == 0) {
-        result = wait(snapshot, error);
+        result = volume_await_copy(snapshot->client, snapshot->namespace_name, snapshot->name,
+                                   snapshot->timeout_ms, error);
         if (result < 0)
             delete_snapshot(snapshot, buf_text(&path));
     }
@@ -155,11 +160,10 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct snapshot snapshot = {.cli = cli, .namespace_name = resource_namespace(arguments)};
     const char *timeout = cli_value(arguments, "timeout");
-    uint64_t timeout_ms = 0;
     size_t count = cli_operands_count(arguments);
     if (count < 1 || count > 2)
         return cli_usage_error(cli, arguments, "specify a PVC and optionally a name for the copy");
-    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
+    if (duration_parse(timeout != NULL ? timeout : TIMEOUT_TEXT, &snapshot.timeout_ms, &error) < 0)
         return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
     snapshot.from = cli_value(arguments, "from");
     snapshot.claim = cli_operand(arguments, 0);
@@ -172,7 +176,6 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_connect(cli, arguments, &snapshot.client, &error) < 0)
         return cli_fail(cli, &error);
     client_catch_signals(snapshot.client);
-    snapshot.until_ms = client_now_ms(snapshot.client) + timeout_ms;
     if (take(&snapshot, &error) < 0)
         return cli_fail(cli, &error);
     (void)fprintf(cli->io.out, "persistentvolumeclaim/%s is a copy of %s\n", snapshot.name,

@@ -84,7 +84,7 @@ const struct cli_command command_volume_snapshots = {
     .summary = "List the scheduled snapshots of a PVC",
     .description =
         "The annotation shoal.dev/snapshot-schedule turns these snapshots on. ADDED is the disk\n"
-        "space that a snapshot added. To restore one, run `shoal volume snapshot --from ID`.",
+        "space that a snapshot added. To go back to one, use `shoal volume restore`.",
     .examples = "shoal volume snapshots data",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,

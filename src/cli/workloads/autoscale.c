@@ -16,6 +16,7 @@ static const struct cli_option options[] = {
     {.name = "name",
      .value = "NAME",
      .help = "Name of the autoscaler (default: the workload's name)"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 

@@ -21,6 +21,7 @@ static const struct cli_option undo_options[] = {
     {.name = "to-revision",
      .value = "NUMBER",
      .help = "Revision to roll back to (default: the previous one)"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 

@@ -11,6 +11,7 @@
 #include "shoal/deleted_version.h"
 #include "shoal/priority.h"
 #include "shoal/quota_usage.h"
+#include "shoal/stranded_pods.h"
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
 #include "store/deleted_version.h"
@@ -242,6 +243,18 @@ bool core_pvc_can_bind(struct core *core, const char *pvc_key, uint64_t node, st
 {
     struct control_view view = control_view_of(core);
     return control_pvc_can_bind(&view, pvc_key, node, why);
+}
+
+void core_each_local_assignment(const struct core *core, core_assignment_visit visit, void *context)
+{
+    store_each_assignment_of_node(core->store, core->node, visit, context);
+}
+
+bool core_pod_would_strand(struct core *core, const uint8_t pod_uid[static 16], bool *ret_by_volume,
+                           struct buf *why)
+{
+    struct control_view view = control_view_of(core);
+    return control_pod_would_strand(core->control, &view, pod_uid, ret_by_volume, why);
 }
 
 json_t *core_plan(struct core *core, const char *key, struct bytes body)

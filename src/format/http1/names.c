@@ -37,6 +37,7 @@ static const struct {
     {416, "Range Not Satisfiable"},
     {422, "Unprocessable Entity"},
     {426, "Upgrade Required"},
+    {428, "Precondition Required"},
     {429, "Too Many Requests"},
     {431, "Request Header Fields Too Large"},
     {500, "Internal Server Error"},

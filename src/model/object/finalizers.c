@@ -27,7 +27,8 @@ static struct model_deletion deletion_of(bool marked, const json_t *finalizers)
     return (struct model_deletion){.marked = marked,
                                    .has_finalizers = json_array_size(finalizers) > 0,
                                    .foreground = has(finalizers, MODEL_FINALIZER_FOREGROUND),
-                                   .orphans = has(finalizers, MODEL_FINALIZER_ORPHAN)};
+                                   .orphans = has(finalizers, MODEL_FINALIZER_ORPHAN),
+                                   .protects = has(finalizers, MODEL_FINALIZER_PVC_PROTECTION)};
 }
 
 struct model_deletion model_deletion_of_metadata(const json_t *metadata)

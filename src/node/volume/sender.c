@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/hash.h"
 #include "base/memory.h"
 #include "dirtree/delta.h"
 #include "os/clock.h"
@@ -171,15 +170,6 @@ int volume_sender_read_base(struct volume_sender *sender, uint64_t digest,
 
 /* ---- This node's tree */
 
-/* Includes the birth time, because inode numbers are reused. */
-static uint64_t find_origin(int data_fd)
-{
-    struct statx status = {.stx_mask = 0};
-    (void)statx(data_fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &status);
-    return hash64_pair(status.stx_ino,
-                       hash64_pair((uint64_t)status.stx_btime.tv_sec, status.stx_btime.tv_nsec));
-}
-
 static int write_index(struct volume_sender *sender, struct error *error)
 {
     struct dirtree_summary summary;
@@ -215,7 +205,7 @@ int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volu
         dirtree_index_open(sender->index_fd, sender->indexes_fd, &sender->index, error) < 0)
         return -1;
     const struct dirtree_summary summary = dirtree_index_summary(sender->index);
-    delta->origin = find_origin(sender->data_fd);
+    delta->origin = volume_origin(sender->indexes_fd, "../" ORIGIN, sender->data_fd);
     delta->base_digest = dirtree_index_summary(sender->base).digest;
     delta->digest = summary.digest;
     delta->metadata_digest = summary.metadata_digest;

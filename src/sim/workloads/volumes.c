@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
+#include "model/object/finalizers.h"
 #include "model/object/volume.h"
 #include "sim_internal.h"
 
@@ -259,8 +260,9 @@ bool volumes_settled(struct sim *sim, char *reason)
         struct core_object object;
         if (core == NULL)
             continue;
-        /* Skip the check if the PVC was deleted, because its pods keep running. */
-        bool wanted = core_object(core, KEY, &object) && core_object(core, PVC_KEY, &object);
+        /* Skip the check if the PVC was deleted, because it then gets no new pods. */
+        bool wanted = core_object(core, KEY, &object) && core_object(core, PVC_KEY, &object) &&
+                      !model_deletion_of(object.body).marked;
         if (wanted && !is_settled(sim, i, PVC_KEY, PODS_COUNT, false, reason))
             return false;
         if (!set_is_settled(sim, i, reason))

@@ -125,6 +125,60 @@ START_TEST(a_used_volume_stays_in_its_namespace)
 }
 END_TEST
 
+#define CLAIM "persistentvolumeclaims/default/data-w-0"
+
+static size_t peers_with_claim(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < PEERS; i++)
+        count += cluster_has(&c, i, CLAIM);
+    return count;
+}
+
+static size_t pods_started(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < PEERS; i++)
+        count += c.peers[i].pods_started;
+    return count;
+}
+
+START_TEST(a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other)
+{
+    static const char key[] = "deployments.apps/default/w";
+    put_claim("data-w-0", _i == 1);
+    put_workload("Deployment", key, "\"replicas\":1,");
+    cluster_run(&c, 8000);
+    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 2000);
+    put_workload("Deployment", key, "\"replicas\":2,");
+    cluster_run(&c, 20000);
+    ck_assert_uint_eq(peers_with_claim(), PEERS);
+    ck_assert_uint_eq(pods_started(), 1);
+    ck_assert_uint_eq(peers_with_pods(), 1);
+    put_workload("Deployment", key, "\"replicas\":0,");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_claim(), 0);
+}
+END_TEST
+
+START_TEST(an_isolated_node_does_not_release_a_claim)
+{
+    size_t isolated = 0;
+    put_claim("data-w-0", false);
+    put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":1,");
+    cluster_run(&c, 8000);
+    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 2000);
+    while (c.peers[isolated].pods_started > 0)
+        isolated++;
+    for (size_t i = 1; i < PEERS; i++)
+        cluster_cut(&c, isolated, (isolated + i) % PEERS, true);
+    cluster_run(&c, 60000);
+    ck_assert_uint_eq(peers_with_claim(), PEERS);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/remote_volumes");
@@ -133,6 +187,8 @@ int main(void)
     tcase_add_loop_test(tcase, pods_run_on_all_nodes, 0, 2);
     tcase_add_loop_test(tcase, a_stable_name_needs_a_lease, 0, 2);
     tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
+    tcase_add_loop_test(tcase, a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other, 0, 2);
+    tcase_add_test(tcase, an_isolated_node_does_not_release_a_claim);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -394,6 +394,19 @@ START_TEST(a_replaced_volume_does_not_overwrite_the_replica)
 }
 END_TEST
 
+START_TEST(the_replica_follows_an_exchange)
+{
+    static const char *const names[] = {"first", "second"};
+    for (size_t i = 0; i < 2; i++) {
+        shell(i == 0 ? "mkdir -p a/volumes/first/data && echo restored >a/volumes/first/data/file"
+                     : "mkdir -p a/volumes/second/data");
+        OK(volume_exchange("a", names[i], "v", &error));
+        OK(transfer());
+        ck_assert_uint_eq(verified().digest, digest_of(VOLUME));
+    }
+}
+END_TEST
+
 START_TEST(an_adoption_does_not_overwrite_the_replica)
 {
     uint64_t old = header.digest;
@@ -522,6 +535,7 @@ int main(void)
     tcase_add_loop_test(tcase, other_data_is_rejected, 0, 6);
     tcase_add_test(tcase, a_later_epoch_may_be_older);
     tcase_add_test(tcase, a_replaced_volume_does_not_overwrite_the_replica);
+    tcase_add_test(tcase, the_replica_follows_an_exchange);
     tcase_add_loop_test(tcase, an_adoption_does_not_overwrite_the_replica, 0, 2);
     tcase_add_test(tcase, a_promoted_replica_is_never_written_again);
     tcase_add_test(tcase, a_promotion_can_be_repeated_after_a_long_outage);

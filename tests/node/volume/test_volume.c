@@ -192,6 +192,22 @@ START_TEST(renaming_keeps_the_replaced_data)
 }
 END_TEST
 
+START_TEST(data_is_exchanged_once_and_snapshots_stay)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(make("a") + make("b"), 0);
+    add_directory("a/data/old");
+    add_directory("a/snapshots");
+    add_directory("b/data/new");
+    ck_assert_int_eq(volume_exchange(place, "b", "missing", &error), -1);
+    error = ERROR_INIT;
+    ck_assert_int_eq(volume_exchange(place, "b", "a", &error), 0);
+    ck_assert_int_eq(volume_exchange(place, "b", "a", &error), -1);
+    ck_assert_int_eq(error.code, ERROR_CONFLICT);
+    ck_assert(exists("a/data/new") && exists("a/snapshots") && exists("b/data/old"));
+}
+END_TEST
+
 START_TEST(a_manifest_is_stored_and_read_in_both_formats)
 {
     static const char old[] = "{\"claim\":\"c\",\"uid\":\"u\",\"retain\":true}";
@@ -371,6 +387,7 @@ int main(void)
     tcase_add_test(tcase, nothing_is_deleted_without_a_proof);
     tcase_add_test(tcase, trash_without_a_proof_never_expires_and_is_rescued);
     tcase_add_test(tcase, renaming_keeps_the_replaced_data);
+    tcase_add_test(tcase, data_is_exchanged_once_and_snapshots_stay);
     tcase_add_test(tcase, a_manifest_is_stored_and_read_in_both_formats);
     tcase_add_test(tcase, volumes_are_measured_also_in_the_trash);
     tcase_add_test(tcase, a_volume_is_received_from_another_node);

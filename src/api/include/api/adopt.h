@@ -20,6 +20,8 @@ struct api_volume_assignment {
     bool is_bound_here;
     /* Allows replacing the PVC's current volume on this node, which then becomes orphaned. */
     bool replace;
+    /* The volume belongs to a temporary PVC, which gets the PVC's current data in exchange. */
+    bool exchange;
     bool discard; /* Clears the volume's earlier Retain reclaim policy. */
 };
 

@@ -32,10 +32,11 @@ struct cli_program {
     bool (*runs_on_node)(void); /* Whether this user administers an agent on this host. */
     /* Implements `shoal image push`, and appends the manifest's digest. */
     int (*image_push)(const struct cli_push *push, struct buf *digest, struct error *error);
-    /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
+    /* Implements `shoal state save --data-dir`: writes the state of a stopped agent to a new file.
+     */
     int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
                           struct error *error);
-    /* Implements `shoal restore`; see agent/backup.h. */
+    /* Implements `shoal state restore`; see agent/backup.h. */
     int (*restore_offline)(const char *data_dir, const char *file, bool force, bool *new_identity,
                            struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,
@@ -49,7 +50,7 @@ struct cli_program {
 /* The streams, environment and clock of one invocation. */
 struct cli_io {
     FILE *in, *out, *err;
-    bool out_terminal, err_terminal;
+    bool in_terminal, out_terminal, err_terminal;
     bool color;                                   /* Whether to use color on `out`. */
     const char *(*environment)(const char *name); /* Behaves like getenv(). */
     wall_ms_t (*now_wall_ms)(void);

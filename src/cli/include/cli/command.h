@@ -31,6 +31,8 @@ struct cli_option {
 /* Options that several commands share. */
 /* clang-format off */
 #define CLI_OPTION_NAMESPACE {"namespace", "NAME", "Namespace (default: the context's, or default)", 'n', false}
+/* A command with this option asks before a request that the agent warns of (confirm.h). */
+#define CLI_OPTION_YES {"yes", NULL, "Do not ask for confirmation", 'y', false}
 #define CLI_OPTION_CONTAINER \
     {"container", "NAME", "Container name, if the pod has several", 'c', false}
 #define CLI_OPTION_MANIFESTS \
@@ -38,7 +40,8 @@ struct cli_option {
 #define CLI_OPTION_MANIFEST_NAMESPACE \
     {"namespace", "NAME", "Namespace for objects that do not specify one", 'n', false}
 /* clang-format on */
-extern const struct cli_option cli_options_namespace[]; /* Only CLI_OPTION_NAMESPACE. */
+extern const struct cli_option cli_options_namespace[];     /* Only CLI_OPTION_NAMESPACE. */
+extern const struct cli_option cli_options_namespace_yes[]; /* That and CLI_OPTION_YES. */
 
 /* What shell completion offers for an operand. */
 enum cli_operands {

@@ -229,5 +229,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return BOOT_MS_NEVER;
 }
 
-const struct object_controller object_controller_custom_objects = {.concerns = concerns,
-                                                                   .reconcile = reconcile};
+const struct object_controller object_controller_custom_objects = {
+    .concerns = concerns, .finalizes = true, .reconcile = reconcile};

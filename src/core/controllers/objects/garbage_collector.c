@@ -341,5 +341,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return view->now.boot_ms + (is_new ? UNKNOWN_OWNER_MS : REPORT_AGAIN_MS);
 }
 
-const struct object_controller object_controller_garbage = {.concerns = concerns,
-                                                            .reconcile = reconcile};
+const struct object_controller object_controller_garbage = {
+    .concerns = concerns, .finalizes = true, .reconcile = reconcile};

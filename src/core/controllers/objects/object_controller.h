@@ -76,6 +76,7 @@ struct object_controller {
      * that `concerns` selects. */
     const struct model_kind_info *kind;
     bool (*concerns)(const struct object_view *view);
+    bool finalizes; /* The controller also runs for terminating objects. */
     /* Returns when to reconcile again if nothing changes, or BOOT_MS_NEVER. */
     boot_ms_t (*reconcile)(const struct object_view *view, const struct object_writer *writer);
 };
@@ -105,7 +106,8 @@ extern const struct object_controller object_controller_garbage, object_controll
     object_controller_revisions, object_controller_autoscaler, object_controller_job,
     object_controller_cronjob, object_controller_pipeline, object_controller_pipelinerun,
     object_controller_volumes, object_controller_claim_templates, object_controller_rollout,
-    object_controller_canary, object_controller_duplicates, object_controller_reloader;
+    object_controller_canary, object_controller_duplicates, object_controller_reloader,
+    object_controller_pvc_protection;
 
 /* Visits the keys of the StatefulSets, existing or not, that could have created this PVC. "a-b-c-0"
  * is template "a" of set "b-c", or template "a-b" of set "c". */

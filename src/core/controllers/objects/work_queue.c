@@ -35,14 +35,15 @@
 #define RELOAD_DELAY_MS 200
 
 static const struct object_controller *const controllers[] = {
-    &object_controller_garbage,    &object_controller_adoption,
-    &object_controller_revisions,  &object_controller_autoscaler,
-    &object_controller_job,        &object_controller_cronjob,
-    &object_controller_pipeline,   &object_controller_pipelinerun,
-    &object_controller_volumes,    &object_controller_claim_templates,
-    &object_controller_rollout,    &object_controller_canary,
-    &object_controller_duplicates, &object_controller_reloader,
-    &object_controller_namespaces, &object_controller_custom_objects};
+    &object_controller_garbage,       &object_controller_adoption,
+    &object_controller_revisions,     &object_controller_autoscaler,
+    &object_controller_job,           &object_controller_cronjob,
+    &object_controller_pipeline,      &object_controller_pipelinerun,
+    &object_controller_volumes,       &object_controller_claim_templates,
+    &object_controller_rollout,       &object_controller_canary,
+    &object_controller_duplicates,    &object_controller_reloader,
+    &object_controller_namespaces,    &object_controller_custom_objects,
+    &object_controller_pvc_protection};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 struct object_task {
@@ -729,11 +730,8 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
                                    .survey = survey};
         if (view.object == NULL || !model_key_parse(key, &writer.key))
             return BOOT_MS_NEVER;
-        bool runs_to_completion = model_deletion_of(view.object->body).marked;
         if (!concerns(controllers[i], &view) ||
-            (runs_to_completion && controllers[i] != &object_controller_garbage &&
-             controllers[i] != &object_controller_namespaces &&
-             controllers[i] != &object_controller_custom_objects))
+            (!controllers[i]->finalizes && model_deletion_of(view.object->body).marked))
             continue;
         ctx->control->run_bytes += view.object->body.size_bytes;
         memcpy(writer.uid, view.object->uid, sizeof(writer.uid));

@@ -8,6 +8,7 @@
 #include "controllers/volume_replicas.h"
 #include "duplicates.h"
 #include "matching.h"
+#include "model/object/finalizers.h"
 #include "model/object/replication.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
@@ -146,6 +147,8 @@ void volume_constraints(const struct control_view *view, const struct model_work
         if (pvc == NULL)
             forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found",
                    key.name[0] != '\0' ? key.name : spec->claims[i].name);
+        else if (model_deletion_of(pvc->body).marked)
+            forbid(ret_place, "persistentvolumeclaim \"%.100s\" is being deleted", key.name);
         else if (!volumes_binding(view, pvc, &binding) &&
                  !duplicates_find_bound(view->store, pvc, &binding))
             note_free(view, pvc, key.name, ret_place);

@@ -136,3 +136,55 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
     }
     return can;
 }
+
+/* ---- Drains */
+
+/* A Job's pod that waits for free resources is not stranded, because that is how Jobs queue. */
+static bool fits_elsewhere(const struct control *control, const struct control_view *view,
+                           const struct mounter *mounter, uint64_t node, struct buf *why)
+{
+    const enum mounter_fit needed =
+        mounter->workload->controller->runs_to_completion ? FIT_LATER : FIT_NOW;
+    char reason[PLACE_REASON_BYTES];
+    uint64_t last = 0;
+    for (size_t i = 0; i < view->members_count; i++) {
+        if (view->members[i].node == node)
+            continue;
+        if (mounter_fit(control, view, mounter, &view->members[i], reason) >= needed)
+            return true;
+        last = view->members[i].node;
+    }
+    buf_append_text(why, last == 0 ? "no other node is up" : "no other node can run it (");
+    if (last != 0) {
+        why_name_node(view, last, why);
+        buf_printf(why, ": %s)", reason);
+    }
+    return false;
+}
+
+bool control_pod_would_strand(const struct control *control, const struct control_view *view,
+                              const uint8_t pod_uid[static 16], bool *ret_by_volume,
+                              struct buf *why)
+{
+    const struct wire_assignment *pod = store_assignment_of_pod(view->store, pod_uid);
+    const struct control_workload *workload =
+        pod != NULL ? workload_find(control, pod->slot.workload_uid) : NULL;
+    struct volume_constraints place;
+    struct version version;
+    if (workload == NULL || workload->deleted || workload->controller->per_node ||
+        model_key_kind(workload->key)->standalone || pod->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+        pod->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED || pod->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return false;
+    const uint64_t node = pod->node;
+    struct mounter mounter = {.workload = workload, .ordinal = pod->slot.ordinal};
+    if (!version_current(view, workload, &version))
+        return false;
+    mounter.spec = version.spec;
+    volume_constraints(view, mounter.spec, mounter.ordinal, &place);
+    *ret_by_volume = !place.nowhere && place.node == node;
+    if (*ret_by_volume)
+        buf_append_text(why, place.reason);
+    const bool strands = *ret_by_volume || !fits_elsewhere(control, view, &mounter, node, why);
+    version_fini(&version);
+    return strands;
+}

@@ -1,6 +1,7 @@
 /* Applies finalizers and foreground deletion to writes (model/object/finalizers.h). */
 #include "model/object/finalizers.h"
 #include "base/bytes.h"
+#include "controllers/pvc_protection.h"
 #include "core_internal.h"
 #include "model/object/namespace.h"
 
@@ -12,21 +13,24 @@ static bool is_terminating_namespace(const struct store_object *current,
     return kind != NULL && kind->defines_namespace && (marked || write->verb == STORE_DELETE);
 }
 
-/* Returns true for a CustomResourceDefinition whose deletion has not started. */
-static bool defines_objects(const struct store_object *current, bool marked)
+/* Returns the finalizer that the start of the object's deletion adds, or NULL. */
+static const char *find_added_finalizer(const struct core *core, const struct store_object *current)
 {
     const struct model_kind_info *kind = model_key_kind(current->key);
-    return kind != NULL && kind->defines_resource && !marked;
+    if (kind != NULL && kind->defines_resource)
+        return MODEL_FINALIZER_CUSTOM_OBJECTS;
+    return control_pvc_is_in_use(core->control, core->store, current->key)
+               ? MODEL_FINALIZER_PVC_PROTECTION
+               : NULL;
 }
 
-static void mark(const struct core *core, const struct store_object *current, bool has_objects,
+static void mark(const struct core *core, const struct store_object *current, const char *added,
                  bool foreground, struct buf *body)
 {
     struct buf held = BUF_INIT;
-    if (has_objects)
-        model_deletion_mark_with(current->body, MODEL_FINALIZER_CUSTOM_OBJECTS, core->now.wall_ms,
-                                 &held);
-    model_deletion_mark(has_objects ? bytes_of_buf(&held) : current->body, foreground,
+    if (added != NULL)
+        model_deletion_mark_with(current->body, added, core->now.wall_ms, &held);
+    model_deletion_mark(added != NULL ? bytes_of_buf(&held) : current->body, foreground,
                         core->now.wall_ms, body);
     buf_fini(&held);
 }
@@ -44,16 +48,18 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
         foreground && (control_owns(core->control, current->key) ||
                        (is_workload(current) && !model_key_kind(current->key)->standalone));
     bool is_namespace = is_terminating_namespace(current, write, deletion.marked);
-    bool has_objects = defines_objects(current, deletion.marked);
+    const char *added = write->verb == STORE_DELETE && !deletion.marked
+                            ? find_added_finalizer(core, current)
+                            : NULL;
     if (!is_namespace &&
-        (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground && !has_objects
+        (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground && added == NULL
                                      : !deletion.marked))
         return 0;
     if (write->verb == STORE_DELETE) {
         write->verb = STORE_REPLACE;
         /* Controllers may watch only the generation. Kubernetes keeps that of a definition. */
-        write->spec_changed = !deletion.marked && !has_objects;
-        mark(core, current, has_objects, foreground, body);
+        write->spec_changed = !deletion.marked && added == NULL;
+        mark(core, current, added, foreground, body);
     } else if (model_deletion_keep(current->body, write->body, body, error) < 0) {
         return -1;
     }

@@ -45,6 +45,14 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PersistentVolumeClaim", fields,
                                                   MODEL_COUNT(fields), model_check_claim};
 
+static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_at(object, "metadata.deletionTimestamp") != NULL
+                                     ? "Terminating"
+                                     : field_text(object, "status.phase"));
+}
+
 static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
@@ -52,7 +60,7 @@ static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model
 }
 
 static const struct model_column columns[] = {
-    {"Status", "string", false, NULL, "status.phase"},
+    {"Status", "string", false, fill_status, NULL},
     {"Volume", "string/blank", false, NULL, "spec.volumeName"},
     {"Capacity", "string/blank", false, NULL, "status.capacity.storage"},
     {"Access Modes", "string/blank", false, fill_modes, NULL},

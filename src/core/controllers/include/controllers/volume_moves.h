@@ -18,5 +18,9 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
 /* See `core_pvc_can_bind` (shoal/backups.h). */
 bool control_pvc_can_bind(const struct control_view *view, const char *pvc_key, uint64_t node,
                           struct buf *why);
+/* See `core_pod_would_strand` (shoal/stranded_pods.h). */
+bool control_pod_would_strand(const struct control *control, const struct control_view *view,
+                              const uint8_t pod_uid[static 16], bool *ret_by_volume,
+                              struct buf *why);
 
 #endif

@@ -18,11 +18,15 @@
 /* A controller removes this finalizer from a CustomResourceDefinition once its objects are gone. */
 #define MODEL_FINALIZER_CUSTOM_OBJECTS "customresourcecleanup.apiextensions.k8s.io"
 
+/* A controller removes this finalizer from a PersistentVolumeClaim once no pod uses it. */
+#define MODEL_FINALIZER_PVC_PROTECTION "kubernetes.io/pvc-protection"
+
 struct model_deletion {
     bool marked; /* Has a deletionTimestamp. */
     bool has_finalizers;
     bool foreground; /* Has MODEL_FINALIZER_FOREGROUND. */
     bool orphans;    /* Has MODEL_FINALIZER_ORPHAN. */
+    bool protects;   /* Has MODEL_FINALIZER_PVC_PROTECTION. */
 };
 
 struct model_deletion model_deletion_of_metadata(const json_t *metadata);

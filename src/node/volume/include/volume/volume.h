@@ -3,6 +3,8 @@
  *
  * - volumes/NAME/data: what pods mount
  * - volumes/NAME/about: the manifest (volume/manifest.h)
+ * - volumes/NAME/exchanged: a record that `volume_exchange` has taken the data
+ * - volumes/NAME/origin: lets replicas follow the data that `volume_exchange` has put in place
  * - volumes/NAME/indexes: what other nodes have received (volume/sender.h)
  * - volumes/.replicas/NAME: a replica of another node's volume (volume/replica.h)
  * - volumes/NAME/snapshots: retained snapshots (volume/snapshots.h)
@@ -52,6 +54,9 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
 /* Renames a volume durably, and atomically if the file system can exchange directories. Existing
  * data under the new name is kept as "TO-old-NUMBER". */
 int volume_rename(const char *data_dir, const char *from, const char *to, struct error *error);
+/* Exchanges the data of two volumes, durably and atomically. Each keeps its manifest and its
+ * snapshots. Fails with ERROR_CONFLICT if `from` was used in this way before. */
+int volume_exchange(const char *data_dir, const char *from, const char *to, struct error *error);
 bool volume_is_name(const char *name);
 
 /* Returns true if the volume has had data on this node. `volume_create` never recreates such a

@@ -1,4 +1,4 @@
-/* shoal backup: saves a node's state to a file. */
+/* shoal state save and restore: copy a node's state to a file, and back. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "client/client.h"
 #include "os/file.h"
 
-static const struct cli_option options[] = {
+static const struct cli_option save_options[] = {
     {.name = "data-dir",
      .value = "DIR",
      .help = "Data directory of a stopped agent (default: use the running agent)"},
@@ -66,14 +66,14 @@ static int download_to(struct client *client, const char *file, bool with_keys, 
     return result;
 }
 
-static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
+static int run_state_save(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     const char *data_dir = cli_value(arguments, "data-dir");
     bool with_keys = cli_flag(arguments, "with-keys", false);
     if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify the output file: shoal backup FILE");
+        return cli_usage_error(cli, arguments, "specify the output file: shoal state save FILE");
     const char *file = cli_operand(arguments, 0);
     int result = 0;
     if (access(file, F_OK) == 0)
@@ -92,22 +92,77 @@ static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
     return CLI_OK;
 }
 
-const struct cli_command command_backup = {
-    .name = "backup",
+const struct cli_command command_state_save = {
+    .name = "state save",
     .synopsis = "FILE",
-    .summary = "Back up this node's state to a file",
+    .summary = "Save this node's state to a file",
     .description =
         "Writes a consistent snapshot of all cluster objects and their history while the agent "
         "keeps\n"
-        "running. It must be run on the node itself. A backup without keys restores as a new "
+        "running. It must be run on the node itself. A file without keys restores as a new "
         "node,\n"
         "and only a cluster that still has the key can decrypt its Secrets. Every node stores all\n"
         "objects; to recover from the loss of all nodes, use --with-keys. Images and volumes are\n"
         "not included; `shoal backup configure` sets up off-site backups that have them.",
-    .examples = "shoal backup /backup/shoal-$(date +%F)\n"
-                "shoal backup saved --data-dir /var/lib/shoal   # back up a stopped agent",
-    .options = options,
+    .examples = "shoal state save /backup/shoal-$(date +%F)\n"
+                "shoal state save saved --data-dir /var/lib/shoal   # the agent is stopped",
+    .options = save_options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,
-    .run = run_backup,
+    .run = run_state_save,
+};
+
+static const struct cli_option restore_options[] = {
+    {.name = "data-dir",
+     .value = "DIR",
+     .help = "Data directory of this node's agent (default: /var/lib/shoal)"},
+    {.name = "new-identity",
+     .help = "Restore as a new node, without the old node's key, pods or votes"},
+    {.name = "force", .help = "Replace existing state, keeping a copy of it"},
+    {.name = NULL},
+};
+
+static int run_state_restore(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct buf unopened = BUF_INIT;
+    bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one file from `shoal state save`");
+    if (cli->program->restore_offline(cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
+                                      cli_flag(arguments, "force", false), &new_identity, &unopened,
+                                      &error) < 0) {
+        buf_fini(&unopened);
+        return cli_fail(cli, &error);
+    }
+    if (new_identity && !requested)
+        cli_print(cli, "this node gets a new identity, because the backup has no node key that "
+                       "belongs to this disk");
+    if (unopened.size_bytes > 0) {
+        cli_print(cli, "only a cluster that still has their key can decrypt these Secrets; "
+                       "otherwise recreate them:");
+        cli_print(cli, buf_text(&unopened));
+    }
+    buf_fini(&unopened);
+    cli_print(
+        cli, new_identity
+                 ? "restored as a new node; start the agent, with --join if other nodes are running"
+                 : "restored; start the agent as before");
+    return CLI_OK;
+}
+
+const struct cli_command command_state_restore = {
+    .name = "state restore",
+    .synopsis = "FILE",
+    .summary = "Replace this node's state with a saved one",
+    .description =
+        "The node's agent must be stopped. The file is verified first and installed atomically. "
+        "If\n"
+        "other nodes are running, use --new-identity: the node then receives newer changes and\n"
+        "deletions from them. To take single objects from the file, use `shoal restore`.",
+    .examples = "shoal state restore saved\n"
+                "shoal state restore saved --new-identity --force",
+    .options = restore_options,
+    .operands = CLI_OPERANDS_FILES,
+    .run = run_state_restore,
 };

@@ -1,0 +1,85 @@
+#include "drain_warning.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/harm.h"
+#include "model/object/owner.h"
+#include "shoal/stranded_pods.h"
+
+/* How many pods are named for each of the two causes, so that the headers stay small. */
+#define NAMED_PODS_MAX 3
+
+struct drain_check {
+    struct api_connection *connection;
+    const char *node;
+    uint8_t (*pod_uids)[16];
+    size_t pods_count, pods_capacity;
+    size_t stranded_counts[2]; /* Indexed by whether a volume is the cause. */
+};
+
+static const char *const drain_codes[] = {MODEL_HARM_STRANDED_POD, MODEL_HARM_STRANDED_BY_VOLUME};
+
+static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
+{
+    struct core *core = check->connection->api->host.core;
+    struct buf why = BUF_INIT;
+    bool by_volume = false;
+    if (core_pod_would_strand(core, uid, &by_volume, &why) &&
+        ++check->stranded_counts[by_volume] <= NAMED_PODS_MAX) {
+        const struct wire_assignment *pod = core_assignment_of_pod(core, uid);
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        struct model_key key = {.namespace_name = ""};
+        (void)snprintf(text, sizeof(text), "%.*s", (int)pod->workload_key.size_bytes,
+                       (const char *)pod->workload_key.data);
+        (void)model_key_parse(text, &key);
+        if (by_volume)
+            buf_printf(&why, "; `shoal drain %s --move-volumes` moves the data first", check->node);
+        respond_harm(
+            check->connection,
+            "%sif pod %s/%.*s is evicted, it stays down until %s is uncordoned, because %s",
+            drain_codes[by_volume], key.namespace_name, (int)pod->pod_name.size_bytes,
+            (const char *)pod->pod_name.data, check->node, buf_text(&why));
+    }
+    buf_fini(&why);
+}
+
+static bool collect_pod(void *context, const struct wire_assignment *assignment)
+{
+    struct drain_check *check = context;
+    MEM_GROW(check->pod_uids, check->pods_count, check->pods_capacity);
+    memcpy(check->pod_uids[check->pods_count++], assignment->pod_uid, sizeof(assignment->pod_uid));
+    return true;
+}
+
+void drain_warn_of_node(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct drain_check check = {.connection = connection, .node = api->host.node_name};
+    core_each_local_assignment(api->host.core, collect_pod, &check);
+    for (size_t i = 0; i < check.pods_count; i++)
+        warn_of_pod(&check, check.pod_uids[i]);
+    for (size_t i = 0; i < 2; i++)
+        if (check.stranded_counts[i] > NAMED_PODS_MAX)
+            respond_harm(connection, "%sthe same applies to %zu more on %s", drain_codes[i],
+                         check.stranded_counts[i] - NAMED_PODS_MAX, check.node);
+    mem_free(check.pod_uids);
+}
+
+void drain_warn_of_eviction(struct api_connection *connection, const struct resource_path *path)
+{
+    struct core *core = connection->api->host.core;
+    json_t *json = pods_find(connection->api, path->namespace_name, path->name);
+    struct drain_check check = {.connection = connection,
+                                .node = field_text(json, "spec.nodeName")};
+    struct core_member member;
+    uint8_t uid[16];
+    const struct wire_assignment *pod = model_uid_parse(field_text(json, "metadata.uid"), uid)
+                                            ? core_assignment_of_pod(core, uid)
+                                            : NULL;
+    if (pod != NULL && core_member(core, pod->node, &member) && member.record->unschedulable)
+        warn_of_pod(&check, uid);
+    json_decref(json);
+}

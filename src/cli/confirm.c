@@ -1,0 +1,77 @@
+#include "confirm.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "arguments.h"
+#include "base/ascii.h"
+#include "client/client.h"
+#include "model/object/harm.h"
+#include "output/output.h"
+
+static int ask_user(struct cli *cli, struct error *error)
+{
+    char line[64] = "";
+    if (!cli->io.in_terminal)
+        return error_set(error, ERROR_DENIED,
+                         "not confirmed, because there is no terminal to ask on; add --yes to "
+                         "continue anyway");
+    (void)fflush(cli->io.out);
+    (void)fputs("Continue? [y/N] ", cli->io.err);
+    (void)fflush(cli->io.err);
+    if (fgets(line, sizeof(line), cli->io.in) == NULL)
+        (void)fputc('\n', cli->io.err);
+    line[strcspn(line, "\r\n")] = '\0';
+    if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
+        return 0;
+    return error_set(error, ERROR_DENIED, "not confirmed");
+}
+
+int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct error *error)
+{
+    return cli_flag(arguments, "yes", false) ? 0 : ask_user(cli, error);
+}
+
+static bool is_harm(const char *warning)
+{
+    static const char *const codes[] = {MODEL_HARMS};
+    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+        if (string_has_prefix(warning, codes[i]))
+            return true;
+    return false;
+}
+
+/* Asks about each warning only once, although a command may try a request before it sends it. */
+static int ask_about_warnings(void *context, const struct client_response *response,
+                              struct error *error)
+{
+    struct cli *cli = context;
+    json_t *shown = json_object();
+    size_t harms_count = 0;
+    output_progress_end(cli);
+    for (size_t i = 0; i < response->warnings_count; i++)
+        harms_count += is_harm(response->warnings[i]);
+    for (size_t i = 0; i < response->warnings_count; i++) {
+        const char *warning = response->warnings[i];
+        /* The agent omits warnings if there are too many. */
+        if ((is_harm(warning) || harms_count == 0) && !output_warning_is_settled(cli, warning)) {
+            output_warning(cli, warning);
+            (void)json_object_set_new_nocheck(shown, warning, json_true());
+        }
+    }
+    int result = json_object_size(shown) > 0 ? ask_user(cli, error) : 0;
+    if (result == 0)
+        (void)json_object_update(cli->confirmed, shown);
+    json_decref(shown);
+    return result;
+}
+
+void confirm_requests(struct cli *cli, const struct cli_arguments *arguments)
+{
+    if (!arguments_accepts(arguments, "yes") || cli_flag(arguments, "yes", false) ||
+        (arguments_accepts(arguments, "dry-run") && cli_flag(arguments, "dry-run", false)))
+        return;
+    if (cli->confirmed == NULL)
+        cli->confirmed = json_object();
+    client_on_harm(cli->client, ask_about_warnings, cli);
+}

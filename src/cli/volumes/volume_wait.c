@@ -1,0 +1,90 @@
+/* Waits for changes of PVCs and their volumes. */
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+#include "volume.h"
+
+#define POLL_MS 250
+/* How long to wait for the volume's node to see the PersistentVolume of a new PVC. */
+#define POLICY_WAIT_MS 30000
+
+int volume_get_users(struct client *client, const json_t *claim, json_t **ret_pods,
+                     struct error *error)
+{
+    if (resource_list(client, &model_kind_pod, field_text(claim, "metadata.namespace"), ret_pods,
+                      error) < 0)
+        return -1;
+    for (size_t i = json_array_size(*ret_pods); i-- > 0;)
+        if (!volume_is_used(claim, json_array_get(*ret_pods, i)))
+            (void)json_array_remove(*ret_pods, i);
+    return 0;
+}
+
+/* Returns false if no running pod keeps the PVC, or if the user may not list pods. */
+static bool explain_wait(struct client *client, const json_t *claim, struct error *ret_reason)
+{
+    json_t *pods = NULL;
+    const json_t *user = NULL;
+    (void)volume_get_users(client, claim, &pods, &ERROR_INIT);
+    for (size_t i = 0; i < json_array_size(pods); i++)
+        if (field_at(json_array_get(pods, i), "spec.nodeName") != NULL &&
+            field_at(json_array_get(pods, i), "metadata.deletionTimestamp") == NULL)
+            user = json_array_get(pods, i);
+    const bool is_found = user != NULL;
+    if (is_found)
+        (void)error_set(ret_reason, ERROR_TIMEOUT,
+                        "pvc/%s stays while pod %s uses it; it is deleted with its data as soon "
+                        "as that pod is stopped or replaced",
+                        field_text(claim, "metadata.name"), field_text(user, "metadata.name"));
+    json_decref(pods);
+    return is_found;
+}
+
+int volume_await_deletion(struct cli *cli, struct client *client, const json_t *claim,
+                          uint64_t timeout_ms, struct error *error)
+{
+    const char *name = field_text(claim, "metadata.name");
+    const uint64_t until_ms = client_now_ms(client) + timeout_ms;
+    for (bool is_explained = false;; client_sleep(client, POLL_MS)) {
+        struct error failure = ERROR_INIT;
+        json_t *current = NULL;
+        if (resource_get(client, &model_kind_persistentvolumeclaim,
+                         field_text(claim, "metadata.namespace"), name, &current, &failure) < 0 &&
+            failure.code != ERROR_NOT_FOUND && failure.code != ERROR_DENIED) {
+            *error = failure;
+            return -1;
+        }
+        bool remains =
+            json_equal(field_at(current, "metadata.uid"), field_at(claim, "metadata.uid"));
+        json_decref(current);
+        if (!remains)
+            return 0;
+        if (!is_explained && (is_explained = explain_wait(client, claim, &failure)))
+            output_warning(cli, failure.message);
+        if (client_now_ms(client) >= until_ms)
+            return error_set(error, ERROR_TIMEOUT,
+                             "pvc/%s is still terminating; see `shoal get pvc %s -n %s -o yaml`",
+                             name, name, field_text(claim, "metadata.namespace"));
+    }
+}
+
+int volume_await_discardable(struct client *client, const char *node, const char *volume,
+                             struct error *error)
+{
+    const uint64_t until_ms = client_now_ms(client) + POLICY_WAIT_MS;
+    for (;; client_sleep(client, POLL_MS)) {
+        json_t *nodes = NULL;
+        if (client_get(client, "/shoal/v1/volumes", &nodes, error) < 0)
+            return -1;
+        const json_t *found = volume_on_node(nodes, node, volume);
+        bool ready = strcmp(field_text(found, "state"), "Bound") == 0 &&
+                     strcmp(field_text(found, "reclaimPolicy"), "Delete") == 0;
+        json_decref(nodes);
+        if (ready)
+            return 0;
+        if (client_now_ms(client) >= until_ms)
+            return error_set(error, ERROR_TIMEOUT, "the volume's node did not respond");
+    }
+}

@@ -1,0 +1,118 @@
+/* Removes the protection finalizer from a deleted PVC once no pod uses it. The deletion adds that
+ * finalizer (step/writes/finalizers.c), and constraints.c keeps new pods from using the PVC. */
+#include "controllers/pvc_protection.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "constraints.h"
+#include "model/object/finalizers.h"
+#include "objects/object_controller.h"
+#include "scheduling/scheduling.h"
+
+/* A pod that stops does not queue its PVCs, so the controller polls. */
+#define RECHECK_MS 500
+
+struct user_search {
+    const struct control *control;
+    struct control_view view;
+    struct model_key pvc;
+    /* The template of the previous assignment, which most of its workload's pods share. */
+    uint8_t workload_uid[16];
+    uint64_t template_hash, mutation;
+    struct model_workload spec;
+    bool found;
+};
+
+static bool decode_template(struct user_search *search, struct bytes body)
+{
+    struct error ignored = ERROR_INIT;
+    model_workload_fini(&search->spec);
+    search->spec = (struct model_workload){.memory = NULL};
+    return body.size_bytes > 0 && model_workload_decode(body, &search->spec, &ignored) == 0;
+}
+
+static bool skip_other_version(void *context, const struct store_object *version)
+{
+    struct user_search *search = context;
+    return memcmp(version->uid, search->workload_uid, sizeof(version->uid)) != 0 ||
+           !decode_template(search, version->body) ||
+           search->spec.template_hash != search->template_hash;
+}
+
+/* A pod that outlives its workload has its template only in the history of the workload's key. */
+static void load_template(struct user_search *search, const struct wire_assignment *assignment)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (memcmp(search->workload_uid, assignment->slot.workload_uid, 16) == 0 &&
+        search->template_hash == assignment->template_hash &&
+        search->mutation == assignment->mutation)
+        return;
+    memcpy(search->workload_uid, assignment->slot.workload_uid, 16);
+    search->template_hash = assignment->template_hash;
+    search->mutation = assignment->mutation;
+    if (decode_template(search,
+                        control_assignment_body(search->control, &search->view, assignment)))
+        return;
+    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
+                   (const char *)assignment->workload_key.data);
+    store_each_version(search->view.store, key, skip_other_version, search);
+}
+
+static bool find_user(void *context, const struct wire_assignment *assignment)
+{
+    struct user_search *search = context;
+    const struct model_workload *spec = &search->spec;
+    const uint32_t ordinal = assignment->slot.ordinal;
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
+        store_assignment_is_awaited(search->view.store, assignment->node, assignment->pod_uid))
+        return true;
+    load_template(search, assignment);
+    for (size_t i = 0; i < spec->claims_count && !search->found; i++) {
+        struct model_key key;
+        search->found = model_claim_of_slot(spec, &spec->claims[i], ordinal, &key) &&
+                        strcmp(key.name, search->pvc.name) == 0;
+    }
+    return !search->found;
+}
+
+bool control_pvc_is_in_use(const struct control *control, const struct store *store,
+                           const char *key)
+{
+    struct user_search search = {.control = control, .view = {.store = store}};
+    if (model_key_kind(key) != &model_kind_persistentvolumeclaim ||
+        !model_key_parse(key, &search.pvc))
+        return false;
+    store_each_assignment_by_name(store, search.pvc.namespace_name, NULL, find_user, &search);
+    model_workload_fini(&search.spec);
+    return search.found;
+}
+
+/* Returns true if the volume's node may be running its pods on the other side of a partition. */
+static bool may_have_hidden_users(const struct object_view *view)
+{
+    struct model_binding binding;
+    return view->lacks_majority && volumes_binding(view->cluster, view->object, &binding) &&
+           (binding.anywhere || member_of(view->cluster, binding.node) == NULL);
+}
+
+static bool concerns(const struct object_view *view)
+{
+    if (model_key_kind(view->object->key) != &model_kind_persistentvolumeclaim)
+        return false;
+    const struct model_deletion deletion = model_deletion_of(view->object->body);
+    return deletion.marked && deletion.protects;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    if (may_have_hidden_users(view) ||
+        control_pvc_is_in_use(view->control, view->store, view->object->key))
+        return view->now.boot_ms + RECHECK_MS;
+    object_release(writer, MODEL_FINALIZER_PVC_PROTECTION);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_pvc_protection = {
+    .concerns = concerns, .finalizes = true, .reconcile = reconcile};

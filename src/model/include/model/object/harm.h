@@ -1,0 +1,20 @@
+/* Warnings about a request that is valid, but likely to lose data or cause an outage
+ * (docs/adr/0166). Their text starts with one of these codes. */
+#ifndef SHOAL_MODEL_OBJECT_HARM_H
+#define SHOAL_MODEL_OBJECT_HARM_H
+
+#define MODEL_HARM_SECOND_WRITER      "SecondWriter: "
+#define MODEL_HARM_STRANDED_POD       "StrandedPod: "
+#define MODEL_HARM_STRANDED_BY_VOLUME "StrandedByVolume: "
+#define MODEL_HARM_LOCKOUT            "Lockout: "
+#define MODEL_HARMS                                                                                \
+    MODEL_HARM_SECOND_WRITER, MODEL_HARM_STRANDED_POD, MODEL_HARM_STRANDED_BY_VOLUME,              \
+        MODEL_HARM_LOCKOUT
+
+/* A request with this header fails with MODEL_CONFIRM_STATUS (RFC 6585 3) and changes nothing if it
+ * gets such a warning. The client can then ask its user, and repeat it without the header. */
+#define MODEL_CONFIRM_HEADER "Shoal-Confirm"
+#define MODEL_CONFIRM_VALUE  "ask"
+#define MODEL_CONFIRM_STATUS 428
+
+#endif
