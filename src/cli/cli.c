@@ -283,7 +283,8 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
                                     .words_count = before->operands_count};
     cli_each_command(cli, match_command, &search);
     *ret_words = search.best_words;
-    if (search.best == NULL && search.subcommands.size_bytes > 0 && search.words_count < 2) {
+    if (search.best == NULL && search.subcommands.size_bytes > 0 &&
+        (search.words_count < 2 || search.words[1][0] == '-')) {
         struct error error = ERROR_INIT;
         (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s", search.words[0],
                         buf_text(&search.subcommands));
