@@ -344,12 +344,12 @@ void core_each_version(const struct core *core, const char *key, core_version_vi
 bool core_synced(const struct core *core);
 /* Returns false for a node that joined without state and has not yet received the cluster's state
  * from a synchronized peer, even across restarts (proto/state.md 10). Writes of objects and keys
- * then fail with ERROR_UNAVAILABLE and CORE_UNSYNCHRONIZED_MESSAGE. */
+ * then fail with ERROR_UNAVAILABLE and `core_unsynchronized_message`. */
 bool core_has_synchronized(const struct core *core);
-#define CORE_UNSYNCHRONIZED_MESSAGE                                                                \
-    "this node has not received the cluster's state since it joined, and serves no objects until " \
-    "it has; "                                                                                     \
-    "if this lasts, check that it can reach a node that was in the cluster before"
+/* Returns a static string that says what delays the first synchronization, and what to do. */
+const char *core_unsynchronized_message(const struct core *core);
+/* The reason of the problem by which a node publishes that message. */
+#define CORE_PROBLEM_UNSYNCHRONIZED "NotSynchronized"
 /* Returns the newest version seen, which is the resourceVersion of a list. */
 uint64_t core_hlc(const struct core *core);
 
@@ -375,6 +375,10 @@ struct core_member {
     bool evictable; /* Other nodes may take over the member's pods. */
     bool banned;
     bool superseded; /* An earlier identity of a reinstalled node, not a node of its own. */
+    bool removed;    /* An operator has removed the member, so it counts as having left. */
+    /* The member is the Node with its name. At most one member of each name is listed, and none
+     * that is banned, removed or superseded. */
+    bool listed;
     bool assignments_complete;
     boot_ms_t since_boot_ms;      /* When the member entered this status. */
     boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */
@@ -415,6 +419,13 @@ struct wire_coordinate core_coordinate(const struct core *core);
 /* Returns the node that a ban key names, or 0 for any other key. */
 uint64_t core_ban_node(const char *key);
 bool core_is_banned(const struct core *core, uint64_t node);
+
+/* Writing an object with this prefix and a node's ID removes that node, which then counts as having
+ * left unless it responds. If the node returns, it deletes the object (proto/gossip.md 5.5). */
+#define CORE_REMOVAL_PREFIX    "removals.shoal.dev//"
+#define CORE_REMOVAL_KEY_BYTES (sizeof(CORE_REMOVAL_PREFIX) + 16)
+/* Builds the key of a node's removal, and returns `ret_key`. */
+const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES]);
 
 /* Visits the assignments that are not stale, ordered by workload, ordinal, node and pod. */
 typedef bool (*core_assignment_visit)(void *context, const struct wire_assignment *assignment);

@@ -40,5 +40,6 @@ bool bootstrap_excludes(struct api_connection *connection)
 void bootstrap_reject(struct api_connection *connection)
 {
     respond_header(connection, "Retry-After", "1");
-    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s", CORE_UNSYNCHRONIZED_MESSAGE);
+    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s",
+                    core_unsynchronized_message(connection->api->host.core));
 }

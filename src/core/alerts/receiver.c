@@ -54,7 +54,7 @@ struct election {
 static bool can_send(const struct core_member *member)
 {
     for (size_t i = 0; i < member->problems_count; i++)
-        if (bytes_equal_string(member->problems[i].reason, "NotSynchronized"))
+        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
             return false;
     return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
            !member->banned && !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);

@@ -198,10 +198,10 @@ void heal_run(struct member_table *table, struct member_output *output)
         reap(table, output);
 }
 
-/* ---- Banned members */
+/* ---- Banned and removed members */
 
 void member_expel(struct member_table *table, struct instant now, uint64_t node,
-                  struct member_output *output)
+                  enum member_change change, struct member_output *output)
 {
     clock_enter(table, now);
     uint32_t slot = roster_find(&table->roster, node);
@@ -209,7 +209,7 @@ void member_expel(struct member_table *table, struct instant now, uint64_t node,
         roster_at(&table->roster, slot)->status == MEMBER_LEFT)
         return;
     roster_at(&table->roster, slot)->needs_broadcast = false;
-    change_left(table, slot, MEMBER_CHANGE_BANNED, output);
+    change_left(table, slot, change, output);
 }
 
 void member_readmit(struct member_table *table, struct instant now, uint64_t node,

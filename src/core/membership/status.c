@@ -28,6 +28,7 @@ const char *member_change_name(enum member_change change)
         [MEMBER_CHANGE_NO_RESPONSE] = "never responded",
         [MEMBER_CHANGE_LEFT] = "left",
         [MEMBER_CHANGE_BANNED] = "banned",
+        [MEMBER_CHANGE_REMOVED] = "removed",
     };
     ASSERT((unsigned)change < MEMBER_CHANGE_COUNT);
     return names[change];

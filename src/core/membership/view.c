@@ -57,6 +57,32 @@ bool member_is_superseded(const struct member_table *table, uint64_t node)
     return false;
 }
 
+static bool shadows(const struct entry *a, const struct entry *b)
+{
+    const struct wire_member *left = &a->record->value, *right = &b->record->value;
+    if (entry_is_live(a) != entry_is_live(b))
+        return entry_is_live(a);
+    if ((a->status == MEMBER_LEFT) != (b->status == MEMBER_LEFT))
+        return b->status == MEMBER_LEFT;
+    if (left->generation != right->generation)
+        return entry_is_live(a) == (left->generation < right->generation);
+    return left->node < right->node;
+}
+
+bool member_is_shadowed(const struct member_table *table, uint64_t node)
+{
+    const struct roster *roster = &table->roster;
+    uint32_t slot = roster_find(roster, node);
+    size_t count = 0;
+    if (slot == SLOT_NONE)
+        return false;
+    size_t at = roster_find_name(roster, roster->entries[slot].record->value.name, &count);
+    for (size_t i = at; i < at + count; i++)
+        if (shadows(&roster->entries[roster->by_name.items[i]], &roster->entries[slot]))
+            return true;
+    return false;
+}
+
 /* Returns NULL if the coordinate is unknown. */
 static const struct coordinate *coordinate_of(const struct member_table *table, uint64_t node)
 {

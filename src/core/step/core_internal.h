@@ -188,6 +188,9 @@ struct bootstrap {
     /* Bit i is set once bucket i has matched that of a synchronized peer. */
     uint64_t equal_buckets;
     uint64_t source; /* The peer that replied since the last anti-entropy round; 0 if none. */
+    boot_ms_t replied_boot_ms; /* When a synchronized peer last replied; 0 if none has. */
+    boot_ms_t drawn_boot_ms;   /* When a round last chose a random peer instead of `source`. */
+    bool is_full;              /* A peer's record was rejected because of a limit. */
 };
 
 /* See replication/archive.c. */
@@ -314,6 +317,8 @@ struct core {
     uint64_t culprits_sequence;
     boot_ms_t quarantine_due_boot_ms;
     struct bans bans;
+    /* The `member_revision` to which the removals were last applied; 0 after one has changed. */
+    uint64_t removals_revision;
     struct archive archive;
     bool is_banned; /* This node is banned. */
     struct leave leave;
@@ -501,10 +506,20 @@ void archive_settle(struct core *core);
 boot_ms_t archive_deadline(const struct core *core);
 
 /* ---- cluster/bans.c */
+/* Parses a key that consists of `prefix` and a node ID in 16 hex digits. Returns 0 for others. */
+uint64_t node_of_key(const char *key, const char *prefix);
 /* Rebuilds the ban list after a ban object has changed. */
 void bans_apply(struct core *core);
 /* Returns true, and counts the message, if it is a banned node's record and must be dropped. */
 bool bans_should_drop(struct core *core, const struct wire_message *message);
+
+/* ---- cluster/removals.c */
+/* Returns true if the node has a removal object. */
+bool removals_lists(const struct core *core, uint64_t node);
+/* Readmits a node whose removal was deleted. Ignores the keys of other objects. */
+void removals_object_changed(struct core *core, const char *key);
+/* Applies the removals. O(1) unless a removal or a member has changed, and then O(removals). */
+void removals_settle(struct core *core);
 
 /* ---- receive.c */
 void receive_payload(struct core *core, const struct event *event);

@@ -23,6 +23,7 @@ step_lib = static_library('step', combine ? units : files(
     'cluster/leave.c',
     'cluster/membership.c',
     'cluster/registers.c',
+    'cluster/removals.c',
     'cluster/resources.c',
     'cluster/shutdown.c',
     'cluster/volume_replicas.c',

@@ -383,6 +383,9 @@ static struct core_member member_of_view(const struct core *core, const struct m
         .network_problem = status != NULL ? status->network_problem : (struct bytes){.data = NULL},
         .overlap = status != NULL ? status->route_overlap : (struct bytes){.data = NULL},
     };
+    member.removed = view->status == MEMBER_LEFT && removals_lists(core, view->node);
+    member.listed = (view->self || !member.banned) && !member.removed && !member.superseded &&
+                    !member_is_shadowed(core->members, view->node);
     if (status != NULL) {
         member.problems = status->problems;
         member.problems_count = status->problems_count;

@@ -381,6 +381,8 @@ static void mark(struct core *core, const struct store_change *change)
             quarantine_apply(core);
         if (core->started && core_ban_node(change->key) != 0)
             bans_apply(core);
+        else if (core->started)
+            removals_object_changed(core, change->key);
     } else if (change->type == WIRE_MESSAGE_NODE_STATUS) {
         swim_refresh_candidate(core, change->node_status->node);
     }
@@ -528,6 +530,7 @@ static uint64_t apply(struct core *core, const struct wire_message *message, boo
         store_put_record(core->store, &change, response);
     if (verdict == STORE_LIMIT || verdict == STORE_INVALID || verdict == STORE_AHEAD)
         core->stats.messages_rejected++;
+    core->bootstrap.is_full = core->bootstrap.is_full || verdict == STORE_LIMIT;
     clocks_note(core, &change, message);
     core->records_learned += change.spread;
     /* Do not gossip a bulk transfer onward. Other nodes get the rest through anti-entropy. */

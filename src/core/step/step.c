@@ -443,6 +443,7 @@ static void settle(struct core *core)
     member_timer(core->members, core->now, &core->member_output);
     swim_flush(core);
     clocks_tick(core);
+    removals_settle(core);
     clones_tick(core);
     store_tick(core->store, core->now);
     archive_settle(core);

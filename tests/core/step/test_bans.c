@@ -1,7 +1,9 @@
-/* Tests node bans (proto/keys.md 5). "Fails without" names the code that a test depends on. */
+/* Tests node bans (proto/keys.md 5) and departures. "Fails without" names the code that a test
+ * depends on. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "key_cluster.h"
 
 #define SOON_MS 3000
@@ -57,6 +59,7 @@ END_TEST
 START_TEST(test_a_ban_survives_restarts)
 {
     struct key_cluster *cluster = key_cluster_new(4, 12);
+    key_cluster_run(cluster, 15000); /* Each node publishes its status. */
     ck_assert_int_eq(key_cluster_ban(cluster, 1, 3), ERROR_NONE);
     key_cluster_run(cluster, SOON_MS);
     key_cluster_stop(cluster, 2);
@@ -66,6 +69,8 @@ START_TEST(test_a_ban_survives_restarts)
     key_cluster_run(cluster, 15000);
     assert_out(cluster, 3);
     ck_assert_int_eq(member_of(cluster, 2, 0).status, CORE_MEMBER_ALIVE);
+    /* The restarted node rejects the banned node's records, so its peers must not keep them. */
+    ck_assert_uint_eq(stats_of(cluster, 2).digest_root, stats_of(cluster, 0).digest_root);
     key_cluster_free(cluster);
 }
 END_TEST
@@ -97,6 +102,56 @@ START_TEST(test_relayed_records_of_a_banned_node_are_dropped)
     key_cluster_run(cluster, SOON_MS);
     assert_out(cluster, 2);
     buf_fini(&payload);
+    key_cluster_free(cluster);
+}
+END_TEST
+
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
+{
+    (void)assignment;
+    *(bool *)context = true;
+    return false;
+}
+
+static void relay_to_first(struct key_cluster *cluster, struct buf *payload)
+{
+    key_cluster_step(cluster, 0,
+                     &(struct event){.kind = EVENT_STREAM,
+                                     .node = cluster->peers[1].node,
+                                     .payload = {payload->data, payload->size_bytes},
+                                     .key_id = FIRST_KEY});
+    buf_fini(payload);
+    key_cluster_run(cluster, SOON_MS);
+}
+
+/* The last pod of a node that has left must stay hidden, although only its peers remember it after
+ * a restart. Fails without set_departed_stale(). */
+START_TEST(test_a_departure_survives_restarts)
+{
+    struct key_cluster *cluster = key_cluster_new(3, 16);
+    struct wire_member record = *member_of(cluster, 0, 2).record;
+    const struct wire_assignment assignment = {.node = record.node,
+                                               .node_generation = record.generation,
+                                               .seq = 1,
+                                               .state = WIRE_ASSIGNMENT_STATE_RUNNING,
+                                               .object_generation = 1,
+                                               .created_wall_ms = 1,
+                                               .workload_key =
+                                                   bytes_of_string("deployments.apps/default/web"),
+                                               .pod_name = bytes_of_string("web-0")};
+    struct buf payload = BUF_INIT;
+    bool is_shown = false;
+    key_cluster_stop(cluster, 2);
+    record.status = WIRE_MEMBER_STATUS_LEFT;
+    wire_put_member(&payload, &record);
+    wire_put_assignment(&payload, &assignment);
+    relay_to_first(cluster, &payload);
+    key_cluster_stop(cluster, 1);
+    key_cluster_start(cluster, 1);
+    key_cluster_run(cluster, 15000);
+    ck_assert_uint_eq(stats_of(cluster, 1).assignments, 1);
+    core_each_assignment(cluster->peers[1].core, note_assignment, &is_shown);
+    ck_assert(!is_shown);
     key_cluster_free(cluster);
 }
 END_TEST
@@ -154,6 +209,7 @@ int main(void)
     tcase_add_test(tcase, test_a_banned_node_is_expelled_by_all_members);
     tcase_add_test(tcase, test_a_ban_survives_restarts);
     tcase_add_test(tcase, test_relayed_records_of_a_banned_node_are_dropped);
+    tcase_add_test(tcase, test_a_departure_survives_restarts);
     tcase_add_test(tcase, test_an_unbanned_node_rejoins_automatically);
     tcase_add_test(tcase, test_a_rotation_leaves_a_banned_node_without_a_key);
     tcase_add_test(tcase, test_ban_keys_identify_exactly_one_node);

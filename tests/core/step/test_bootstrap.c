@@ -79,6 +79,78 @@ START_TEST(constant_writes_do_not_block_a_new_node)
 }
 END_TEST
 
+static bool says(size_t peer, const char *text)
+{
+    struct core_member member;
+    ck_assert(core_member(c.peers[0].core, c.peers[peer].node, &member));
+    for (size_t i = 0; i < member.problems_count; i++) {
+        char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+        const struct bytes published = member.problems[i].message;
+        (void)snprintf(message, sizeof(message), "%.*s", (int)published.size_bytes,
+                       (const char *)published.data);
+        if (strstr(message, text) != NULL)
+            return true;
+    }
+    return false;
+}
+
+START_TEST(a_node_that_cannot_hold_the_state_tells_its_peers)
+{
+    for (int i = 0; i < 40; i++) {
+        char key[64];
+        (void)snprintf(key, sizeof(key), KEY "%d", i);
+        ck_assert_int_eq(write_at(0, key), ERROR_NONE);
+    }
+    cluster_kill(&c, 1);
+    c.peers[1].objects_max = 20;
+    cluster_cut(&c, 0, 1, false);
+    cluster_start(&c, 1);
+    cluster_run(&c, 15000);
+    ck_assert(!core_has_synchronized(c.peers[1].core));
+    ck_assert(says(1, "raise its --max-objects"));
+}
+END_TEST
+
+static void deliver(size_t peer, uint64_t from, struct buf *payload)
+{
+    cluster_step(&c, peer,
+                 &(struct event){.kind = EVENT_DATAGRAM,
+                                 .node = from,
+                                 .payload = {payload->data, payload->size_bytes}});
+    buf_fini(payload);
+}
+
+/* Peer 0 has a status from a generation whose member record no node has. The others reject it. */
+START_TEST(a_source_that_never_matches_is_abandoned)
+{
+    struct buf payload = BUF_INIT;
+    struct wire_member lost;
+    cluster_kill(&c, 2);
+    cluster_cut(&c, 0, 1, false);
+    cluster_run(&c, 15000);
+    wire_member_init(&lost);
+    lost.node = 0x77;
+    lost.generation = 1;
+    lost.status = WIRE_MEMBER_STATUS_LEFT;
+    lost.name = (struct bytes){(const uint8_t *)"lost", 4};
+    lost.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 3}, .port = 7601};
+    wire_put_node_status(&payload,
+                         &(struct wire_node_status){.node = 0x77, .generation = 2, .seq = 1});
+    deliver(0, c.peers[1].node, &payload);
+    wire_put_member(&payload, &lost);
+    deliver(1, c.peers[0].node, &payload);
+    cluster_run(&c, 5000);
+    cluster_cut(&c, 0, 2, false);
+    cluster_cut(&c, 1, 2, true);
+    cluster_start(&c, 2);
+    cluster_run(&c, 4000);
+    ck_assert(says(2, "the transfer has not finished"));
+    cluster_cut(&c, 1, 2, false);
+    cluster_run(&c, 60000);
+    ck_assert(core_has_synchronized(c.peers[2].core));
+}
+END_TEST
+
 static const struct {
     bool joins, has_object, has_mark, synchronized;
 } starts[] = {
@@ -111,6 +183,8 @@ int main(void)
     tcase_add_test(tcase, a_founder_is_synchronized);
     tcase_add_test(tcase, new_nodes_wait_for_a_synchronized_peer);
     tcase_add_test(tcase, constant_writes_do_not_block_a_new_node);
+    tcase_add_test(tcase, a_node_that_cannot_hold_the_state_tells_its_peers);
+    tcase_add_test(tcase, a_source_that_never_matches_is_abandoned);
     tcase_add_loop_test(tcase, the_disk_state_applies_after_a_restart, 0,
                         sizeof(starts) / sizeof(starts[0]));
     suite_add_tcase(suite, tcase);

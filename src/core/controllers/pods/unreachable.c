@@ -81,7 +81,7 @@ void unreachable_describe(const struct control_view *view, const struct control_
     else
         buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
                    workload->once.applies ? "fails" : "is replaced", workload->toleration_s);
-    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node ban");
+    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node remove");
 }
 
 /* ---- Pods that were deleted while their node was unreachable */

@@ -1,6 +1,6 @@
 /* Banned nodes (proto/keys.md 5). Each ban is a replicated object under CORE_BAN_PREFIX, named
  * after the node's ID. Messages from a banned node are dropped, updates about it are ignored, and
- * its assignments are stale. The ban list is derived solely from these objects. */
+ * its records are discarded. The ban list is derived solely from these objects. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,14 +33,18 @@ bool core_is_banned(const struct core *core, uint64_t node)
     return false;
 }
 
-/* Parses the 16 hex digits of the node ID. Returns 0 if `key` is not a ban. */
-uint64_t core_ban_node(const char *key)
+uint64_t node_of_key(const char *key, const char *prefix)
 {
     uint64_t node = 0;
-    if (!string_has_prefix(key, CORE_BAN_PREFIX))
+    if (!string_has_prefix(key, prefix))
         return 0;
-    const char *id = key + strlen(CORE_BAN_PREFIX);
+    const char *id = key + strlen(prefix);
     return model_node_id_parse(id, 16, &node) == 16 && id[16] == '\0' ? node : 0;
+}
+
+uint64_t core_ban_node(const char *key)
+{
+    return node_of_key(key, CORE_BAN_PREFIX);
 }
 
 static bool collect(void *context, const struct store_object *object)
@@ -77,6 +81,18 @@ static void check_self(struct core *core)
     control_stop_all(core->control, &view, &output);
 }
 
+/* Discards the records that a banned node published earlier. A node that joins or restarts after
+ * the ban rejects them, so its digest could never match that of a peer that kept them. */
+static void discard_records(struct core *core, uint64_t node)
+{
+    if (node == core->node)
+        return;
+    /* Reconcile again: pods may be waiting for a dead node that is now banned. */
+    records_mark_node(core, node);
+    notify_assignments_of(core, node, UINT64_MAX, true);
+    (void)store_drop_node(core->store, node);
+}
+
 void bans_apply(struct core *core)
 {
     struct bans before = core->bans;
@@ -88,16 +104,16 @@ void bans_apply(struct core *core)
         effects_warn(core->effects, "more than %d nodes are banned: further bans are ignored",
                      BANS_MAX);
     for (size_t i = 0; i < core->bans.count; i++)
-        member_expel(core->members, core->now, core->bans.nodes[i], &core->member_output);
-    /* Reconcile again: pods may be waiting for a dead node that is now banned. */
-    for (size_t i = 0; i < core->bans.count; i++)
-        records_mark_node(core, core->bans.nodes[i]);
+        member_expel(core->members, core->now, core->bans.nodes[i], MEMBER_CHANGE_BANNED,
+                     &core->member_output);
     core->members_changed = core->candidates_stale = true;
     for (size_t i = 0; i < before.count; i++)
         if (!core_is_banned(core, before.nodes[i]))
             member_readmit(core->members, core->now, before.nodes[i], &core->member_output);
     mem_free(before.nodes);
     swim_flush(core);
+    for (size_t i = 0; i < core->bans.count; i++)
+        discard_records(core, core->bans.nodes[i]);
     check_self(core);
 }
 

@@ -40,8 +40,21 @@ struct member_table *swim_new_table(const struct core_config *config, struct ins
     return table;
 }
 
+/* Members that had left when this node stopped are restored without a status change. Peers may
+ * still hold their last assignments, which must be stale here too. */
+static void set_departed_stale(struct core *core)
+{
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        if (status == MEMBER_LEFT && record->node != core->node)
+            store_set_node_stale(core->store, record->node, record->generation);
+    }
+}
+
 void swim_start(struct core *core)
 {
+    set_departed_stale(core);
     core->alone_at_start = !core->config.joining && core->config.seeds_count == 0 &&
                            !core->bootstrap.pending && member_count(core->members) == 1;
     core->is_joining = !core->alone_at_start && member_count(core->members) == 1;

@@ -81,7 +81,7 @@ static int may_remove(struct core *core, const struct wire_ring_key *key, bool f
         return error_set(
             error, ERROR_CONFLICT,
             "%zu unreachable members know no other key and would be locked out: %s%s; wait for "
-            "them, ban them, or run `shoal key revoke %u`, after which they need a new token",
+            "them, remove them, or run `shoal key revoke %u`, after which they need a new token",
             away.count, away.names, away.count > 3 ? ", ..." : "", key->id);
     return 0;
 }

@@ -14,7 +14,10 @@
 #define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
 /* How long a join may take before it is reported as a problem. */
 #define REPORT_AFTER_MS 2000
-#define ALL_BUCKETS     UINT64_MAX
+/* How long a node keeps to one source, and how long a reply shows that a peer is reachable. It
+ * spans many rounds, so that a bulk transfer or a lost datagram does not end it. */
+#define SOURCE_MS   5000
+#define ALL_BUCKETS UINT64_MAX
 
 _Static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
 
@@ -38,6 +41,7 @@ void bootstrap_restore(struct core *core, enum effect_table table, struct bytes 
 void bootstrap_start(struct core *core)
 {
     bool joins = core->config.joining || core->config.seeds_count > 0;
+    core->bootstrap.drawn_boot_ms = core->now.boot_ms;
     if (core->bootstrap.pending || core->bootstrap.has_state || !joins)
         return;
     core->bootstrap.pending = true;
@@ -68,25 +72,48 @@ bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_d
          * synchronized. */
         return false;
     bootstrap->source = node;
+    bootstrap->replied_boot_ms = core->now.boot_ms;
     bootstrap->equal_buckets |= equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {
         bootstrap->pending = false;
         core->synced = true;
         persist_pending(core);
-        problems_set(core, "NotSynchronized", PROBLEM_ERROR, NULL);
+        problems_set(core, CORE_PROBLEM_UNSYNCHRONIZED, PROBLEM_ERROR, NULL);
     }
     return true;
 }
 
+#define UNSYNCHRONIZED(why) "this node has not received the cluster's state since it joined: " why
+
+const char *core_unsynchronized_message(const struct core *core)
+{
+    const struct bootstrap *bootstrap = &core->bootstrap;
+    if (bootstrap->is_full)
+        return UNSYNCHRONIZED("the state exceeds this node's limits; raise its --max-objects to "
+                              "that of the other nodes, or delete objects");
+    if (bootstrap->replied_boot_ms == 0 ||
+        core->now.boot_ms >= bootstrap->replied_boot_ms + SOURCE_MS)
+        return UNSYNCHRONIZED("no node that has the state responds; if this lasts, check that it "
+                              "can reach a node that was in the cluster before");
+    return UNSYNCHRONIZED("its peers respond, but the transfer has not finished; if this lasts, "
+                          "run `shoal net check` on another node to test TCP and the MTU");
+}
+
 uint64_t bootstrap_next_peer(struct core *core)
 {
-    uint64_t source = core->bootstrap.source;
-    if (!core->bootstrap.pending)
+    struct bootstrap *bootstrap = &core->bootstrap;
+    uint64_t source = bootstrap->source;
+    if (!bootstrap->pending)
         return 0;
     if (core->now.boot_ms >= core->start_boot_ms + REPORT_AFTER_MS)
-        problems_set(core, "NotSynchronized", PROBLEM_ERROR, CORE_UNSYNCHRONIZED_MESSAGE);
-    core->bootstrap.source = 0;
-    return source;
+        problems_set(core, CORE_PROBLEM_UNSYNCHRONIZED, PROBLEM_ERROR,
+                     core_unsynchronized_message(core));
+    bootstrap->source = 0;
+    if (core->now.boot_ms < bootstrap->drawn_boot_ms + SOURCE_MS)
+        return source;
+    /* This source may never match. It may be full, or hold a record that this node rejects. */
+    bootstrap->drawn_boot_ms = core->now.boot_ms;
+    return 0;
 }
 
 bool core_has_synchronized(const struct core *core)

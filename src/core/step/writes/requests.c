@@ -340,7 +340,7 @@ void request_take(struct core *core, const struct core_request *request)
     bool needs_state = request->verb != CORE_LEAVE && request->verb != CORE_REGISTER;
     if (core->bootstrap.pending && needs_state) {
         effects_reply(core->effects, request->id, ERROR_UNAVAILABLE, (struct bytes){.data = NULL},
-                      "%s", CORE_UNSYNCHRONIZED_MESSAGE);
+                      "%s", core_unsynchronized_message(core));
         return;
     }
     if (is_about_keys(request->verb)) {

@@ -69,13 +69,13 @@ void store_set_node_stale(struct store *store, uint64_t node, uint64_t generatio
     record_node_release(store, number);
 }
 
-void store_forget_node(struct store *store, struct instant now, uint64_t node)
+uint64_t store_drop_node(struct store *store, uint64_t node)
 {
     ASSERT(node != store->config.node);
     store_begin(store);
     uint32_t number = record_node_find(store, node);
     if (number == INDEX_NONE)
-        return;
+        return 0;
     struct node *known = record_node_at(store, number);
     struct node_extra *more = node_extra(known);
     uint64_t newest = more->rejected_generation;
@@ -93,9 +93,17 @@ void store_forget_node(struct store *store, struct instant now, uint64_t node)
     record_node_set_status(store, number, NULL, (struct bytes){NULL, 0});
     more->complete = SLAB_NONE;
     more->stale_generation = 0;
-    more->rejected_generation = newest;
-    if (newest > 0)
-        record_timer_set(store, &more->timer, SLAB_NONE, number,
-                         now.boot_ms + STORE_TOMBSTONE_KEEP_MS);
     record_node_release(store, number);
+    return newest;
+}
+
+void store_forget_node(struct store *store, struct instant now, uint64_t node)
+{
+    uint64_t newest = store_drop_node(store, node);
+    if (newest == 0)
+        return;
+    uint32_t number = record_node_get(store, node, false);
+    struct node_extra *more = node_extra(record_node_at(store, number));
+    more->rejected_generation = newest;
+    record_timer_set(store, &more->timer, SLAB_NONE, number, now.boot_ms + STORE_TOMBSTONE_KEEP_MS);
 }

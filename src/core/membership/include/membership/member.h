@@ -136,10 +136,10 @@ void member_leave(struct member_table *table, struct instant now, struct member_
 void member_update_self(struct member_table *table, struct instant now,
                         const struct wire_member *record, struct member_output *output);
 
-/* Marks a banned member as left, without a broadcast. Ignores this node and unknown nodes. The
- * caller must drop the member's messages. */
+/* Marks a member as left, without a broadcast, and reports `change`. Ignores this node and unknown
+ * nodes. A newer record brings the member back, unless the caller drops it. */
 void member_expel(struct member_table *table, struct instant now, uint64_t node,
-                  struct member_output *output);
+                  enum member_change change, struct member_output *output);
 /* Reverses `member_expel`: the member becomes unknown and is contacted. */
 void member_readmit(struct member_table *table, struct instant now, uint64_t node,
                     struct member_output *output);
@@ -185,6 +185,10 @@ bool member_name_is_shared(const struct member_table *table, uint64_t node);
  * wrong clock can swap two identities that are both down, so use this only to count and list nodes.
  * The result changes only with `member_revision`. */
 bool member_is_superseded(const struct member_table *table, uint64_t node);
+/* Returns true if another member has a better right to the member's name, so that exactly one
+ * member of each name is not shadowed. Live members come first, and among them the one that started
+ * first. Members that left come last. Among members that are down, the newest comes first. */
+bool member_is_shadowed(const struct member_table *table, uint64_t node);
 /* Estimates the round-trip time between any two members from their network coordinates
  * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
 bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,

@@ -27,8 +27,9 @@ enum member_change {
     MEMBER_CHANGE_NO_RESPONSE, /* The member never responded while its status was unknown. */
     MEMBER_CHANGE_LEFT,
     MEMBER_CHANGE_BANNED,
+    MEMBER_CHANGE_REMOVED,
 };
-#define MEMBER_CHANGE_COUNT 13
+#define MEMBER_CHANGE_COUNT 14
 
 /* These return names such as "alive" and "joined", never NULL. */
 const char *member_status_name(enum member_status status);

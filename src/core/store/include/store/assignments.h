@@ -64,6 +64,8 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
 /* Returns true if the assignment is visible only because of `store_await_assignment`. */
 bool store_assignment_is_awaited(const struct store *store, uint64_t node,
                                  const uint8_t pod_uid[static 16]);
+/* Drops all records of another node, and returns their newest generation, or 0 if it had none. */
+uint64_t store_drop_node(struct store *store, uint64_t node);
 /* Drops all records of a node that has been dead for a day. Its known generations are then rejected
  * for `STORE_TOMBSTONE_KEEP_MS`, so that slower peers cannot restore the records. */
 void store_forget_node(struct store *store, struct instant now, uint64_t node);
