@@ -47,6 +47,7 @@ struct sim_event {
     uint64_t incarnation;
     uint64_t number; /* A disk write or wakeup number, unless the event's kind says otherwise. */
     uint8_t pod_uid[16];
+    uint8_t key_id; /* The cluster key that sealed a packet, or 0. */
     struct address address;
     struct bytes payload; /* Owned. */
 };
@@ -245,6 +246,7 @@ struct sim {
     struct sim_certificates *certificates; /* NULL unless workloads/certificates.c is running. */
     struct sim_alerts *alerts;             /* NULL unless workloads/alerts.c is running. */
     struct sim_absences *absences;         /* NULL outside the `absences` statement. */
+    struct sim_turnover *turnover;         /* NULL outside the `turnover` statement. */
     struct sim_apps *apps;                 /* NULL before the `apps` statement. */
     struct sim_once *once;                 /* NULL without `options.run_once`. */
     struct sim_admission *admission;       /* NULL without `options.admission`. */
@@ -269,6 +271,9 @@ void sim_release(struct bytes bytes);
 
 /* ---- cluster/network.c */
 struct address sim_address(uint32_t node);
+/* Returns the ID of the key with which a running node seals packets; 0 if it has no key ring. */
+uint8_t sim_sealing_key(const struct sim_node *node);
+bool sim_has_key(const struct sim_node *node, uint8_t key_id);
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effect);

@@ -1,5 +1,5 @@
 /* The simulated network: latency, loss, duplication, reordering and partitions. A stream is either
- * delivered or fails. */
+ * delivered or fails. Packets are not encrypted, but reach only nodes that have their key. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -78,6 +78,38 @@ static struct bytes payload_of(const struct sim_node *node, struct bytes payload
     return (struct bytes){data, payload.size_bytes + updates.size_bytes};
 }
 
+struct key_search {
+    uint8_t wanted_id; /* 0 for the sealing key. */
+    uint8_t found_id;
+};
+
+static bool match_key(void *context, const struct core_key *key)
+{
+    struct key_search *search = context;
+    if (search->wanted_id == 0 ? key->seals : key->id == search->wanted_id)
+        search->found_id = key->id;
+    return search->found_id == 0;
+}
+
+uint8_t sim_sealing_key(const struct sim_node *node)
+{
+    struct key_search search = {.wanted_id = 0};
+    core_each_key(node->core, match_key, &search);
+    return search.found_id;
+}
+
+bool sim_has_key(const struct sim_node *node, uint8_t key_id)
+{
+    struct key_search search = {.wanted_id = key_id};
+    core_each_key(node->core, match_key, &search);
+    return search.found_id == key_id;
+}
+
+static uint8_t key_of(const struct sim_node *sender, const struct effect *effect)
+{
+    return effect->key_id != 0 || sender->core == NULL ? effect->key_id : sim_sealing_key(sender);
+}
+
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect)
 {
     uint32_t to = node_at(sim, &effect->address);
@@ -94,8 +126,10 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
         }
         return;
     }
-    for (int i = 0; i <= (int)twice; i++) {
+    const uint8_t key_id = key_of(&sim->nodes[from], effect);
+    for (int i = 0; i <= (int)twice && sim_has_key(&sim->nodes[to], key_id); i++) {
         struct sim_event event = event_to(sim, SIM_DATAGRAM, from, to, latency_ms(sim));
+        event.key_id = key_id;
         event.payload = payload_of(&sim->nodes[from], effect->payload);
         sim_schedule(sim, &event);
     }
@@ -107,8 +141,10 @@ void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect
     sim->result->streams++;
     sim->result->stream_bytes += effect->payload.size_bytes;
     bool both = sim_reaches(sim, from, to) && sim_reaches(sim, to, from);
-    if (both && sim->nodes[to].core != NULL) {
+    const uint8_t key_id = key_of(&sim->nodes[from], effect);
+    if (both && sim->nodes[to].core != NULL && sim_has_key(&sim->nodes[to], key_id)) {
         struct sim_event event = event_to(sim, SIM_STREAM, from, to, 1 + latency_ms(sim));
+        event.key_id = key_id;
         event.payload = payload_of(&sim->nodes[from], effect->payload);
         sim_schedule(sim, &event);
         return;

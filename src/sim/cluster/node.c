@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "scenario/absences.h"
 #include "scenario/stats.h"
+#include "scenario/turnover.h"
 #include "sim_internal.h"
 
 /* In large clusters, a node batches the changes to its Service table for this long. */
@@ -121,7 +122,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
                   (const char *)effect->key.data, (const char *)effect->text.data);
         return;
     case EFFECT_TRACK: /* No MLflow server is simulated. */
-    case EFFECT_KEYS:  /* The simulated network is not encrypted. */
+    case EFFECT_KEYS:  /* The simulated network reads the keys from the core. */
         return;
     case EFFECT_TRACE:
         sim_trace(sim, "m%u %s", node->index, (const char *)effect->text.data);
@@ -190,6 +191,7 @@ void node_boot(struct sim *sim, struct sim_node *node)
     node->wake_at_ms = BOOT_MS_NEVER;
     node_configure(sim, node, name, config);
     absences_configure(sim, node, config);
+    turnover_configure(sim, node, name, config);
     soak_configure(sim, config);
     node->core = core_new(config, node_now(sim, node));
     mem_free(config);
@@ -261,7 +263,8 @@ static void resume(struct sim *sim, struct sim_node *node)
 
 static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
-    struct event out = {.address = event->address, .payload = event->payload};
+    struct event out = {
+        .address = event->address, .key_id = event->key_id, .payload = event->payload};
     out.node = sim->nodes[event->from].node_id;
     switch (event->kind) {
     case SIM_DATAGRAM:

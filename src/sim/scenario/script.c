@@ -10,6 +10,7 @@
 #include "apps.h"
 #include "base/memory.h"
 #include "stats.h"
+#include "turnover.h"
 
 #define LINE_BYTES_MAX 512
 #define WORDS_MAX      64
@@ -206,6 +207,13 @@ static void read_absences(struct reader *reader)
         report_error(reader, "'absences' needs at least %d nodes", ABSENCES_NODES_MIN);
 }
 
+static void read_turnover(struct reader *reader)
+{
+    reader->statement->count = take_count(reader, "a number of rounds", 1000);
+    if (reader->script->nodes < TURNOVER_NODES_MIN)
+        report_error(reader, "'turnover' needs at least %d nodes", TURNOVER_NODES_MIN);
+}
+
 static void read_expect(struct reader *reader)
 {
     static const char *const comparisons[] = {"<=", ">=", "="};
@@ -315,6 +323,7 @@ static const struct {
     {"heal", SCRIPT_HEAL, read_nothing},
     {"loss", SCRIPT_LOSS, read_loss},
     {"absences", SCRIPT_ABSENCES, read_absences},
+    {"turnover", SCRIPT_TURNOVER, read_turnover},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},
     {"run", SCRIPT_RUN, read_run},
     {"await", SCRIPT_AWAIT, read_await},

@@ -10,6 +10,7 @@
 #include "extras.h"
 #include "script.h"
 #include "stats.h"
+#include "turnover.h"
 
 #define POLL_MS 10
 /* Comparing the state of all nodes takes quadratic time, so large clusters do it less often. */
@@ -345,6 +346,9 @@ static uint32_t act(struct player *player, uint32_t at)
         break;
     case SCRIPT_ABSENCES:
         absences_run(sim, statement->count);
+        break;
+    case SCRIPT_TURNOVER:
+        turnover_run(sim, statement->count);
         break;
     case SCRIPT_NO_SEEDS:
         sim->no_seeds = true;
