@@ -130,6 +130,7 @@ START_TEST(roles_are_enforced_on_every_path)
         {"POST", "/shoal/v1/keys", "{\"action\":\"install\"}", 403, 403, 403},
         {"POST", ACCESS, "{\"name\":\"x\",\"role\":\"admin\"}", 403, 403, 403},
         {"PUT", "/shoal/v1/nodes/x/ban", NULL, 403, 403, 403},
+        {"DELETE", "/api/v1/nodes/x", NULL, 403, 403, 403},
     };
     char view[65], edit[65], shop[65];
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"shop\"}}", 201);

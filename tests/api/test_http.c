@@ -232,7 +232,7 @@ START_TEST(unsupported_requests_get_an_error)
         {"POST", DEPLOYMENTS "/a", 405},
         {"PATCH", DEPLOYMENTS "/a", 415},
         {"POST", "/api/v1/nodes", 405},
-        {"DELETE", "/api/v1/nodes/n1", 405},
+        {"DELETE", "/api/v1/nodes/n1", 409},
         {"DELETE", "/api/v1/namespaces/default", 403},
         {"DELETE", DEPLOYMENTS "/No%20Name", 404},
         {"GET", DEPLOYMENTS "?labelSelector=a%3D%3D%3D", 400},

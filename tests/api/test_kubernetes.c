@@ -324,7 +324,7 @@ START_TEST(nodes_allow_only_label_and_taint_changes)
          "{\"spec\":{\"taints\":[{\"key\":\"a\",\"effect\":\"Never\"}]}}", 422},
         {"PATCH", "/api/v1/nodes/none", "{}", 404},
         {"POST", "/api/v1/nodes", "{}", 405},
-        {"DELETE", "/api/v1/nodes/n1", NULL, 405},
+        {"DELETE", "/api/v1/nodes/n1", NULL, 409},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         response_free(&response);

@@ -126,6 +126,55 @@ static void rebind(uint64_t node, uint64_t moving_to)
     await_change();
 }
 
+#define REMOVE_N2 "/api/v1/nodes/n2"
+
+/* Announces the node n2, which then never responds. */
+static void lose_n2(void)
+{
+    struct buf payload = BUF_INIT;
+    struct wire_member member;
+    wire_member_init(&member);
+    member.node = 0x22;
+    member.generation = 1;
+    member.name = (struct bytes){(const uint8_t *)"n2", 2};
+    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
+    wire_put_member(&payload, &member);
+    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+    rig_skip(&rig, 60000);
+}
+
+START_TEST(a_node_with_the_only_copy_is_removed_only_on_request)
+{
+    bind_claim();
+    lose_n2();
+    again("DELETE", REMOVE_N2 "?dryRun=All", NULL, 200);
+    rebind(0x22, 0);
+    again("DELETE", REMOVE_N2, NULL, 409);
+    ck_assert_ptr_nonnull(strstr(response.text, "only copy of persistentvolumeclaim default/data"));
+    again("GET", REMOVE_N2, NULL, 200);
+    again("DELETE", REMOVE_N2 "?keepVolumes=true", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "StrandedVolume"));
+    again("GET", REMOVE_N2, NULL, 404);
+    pass(20);
+    ck_assert_uint_eq(look()->node, 0x22);
+}
+END_TEST
+
+START_TEST(a_retained_volume_also_blocks_a_removal)
+{
+    lose_n2();
+    rig_store(
+        &rig, "persistentvolumes//kept",
+        "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"kept\"},"
+        "\"spec\":{\"csi\":{\"driver\":\"" MODEL_VOLUME_DRIVER "\"},"
+        "\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":"
+        "[{\"values\":[\"n2\"]}]}]}},\"persistentVolumeReclaimPolicy\":\"Retain\"}}");
+    again("DELETE", REMOVE_N2, NULL, 409);
+    ck_assert_ptr_nonnull(strstr(response.text, "retained persistentvolume kept"));
+}
+END_TEST
+
 /* Writes the object alone, as if the register had missed a move. */
 static void publish(uint64_t node, uint32_t revision)
 {
@@ -414,6 +463,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_claim_moves_once_it_has_data);
     tcase_add_test(tcase, a_bound_claim_can_be_labeled_and_enlarged);
+    tcase_add_test(tcase, a_node_with_the_only_copy_is_removed_only_on_request);
+    tcase_add_test(tcase, a_retained_volume_also_blocks_a_removal);
     tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);

@@ -38,6 +38,7 @@ struct search {
     uint64_t node;
     char name[256];
     size_t count;
+    bool is_current; /* `node` has not left, and has not been banned or removed. */
 };
 
 static bool match_member(void *context, const struct core_member *member)
@@ -46,8 +47,13 @@ static bool match_member(void *context, const struct core_member *member)
     const struct wire_member *record = member->record;
     if (!bytes_equal_string(record->name, search->text) && member->node != search->id)
         return true;
+    /* A name that has been reused means the node that has it now. */
+    const bool is_current = member->status != CORE_MEMBER_LEFT;
+    if (search->is_current && !is_current)
+        return true;
+    search->count = is_current == search->is_current ? search->count + 1 : 1;
+    search->is_current = is_current;
     search->node = member->node;
-    search->count++;
     (void)snprintf(search->name, sizeof(search->name), "%.*s", (int)record->name.size_bytes,
                    (const char *)record->name.data);
     return true;
@@ -60,7 +66,7 @@ static bool match_ban(void *context, const struct core_object *object)
     const char *name = json_string_value(json_object_get(item, "name"));
     uint64_t node = core_ban_node(object->key);
     if (node == search->id || (name != NULL && strcmp(name, search->text) == 0)) {
-        search->count += node != search->node;
+        search->count++;
         search->node = node;
         (void)snprintf(search->name, sizeof(search->name), "%s", name != NULL ? name : "");
     }
@@ -68,8 +74,10 @@ static bool match_ban(void *context, const struct core_object *object)
     return true;
 }
 
-/* Sends an error response and returns false unless exactly one node matches. */
-static bool find(struct api_connection *connection, const char *text, struct search *ret_search)
+/* Searches the members and the bans, and the second only if the first has no match. Sends an error
+ * response and returns false unless exactly one node matches. */
+static bool find(struct api_connection *connection, const char *text, bool bans_first,
+                 struct search *ret_search)
 {
     struct core *core = connection->api->host.core;
     char *end = NULL;
@@ -78,8 +86,12 @@ static bool find(struct api_connection *connection, const char *text, struct sea
         ret_search->id = strtoull(text, &end, 16);
     if (end != NULL && *end != '\0')
         ret_search->id = 0;
-    core_each_member(core, match_member, ret_search);
-    core_each_object(core, CORE_BAN_PREFIX, match_ban, ret_search);
+    if (!bans_first)
+        core_each_member(core, match_member, ret_search);
+    if (ret_search->count == 0)
+        core_each_object(core, CORE_BAN_PREFIX, match_ban, ret_search);
+    if (ret_search->count == 0 && bans_first)
+        core_each_member(core, match_member, ret_search);
     if (ret_search->count == 1)
         return true;
     if (ret_search->count == 0)
@@ -110,7 +122,7 @@ void bans_put(struct api_connection *connection)
     struct core_member member;
     char id[17];
     const char *reason = request_query(&connection->request, "reason");
-    if (!find(connection, connection->request.name, &search))
+    if (!find(connection, connection->request.name, false, &search))
         return;
     if (core_member(api->host.core, search.node, &member) && member.self) {
         respond_failure(connection, 409, "Conflict", NULL,
@@ -134,7 +146,7 @@ void bans_delete(struct api_connection *connection)
 {
     const char *name = connection->request.name;
     struct search search;
-    if (!find(connection, name, &search))
+    if (!find(connection, name, true, &search))
         return;
     if (!core_is_banned(connection->api->host.core, search.node))
         respond_failure(connection, 404, "NotFound", NULL, "%s is not banned", name);

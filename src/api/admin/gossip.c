@@ -46,9 +46,11 @@ static bool add_member(void *context, const struct core_member *member)
     json_t *json = json_pack(
         "{s:o, s:o, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:o, s:b}", "id", id_of(member->node),
         "name", present_text(member->record->name), "address", text, "state",
-        member->banned ? "banned" : core_member_status_name(member->status), "self",
-        (int)member->self, "generation", (json_int_t)member->record->generation, "incarnation",
-        (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
+        member->banned    ? "banned"
+        : member->removed ? "removed"
+                          : core_member_status_name(member->status),
+        "self", (int)member->self, "generation", (json_int_t)member->record->generation,
+        "incarnation", (json_int_t)member->record->incarnation, "rttUs", (json_int_t)member->rtt_us,
         "inStateForMs", (json_int_t)(now_boot_ms - member->since_boot_ms), "accusers", accusers,
         "software", present_text(member->record->software), "assignmentsComplete",
         (int)member->assignments_complete);

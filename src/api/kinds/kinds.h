@@ -69,7 +69,9 @@ bool pods_exists(struct api *api, const char *namespace_name, const char *name, 
 bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                 list_item add, void *context);
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
+json_t *nodes_present(struct api *api, const struct core_member *member);
 void nodes_write(struct api_connection *connection, const struct resource_path *path);
+void nodes_remove(struct api_connection *connection, const struct resource_path *path);
 /* Responds with a node's heartbeat as a Lease in kube-node-lease. Returns false if `path` names no
  * node there. */
 bool nodes_lease_serve(struct api_connection *connection, const struct resource_path *path);
@@ -176,7 +178,8 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name);
 /* Adds a warning if `name` is not empty and no PriorityClass has that name. */
 void priorityclasses_check(struct api_connection *connection, const char *name);
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
-/* Returns how many members are named `name`. `*ret_node` is the first of them, or 0. */
+/* Returns how many members named `name` are listed or alive. `*ret_node` is the one that is listed,
+ * if it is counted, and 0 if none is. */
 size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node);
 
 /* ---- services.c: hooks for `struct api_kind` */

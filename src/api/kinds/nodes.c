@@ -90,13 +90,38 @@ static json_t *time_of(struct instant now, boot_ms_t boot_ms)
     return present_time(boot_ms == 0 ? now.wall_ms : now.wall_ms - (now.boot_ms - boot_ms));
 }
 
-static json_t *conditions(const struct core_member *member, struct instant now)
+/* Returns why a live member has not finished its first synchronization, or an empty string. This
+ * node publishes that problem only after a delay, but knows of it at once. */
+static struct bytes why_unsynchronized(const struct core *core, const struct core_member *member)
 {
+    if (member->self && !core_has_synchronized(core))
+        return bytes_of_string(core_unsynchronized_message(core));
+    for (size_t i = 0; member->status == CORE_MEMBER_ALIVE && i < member->problems_count; i++)
+        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
+            return member->problems[i].message;
+    return (struct bytes){.data = NULL};
+}
+
+static json_t *ready_condition(const struct core *core, const struct core_member *member,
+                               struct instant now)
+{
+    const struct bytes why = why_unsynchronized(core, member);
     json_t *ready =
         json_pack("{s:s, s:s, s:s, s:o, s:o}", "type", "Ready", "status", ready_status(member),
                   "reason", core_member_status_name(member->status), "lastHeartbeatTime",
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
+    if (why.size_bytes > 0)
+        (void)json_object_update_new(ready, json_pack("{s:s, s:s, s:o}", "status", "False",
+                                                      "reason", CORE_PROBLEM_UNSYNCHRONIZED,
+                                                      "message", present_text(why)));
+    return ready;
+}
+
+static json_t *conditions(const struct core *core, const struct core_member *member,
+                          struct instant now)
+{
+    json_t *ready = ready_condition(core, member, now);
     bool is_safe = bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
     json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
                            : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
@@ -144,7 +169,7 @@ static json_t *node_info(const struct wire_member *record, const json_t *labels,
                      "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
 }
 
-static json_t *present(struct api *api, const struct core_member *member)
+json_t *nodes_present(struct api *api, const struct core_member *member)
 {
     const struct wire_member *record = member->record;
     char address_text[ADDRESS_TEXT_BYTES_MAX];
@@ -160,8 +185,8 @@ static json_t *present(struct api *api, const struct core_member *member)
     json_t *status =
         json_pack("{s:o, s:o, s:o, s:[{s:s, s:s}, {s:s, s:o}], s:o}", "capacity",
                   resources(&record->capacity), "allocatable", resources(&record->capacity),
-                  "conditions", conditions(member, now), "addresses", "type", "InternalIP",
-                  "address", address_text, "type", "Hostname", "address",
+                  "conditions", conditions(api->host.core, member, now), "addresses", "type",
+                  "InternalIP", "address", address_text, "type", "Hostname", "address",
                   present_text(record->name), "nodeInfo", node_info(record, labels, id));
     /* Prometheus finds a node's metrics at this port. */
     (void)json_object_set_new(
@@ -196,7 +221,7 @@ struct node_listing {
 
 static bool add_node(struct node_listing *listing, const struct core_member *member)
 {
-    if (listing->add(listing->context, present(listing->api, member)))
+    if (listing->add(listing->context, nodes_present(listing->api, member)))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%" PRIu64,
                        member->node);
     else
@@ -207,16 +232,14 @@ static bool add_node(struct node_listing *listing, const struct core_member *mem
 static bool visit(void *context, const struct core_member *member)
 {
     struct node_listing *listing = context;
-    if (member->superseded)
+    if (!member->listed)
         return true;
     if (listing->name == NULL)
         return member->node <= listing->after || add_node(listing, member);
     if (!bytes_equal_string(member->record->name, listing->name))
         return true;
-    json_decref(listing->found);
-    listing->found = present(listing->api, member);
-    return member->status == CORE_MEMBER_DEAD ||
-           member->status == CORE_MEMBER_LEFT; /* Keep looking for a live node with this name. */
+    listing->found = nodes_present(listing->api, member);
+    return false;
 }
 
 bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -250,8 +273,9 @@ struct name_search {
 static bool count_named(void *context, const struct core_member *member)
 {
     struct name_search *search = context;
-    if (!member->superseded && (!search->only_alive || member->status == CORE_MEMBER_ALIVE) &&
-        bytes_equal_string(member->record->name, search->name) && search->count++ == 0)
+    if ((member->status == CORE_MEMBER_ALIVE || (member->listed && !search->only_alive)) &&
+        bytes_equal_string(member->record->name, search->name) &&
+        (search->count++ == 0 || member->listed))
         search->first = member->node;
     return true;
 }

@@ -71,11 +71,15 @@ static void write_local(struct api_connection *connection, const struct resource
 void nodes_write(struct api_connection *connection, const struct resource_path *path)
 {
     enum http1_method method = connection->request.method;
+    if (path->name != NULL && method == HTTP1_DELETE) {
+        nodes_remove(connection, path);
+        return;
+    }
     json_t *node = path->name != NULL ? nodes_find(connection->api, "", path->name) : NULL;
     if (path->name == NULL || (method != HTTP1_PATCH && method != HTTP1_PUT)) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "nodes cannot be created or deleted through the API: use `shoal agent "
-                        "--join` and `shoal leave` on the node");
+                        "nodes cannot be created through the API, and are deleted one at a time: "
+                        "use `shoal node add` and `shoal node remove`");
     } else if (node == NULL) {
         respond_not_found(connection, path->kind, path->name);
     } else if (field_true(node, "status.shoal.self")) {

@@ -12,7 +12,7 @@
 
 const struct problem_type problem_node_down = {
     ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-    "Restart the node or its agent. If it is gone for good, run `shoal node ban`."};
+    "Restart the node or its agent. If it is gone for good, run `shoal node remove`."};
 static const struct problem_type disk_pressure = {
     "DiskPressure", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
     "Free disk space on the node, for example with `shoal image prune`."};

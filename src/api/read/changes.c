@@ -57,8 +57,9 @@ static bool know_node(void *context, const struct core_member *member)
 {
     struct api *api = context;
     char id[17];
-    (void)json_object_set_new(api->node_names, node_id_text(member->node, id),
-                              present_text(member->record->name));
+    if (member->listed)
+        (void)json_object_set_new(api->node_names, node_id_text(member->node, id),
+                                  present_text(member->record->name));
     return true;
 }
 
@@ -83,7 +84,7 @@ static void note_node(struct api *api, uint64_t node)
     const char *before = json_text(json_object_get(api->node_names, node_id_text(node, id)));
     bool exists = core_member(api->host.core, node, &member);
     note_node_name(api, before, EFFECT_CHANGED);
-    if (!exists) {
+    if (!exists || !member.listed) {
         (void)json_object_del(api->node_names, id);
     } else if (!bytes_equal_string(member.record->name, before)) {
         (void)know_node(api, &member);

@@ -43,6 +43,7 @@ static json_t *resource(const struct model_kind_info *info)
                                                "get", "list", "patch", "update", "watch")
                                    : json_pack("[s,s,s]", "get", "list", "watch");
     if (api_kind(info)->write != NULL) {
+        (void)json_array_insert_new(verbs, 0, json_string("delete"));
         (void)json_array_append_new(verbs, json_string("patch"));
         (void)json_array_append_new(verbs, json_string("update"));
     }

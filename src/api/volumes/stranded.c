@@ -6,20 +6,23 @@
 #include "bindings.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "shoal/volume_replicas.h"
 
 /* Maximum total length of the volume names in the error message, so that the advice after them is
  * not truncated. */
 #define NAMES_BYTES_MAX 400
+/* Maximum volumes that a removal describes. It bounds the response, and fills a terminal. */
+#define DESCRIBED_MAX 50
 
 struct search {
     struct api *api;
-    uint64_t self;
+    uint64_t node; /* The node that leaves or is removed. */
     json_t *found; /* Maps a volume name to its description. */
     size_t bound_count, replicated_count, replicas_count;
 };
 
-/* Returns true if this node has a replica of a volume whose node is down. */
+/* Returns true if the node has a replica of a volume whose node is down. */
 static bool has_needed_replica(const struct search *search, const struct binding_change *known)
 {
     const struct core *core = search->api->host.core;
@@ -27,7 +30,7 @@ static bool has_needed_replica(const struct search *search, const struct binding
     struct core_object object;
     struct core_member member;
     struct model_replica replica;
-    return model_replica_key(known->pvc, known->binding.claim_uid, search->self, key) &&
+    return model_replica_key(known->pvc, known->binding.claim_uid, search->node, key) &&
            core_object(core, key, &object) && model_replica_read(object.body, &replica) &&
            replica.instant_wall_ms != 0 &&
            (!core_member(core, known->binding.node, &member) || member.status != CORE_MEMBER_ALIVE);
@@ -42,7 +45,7 @@ static bool note_pvc(void *context, const struct core_object *pvc)
     if (!binding_find(search->api, pvc, &known) || known.binding.anywhere ||
         !model_key_parse(pvc->key, &key))
         return true;
-    bool is_here = known.binding.node == search->self || known.binding.moving_to == search->self;
+    bool is_here = known.binding.node == search->node || known.binding.moving_to == search->node;
     if (!is_here && !has_needed_replica(search, &known))
         return true;
     (void)json_object_set_new(
@@ -98,7 +101,7 @@ static void explain(const struct search *search, const json_t *volumes, struct b
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct search search = {.api = api, .self = relay_self(api), .found = json_object()};
+    struct search search = {.api = api, .node = relay_self(api), .found = json_object()};
     const json_t *present = field_at(disk, "volumes");
     json_t *volumes = json_array(), *description = NULL;
     const char *name = NULL;
@@ -115,4 +118,114 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
         explain(&search, volumes, why);
     json_decref(search.found);
     return volumes;
+}
+
+/* ---- Removing a node that is down */
+
+struct removal_search {
+    struct search common; /* `found` maps a volume name to a sentence. */
+    char name[256];       /* The node's name. */
+    char replica_node[MODEL_NAMESPACE_CHARS_MAX + 1];
+};
+
+static bool note_other_replica(void *context, const struct core_object *object)
+{
+    struct removal_search *search = context;
+    struct model_replica replica;
+    struct core_member member;
+    if (!model_replica_read(object->body, &replica) || replica.instant_wall_ms == 0 ||
+        !core_member(search->common.api->host.core, replica.node, &member) ||
+        member.status != CORE_MEMBER_ALIVE)
+        return true;
+    memcpy(search->replica_node, replica.node_name, sizeof(search->replica_node));
+    return false;
+}
+
+static json_t *describe_bound(struct removal_search *search, const struct core_object *pvc,
+                              const struct model_key *key)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    search->replica_node[0] = '\0';
+    if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
+        core_each_object(search->common.api->host.core, prefix, note_other_replica, search);
+    if (search->replica_node[0] == '\0')
+        return json_sprintf("node %s has the only copy of persistentvolumeclaim %s/%s; its pods "
+                            "wait until the node returns or the PVC is restored from a backup",
+                            search->name, key->namespace_name, key->name);
+    return json_sprintf("node %s has the only current copy of persistentvolumeclaim %s/%s; to "
+                        "continue from its replica on %s, run `shoal volume failover %s -n %s "
+                        "--node-is-off`",
+                        search->name, key->namespace_name, key->name, search->replica_node,
+                        key->name, key->namespace_name);
+}
+
+static bool note_removed_pvc(void *context, const struct core_object *pvc)
+{
+    struct removal_search *search = context;
+    struct binding_change known;
+    struct model_key key;
+    json_t *sentence = json_null(); /* Marks the volume as bound, but not stranded. */
+    if (!binding_find(search->common.api, pvc, &known) || !model_key_parse(pvc->key, &key))
+        return true;
+    if (!known.binding.anywhere && known.binding.node == search->common.node)
+        sentence = describe_bound(search, pvc, &key);
+    else if (!known.binding.anywhere && has_needed_replica(&search->common, &known))
+        sentence = json_sprintf("node %s has a replica of persistentvolumeclaim %s/%s, whose own "
+                                "node is down too",
+                                search->name, key.namespace_name, key.name);
+    (void)json_object_set_new(search->common.found, known.binding.volume, sentence);
+    return true;
+}
+
+/* Returns the node that a provisioned PersistentVolume's affinity names, or "". */
+static const char *provisioned_node(const json_t *volume)
+{
+    const json_t *terms = field_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
+    const json_t *expressions = field_at(json_array_get(terms, 0), "matchExpressions");
+    if (strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) != 0)
+        return "";
+    return json_text(json_array_get(field_at(json_array_get(expressions, 0), "values"), 0));
+}
+
+/* Records a PersistentVolume that Shoal keeps on the node although no PVC uses it. */
+static bool note_retained(void *context, const struct core_object *object)
+{
+    struct removal_search *search = context;
+    json_t *volume = model_stored_parse(object->body.data, object->body.size_bytes);
+    const char *name = field_text(volume, "metadata.name");
+    if (json_object_get(search->common.found, name) == NULL &&
+        strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Retain") == 0 &&
+        strcmp(provisioned_node(volume), search->name) == 0)
+        (void)json_object_set_new(
+            search->common.found, name,
+            json_sprintf("node %s has the only copy of the retained persistentvolume %s",
+                         search->name, name));
+    json_decref(volume);
+    return true;
+}
+
+json_t *stranded_by_removal(struct api *api, uint64_t node)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct removal_search search = {.common = {.api = api, .node = node, .found = json_object()}};
+    json_t *sentences = json_array(), *sentence = NULL;
+    const char *volume = NULL;
+    size_t count = 0;
+    (void)nodes_name(api, node, search.name);
+    core_each_object(api->host.core,
+                     model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                     note_removed_pvc, &search);
+    core_each_object(api->host.core, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
+                     note_retained, &search);
+    json_object_foreach(search.common.found, volume, sentence)
+    {
+        if (json_is_string(sentence) && count++ < DESCRIBED_MAX)
+            (void)json_array_append(sentences, sentence);
+    }
+    if (count > DESCRIBED_MAX)
+        (void)json_array_append_new(
+            sentences, json_sprintf("node %s may have the only copy of %zu more volumes",
+                                    search.name, count - DESCRIBED_MAX));
+    json_decref(search.common.found);
+    return sentences;
 }

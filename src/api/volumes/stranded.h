@@ -1,4 +1,4 @@
-/* Finds the volumes whose only copy is on this node. */
+/* Finds the volumes whose only copy is on a node that leaves or is removed. */
 #ifndef SHOAL_API_VOLUMES_STRANDED_H
 #define SHOAL_API_VOLUMES_STRANDED_H
 
@@ -8,5 +8,8 @@
  * appends to `why` the reason that the node should not leave. `disk` is the result of
  * `api_host.volumes->measure`; without it, only bound volumes are found. O(bindings + volumes). */
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why);
+/* Returns a new array with a sentence, without a final period, for each volume whose only copy may
+ * be on `node`, which is down. The last one may count further volumes. O(PVCs + volumes). */
+json_t *stranded_by_removal(struct api *api, uint64_t node);
 
 #endif
