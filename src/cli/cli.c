@@ -117,6 +117,7 @@ static const struct {
         &command_volume_restore}},
     {"Nodes", {
         &command_node_add,
+        &command_node_remove,
         &command_node_upgrade,
         &command_cordon,
         &command_uncordon,

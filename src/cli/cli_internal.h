@@ -127,6 +127,7 @@ extern const struct cli_command command_set_aside_list;
 extern const struct cli_command command_set_aside_restore;
 extern const struct cli_command command_set_aside_discard;
 extern const struct cli_command command_node_add;
+extern const struct cli_command command_node_remove;
 extern const struct cli_command command_node_ban;
 extern const struct cli_command command_node_unban;
 extern const struct cli_command command_node_upgrade;

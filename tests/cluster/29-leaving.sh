@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
-# Leaving the cluster restores a machine to its original state.
+# Leaving the cluster restores a machine to its original state, and a dead node can be removed.
+# shellcheck disable=SC2154 # expect_fail sets $output.
 # shellcheck source=tests/lib/traces.sh
 source "$SHOAL_ROOT/tests/lib/traces.sh"
 
@@ -75,4 +76,30 @@ YAML
     expect_equal "the network of m6" "$before" "$(network_of m6)"
     machine_exec m6 sh -c 'nft delete table ip mine; rm -rf /var/lib/shoal/*'
     machine_exec m1 shoal delete service front
+}
+
+_nodes() { machine_exec "$1" shoal get nodes --no-headers | awk '{ print $1 ":" $2 }' | sort | xargs; }
+_nodes_are() { [[ $(_nodes "$1") == "$2" ]]; }
+
+case_a_dead_node_is_removed_and_replaced_under_its_name() {
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    apply_diary 's/^      terminationGrace/      nodeName: m3\n&/'
+    expect_soon 60 "the pod" diary_says 1
+    machine_power_off m3
+    expect_soon 30 "the node is dead" status_says m1 "node m3: dead"
+    expect_fail 1 machine_exec m1 shoal node remove m3 </dev/null
+    expect_match "the warning" "only copy of persistentvolumeclaim default/diary.*not confirmed" "${output//$'\n'/ }"
+    machine_exec m1 shoal node remove m3 --yes
+    expect_soon 5 "the Nodes" _nodes_are m2 "m1:Ready m2:Ready"
+
+    find "$(data_of m3)" -mindepth 1 -delete
+    machine_power_on m3
+    cluster_agent_start m3
+    expect_soon 30 "the replacement has the state" machine_exec m3 shoal get pvc diary
+    expect_soon 10 "one Node for each name" _nodes_are m3 "m1:Ready m2:Ready m3:Ready"
+    expect_soon 20 "net check" machine_exec m1 shoal net check
+    discard_cluster
 }

@@ -119,7 +119,7 @@ const struct cli_command command_node_ban = {
         "stored\n"
         "on every node and survives restarts. The node still has the cluster key, so rotate the "
         "key\n"
-        "as well.",
+        "as well. For a node that has merely failed, use `shoal node remove`.",
     .examples = "shoal node ban worker-7 --reason 'found rooted' && shoal key rotate",
     .options = ban_options,
     .operands = CLI_OPERANDS_OTHER,

@@ -251,6 +251,7 @@ static int report_rest(const struct upgrade *upgrade, struct error *error)
         const json_t *member = json_array_get(members, i);
         const char *state = field_text(member, "state");
         if (strcmp(state, "left") != 0 && strcmp(state, "banned") != 0 &&
+            strcmp(state, "removed") != 0 &&
             json_object_get(upgrade->names, field_text(member, "id")) == NULL)
             buf_printf(&text, " %s", field_text(member, "name"));
     }

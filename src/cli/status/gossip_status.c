@@ -27,10 +27,10 @@ static const char *name_of(const json_t *members, const char *id)
 static void add_state(const json_t *member, struct table *table)
 {
     const char *state = field_text(member, "state");
-    enum tone tone = strcmp(state, "alive") == 0  ? TONE_GOOD
-                     : strcmp(state, "dead") == 0 ? TONE_BAD
-                     : strcmp(state, "left") == 0 ? TONE_DIM
-                                                  : TONE_WARN;
+    enum tone tone = strcmp(state, "alive") == 0                                   ? TONE_GOOD
+                     : strcmp(state, "dead") == 0                                  ? TONE_BAD
+                     : strcmp(state, "left") == 0 || strcmp(state, "removed") == 0 ? TONE_DIM
+                                                                                   : TONE_WARN;
     table_cell(table, tone, "%s", state);
 }
 

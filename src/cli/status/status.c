@@ -65,7 +65,9 @@ static void show_nodes(struct status *status)
     TABLE_COLUMNS(&table, "NODE", "STATE", "FOR", "ADDRESS", "CPU", "MEMORY", "PODS");
     for (size_t i = 0; i < json_array_size(status->nodes); i++) {
         const json_t *node = json_array_get(status->nodes, i);
-        const char *state = field_text(node, "status.shoal.state");
+        const json_t *ready = field_find(field_at(node, "status.conditions"), "type", "Ready");
+        const bool is_joining = strcmp(field_text(ready, "reason"), "NotSynchronized") == 0;
+        const char *state = is_joining ? "joining" : field_text(node, "status.shoal.state");
         const char *name = field_text(node, "metadata.name");
         const json_t *member = field_find(field_at(status->gossip, "members"), "id",
                                           field_text(node, "status.shoal.id"));
