@@ -87,8 +87,9 @@ struct probe_state {
     /* In event loop time: the first attempt, the last attempt, and the next periodic attempt. An
      * attempt before `due_ms` is a retry, whose failure is ignored. */
     uint64_t first_ms, began_ms, due_ms;
-    bool was_frozen;  /* The pod was frozen during the probe in flight. */
-    bool was_excused; /* The last failure was ignored for that reason. */
+    uint64_t reported_ms; /* When a failure was last written to the container's status. */
+    bool was_frozen;      /* The pod was frozen during the probe in flight. */
+    bool was_excused;     /* The last failure was ignored for that reason. */
 };
 
 struct managed_container {

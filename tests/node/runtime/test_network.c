@@ -467,7 +467,7 @@ END_TEST
 
 START_TEST(a_failed_liveness_probe_restarts)
 {
-    static const char *const check[] = {"/bin/sh", "-c", "echo unhealthy; exit 3"};
+    static const char *const check[] = {"/bin/sh", "-c", "seq 2000; echo unhealthy; exit 3"};
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, "trap 'exit 0' TERM; while :; do sleep 0.02; done");
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;

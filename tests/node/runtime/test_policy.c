@@ -20,6 +20,7 @@
 #include "policy/pod_phase.h"
 #include "policy/probe_count.h"
 #include "policy/resolv_conf.h"
+#include "policy/telling_line.h"
 
 /* ---- backoff */
 
@@ -455,6 +456,33 @@ START_TEST(probe_retries_are_prompt_and_few)
 }
 END_TEST
 
+static const struct {
+    const char *output, *line;
+} probe_outputs[] = {
+    {"", ""},
+    {" \n\r\n", ""},
+    {"busy", "busy"},
+    {"checking\n  no response \n\n", "no response"},
+    {"Traceback (most recent call last):\n  File \"<string>\", line 1\n    raise URLError(err)\n"
+     "urllib.error.URLError: Connection refused\n",
+     "urllib.error.URLError: Connection refused"},
+    {"      throw er; // Unhandled 'error' event\n\nError: connect ECONNREFUSED\n"
+     "    at emitErrorNT (node:internal)\n}\n\nNode.js v20.11.0\n",
+     "Error: connect ECONNREFUSED"},
+    {"panic: no database\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/errors.go:9\n",
+     "panic: no database"},
+    {"  % Total\n\r  0     0\rcurl: (7) Failed to connect\n", "curl: (7) Failed to connect"},
+};
+
+START_TEST(a_failed_probe_shows_the_line_that_says_why)
+{
+    const char *output = probe_outputs[_i].output;
+    const struct bytes line = telling_line((struct bytes){(const uint8_t *)output, strlen(output)});
+    ck_assert_uint_eq(line.size_bytes, strlen(probe_outputs[_i].line));
+    ck_assert_mem_eq(line.data, probe_outputs[_i].line, line.size_bytes);
+}
+END_TEST
+
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
 /* ---- name servers */
@@ -775,6 +803,8 @@ int main(void)
     tcase_add_test(tcase, usage_is_metered);
     tcase_add_loop_test(tcase, id_ranges_in_use_are_skipped, 0, COUNT(accounts));
     tcase_add_test(tcase, id_ranges_are_limited);
+    tcase_add_loop_test(tcase, a_failed_probe_shows_the_line_that_says_why, 0,
+                        COUNT(probe_outputs));
     tcase_add_test(tcase, one_hour_of_history_is_kept);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -6,7 +6,9 @@
 #include "action_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "os/file.h"
+#include "policy/telling_line.h"
 #include "shim/protocol.h"
 
 static struct runtime *runtime_of(const struct action_run *run)
@@ -199,9 +201,11 @@ static void describe_exit(const struct shim_message *event, int wait_status, cha
     else
         chars =
             snprintf(message, size_bytes, "command exited with code %d", WEXITSTATUS(wait_status));
-    if (event->output_bytes > 0)
-        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)event->output_bytes,
-                 (const char *)event->output);
+    const struct bytes line = telling_line((struct bytes){event->output, event->output_bytes});
+    if (line.size_bytes > 0)
+        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)line.size_bytes,
+                 (const char *)line.data);
+    utf8_repair(message);
 }
 
 void action_on_exec_exited(struct runtime *runtime, const struct shim_message *event)

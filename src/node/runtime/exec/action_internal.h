@@ -6,7 +6,7 @@
 #include "runtime/exec.h"
 #include "runtime_internal.h"
 
-#define ACTION_OUTPUT_BYTES_MAX 1024 /* Maximum exec output kept for the result message. */
+#define ACTION_OUTPUT_BYTES_MAX 1024 /* How much of the end of an exec's output is kept. */
 
 struct socket_run;
 

@@ -10,6 +10,8 @@
 #define FROZEN_RETRY_MS    100
 /* Maximum size of a probe result in the pod status, which is sent to every peer. */
 #define RESPONSE_BYTES_MAX 160
+/* Minimum time between two reports of a failure that differ only in the command's output. */
+#define OUTPUT_REFRESH_MS 30000
 
 static const struct runtime_probe *spec_of(const struct probe_state *probe)
 {
@@ -89,8 +91,8 @@ static void begin_service(struct managed_container *container)
     managed_pod_mark_dirty(container->pod);
 }
 
-/* Records a probe failure in the container's status. A repeated failure is reported only if it
- * differs before the first colon. The text after that is command output, which may vary. */
+/* Records a probe failure in the container's status. A repeated failure is reported at once only if
+ * it differs before the first colon. The text after that is command output, which may vary. */
 static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;
@@ -101,8 +103,11 @@ static void report_failure(struct probe_state *probe, const char *response)
     size_t same_bytes = (size_t)chars + strcspn(response, ":\n");
     (void)snprintf(text + chars, sizeof(text) - (size_t)chars, "%.*s",
                    (int)strcspn(response, "\r\n"), response);
+    if (now_ms_of(probe) - probe->reported_ms >= OUTPUT_REFRESH_MS)
+        same_bytes = sizeof(text);
     if (strncmp(container->message, text, same_bytes) == 0)
         return;
+    probe->reported_ms = now_ms_of(probe);
     (void)snprintf(container->message, sizeof(container->message), "%s", text);
     managed_pod_mark_dirty(container->pod);
 }

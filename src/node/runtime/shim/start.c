@@ -255,9 +255,12 @@ static void read_exec(struct shim *shim, struct watch *watch, int stream)
     struct exec *exec = OUTPUT_OWNER(watch, stream, struct exec);
     ssize_t count = read(watch->fd, read_buffer, sizeof(read_buffer));
     if (count > 0) {
-        size_t free_bytes = exec->text_bytes_max - exec->text.size_bytes;
-        buf_append(&exec->text, read_buffer,
-                   (size_t)count < free_bytes ? (size_t)count : free_bytes);
+        /* Keep the end, where programs report why they failed. */
+        const size_t limit_bytes = exec->text_bytes_max;
+        const size_t new_bytes = (size_t)count < limit_bytes ? (size_t)count : limit_bytes;
+        if (exec->text.size_bytes + new_bytes > limit_bytes)
+            buf_consume(&exec->text, exec->text.size_bytes + new_bytes - limit_bytes);
+        buf_append(&exec->text, read_buffer + (size_t)count - new_bytes, new_bytes);
     } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
         watch_close(shim, watch);
     }
