@@ -152,9 +152,10 @@ END_TEST
 
 #define REPORT(namespace_name, items)                                                              \
     "{\"node\":\"m1\",\"namespace\":\"" namespace_name "\",\"items\":[" items "]}"
-#define PROBLEM(severity, message, count, label)                                                   \
-    "{\"severity\":\"" severity "\",\"details\":[{\"message\":\"" message "\",\"count\":" #count   \
-    ",\"objects\":[{\"label\":\"" label "\"}]}]}"
+#define HINTED(severity, message, hint, label)                                                     \
+    "{\"severity\":\"" severity "\",\"details\":[{\"message\":\"" message "\",\"hint\":\"" hint    \
+    "\",\"count\":1,\"objects\":[{\"label\":\"" label "\"}]}]}"
+#define PROBLEM(severity, message, label) HINTED(severity, message, "Fix it.", label)
 #define EMPTY                                                                                      \
     {                                                                                              \
         .status = 200, .body = LIST("")                                                            \
@@ -163,10 +164,11 @@ END_TEST
     {                                                                                              \
         .status = 403, .body = "{\"message\":\"forbidden\"}"                                       \
     }
-#define PULLS(label) PROBLEM("error", "no such image", 1, label)
+#define PULLS(label) PROBLEM("error", "no such image", label)
 #define FAILURES                                                                                   \
-    PROBLEM("error", "back-off\\u001b[2J", 1, "pod/eater on m3")                                   \
-    "," PULLS("pod/a") "," PULLS("pod/b") "," PULLS("pod/c") "," PULLS("pod/d")
+    PROBLEM("error", "back-off\\u001b[2J", "pod/eater on m3")                                      \
+    "," PULLS("pod/a") "," PULLS("pod/b") "," PULLS("pod/c") "," PULLS("pod/d") "," HINTED(        \
+        "error", "no such image", "Fix e.", "pod/e")
 
 START_TEST(test_status)
 {
@@ -203,7 +205,11 @@ START_TEST(test_status)
                      "\n"
                      "Problems\n"
                      "  pod/eater on m3: back-off?[2J\n"
-                     "  pod/a, pod/b, pod/c and 1 more: no such image\n");
+                     "    Hint: Fix it.\n"
+                     "  pod/a, pod/b, pod/c and 1 more: no such image\n"
+                     "    Hint: Fix it.\n"
+                     "  pod/e: no such image\n"
+                     "    Hint: Fix e.\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -289,9 +295,9 @@ static const struct {
     const char *report, *expected;
     int code;
 } checks[] = {
-    {REPORT("n", PROBLEM("error", "it is odd", 1, "a")), "Problems\n  a: it is odd\n", 1},
-    {REPORT("n", PROBLEM("warning", "it is odd", 1, "a")), "Warnings\n  a: it is odd\n", 1},
-    {REPORT("n", PROBLEM("note", "it is odd", 1, "a")), "is well.\n\nNotes\n  a: it is odd\n", 0},
+    {REPORT("n", PROBLEM("error", "it is odd", "a")), "Problems\n  a: it is odd\n", 1},
+    {REPORT("n", PROBLEM("warning", "it is odd", "a")), "Warnings\n  a: it is odd\n", 1},
+    {REPORT("n", PROBLEM("note", "it is odd", "a")), "is well.\n\nNotes\n  a: it is odd\n", 0},
 };
 
 START_TEST(test_status_check)

@@ -94,7 +94,7 @@ static void observe(struct alerter *alerter, const struct problem_list *list)
             .severity = problem_severity_name(problem->severity),
             .namespace_name = problem->namespace_name,
             .summary = buf_text(&summaries[i]),
-            .hint = problem->hint,
+            .hint = problem_hint(problem),
             .hides = problem->hides,
             .is_suppressed = problem->is_routine || problem->cause[0] != '\0' ||
                              problem->severity == PROBLEM_SEVERITY_NOTE,
@@ -223,7 +223,7 @@ void alerter_tick(struct alerter *alerter)
     }
     if (alerts_is_sending(alerter->alerts) && alerter->scan == NULL &&
         now.boot_ms >= alerter->scan_boot_ms) {
-        alerter->scan = problem_scan_new(alerter->api, "");
+        alerter->scan = problem_scan_new(alerter->api, "", NULL);
         alerter->scan_boot_ms = now.boot_ms;
         work_later(alerter->api, &alerter->work);
     }

@@ -88,6 +88,10 @@ bool escalation_allows_pinned_images(struct api_connection *connection,
 json_t *access_present_user(const struct access_user *user);
 /* Decides the spec of a SubjectAccessReview. */
 bool access_review_allows(struct api *api, const json_t *spec);
+/* Returns true if the user may manage the credentials of this namespace ("" for the cluster). */
+bool credentials_may_manage(const struct access_user *user, const char *namespace_name);
+/* Returns the latest expiration time of a stored credential's tokens. */
+wall_ms_t credentials_expiry(const json_t *credential);
 void credentials_list(struct api_connection *connection);
 void credentials_create(struct api_connection *connection);
 void credentials_add_token(struct api_connection *connection);

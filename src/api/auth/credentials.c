@@ -53,8 +53,7 @@ static json_t *find(struct api *api, const char *name)
     return core_object(api->host.core, key, &object) ? load(&object) : NULL;
 }
 
-/* Returns the latest expiration time of the credential's tokens. */
-static wall_ms_t expiry_of(const json_t *credential)
+wall_ms_t credentials_expiry(const json_t *credential)
 {
     json_int_t last = 0;
     size_t index = 0;
@@ -67,12 +66,10 @@ static wall_ms_t expiry_of(const json_t *credential)
     return (wall_ms_t)last;
 }
 
-/* Returns true if the user may manage credentials for this namespace. */
-static bool may_manage(const struct api_connection *connection, const char *namespace_name)
+bool credentials_may_manage(const struct access_user *user, const char *namespace_name)
 {
-    return access_is_owner(&connection->user) ||
-           (namespace_name[0] != '\0' &&
-            strcmp(connection->user.namespace_name, namespace_name) == 0);
+    return user->role == ACCESS_ADMIN &&
+           (user->namespace_name[0] == '\0' || strcmp(user->namespace_name, namespace_name) == 0);
 }
 
 static const char *text_of(const json_t *json, const char *name)
@@ -89,8 +86,8 @@ static json_t *present(const struct api *api, const char *name, const json_t *cr
                      text_of(credential, "role"), "namespace", text_of(credential, "namespace"),
                      "by", text_of(credential, "by"), "tokens",
                      (int)json_array_size(json_object_get(credential, "tokens")), "expires",
-                     present_time(expiry_of(credential)), "expired",
-                     (int)(expiry_of(credential) <= now_of(api)));
+                     present_time(credentials_expiry(credential)), "expired",
+                     (int)(credentials_expiry(credential) <= now_of(api)));
 }
 
 struct listing {
@@ -102,7 +99,8 @@ static bool add_item(void *context, const struct core_object *object)
 {
     struct listing *listing = context;
     json_t *credential = load(object);
-    if (credential != NULL && may_manage(listing->connection, text_of(credential, "namespace")))
+    if (credential != NULL &&
+        credentials_may_manage(&listing->connection->user, text_of(credential, "namespace")))
         (void)json_array_append_new(
             listing->items,
             present(listing->connection->api, object->key + strlen(ACCESS_PREFIX), credential));
@@ -186,7 +184,7 @@ static bool note_expired(void *context, const struct core_object *object)
     json_t *credential = load(object);
     expired->all_count++;
     if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
-        expiry_of(credential) + EXPIRED_MS_MAX < now_of(expired->api))
+        credentials_expiry(credential) + EXPIRED_MS_MAX < now_of(expired->api))
         (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
     json_decref(credential);
     return true;
@@ -250,14 +248,14 @@ void credentials_create(struct api_connection *connection)
     json_t *before = problem == NULL ? find(connection->api, params.name) : NULL;
     if (problem != NULL) {
         respond_failure(connection, 400, "BadRequest", NULL, "%s", problem);
-    } else if (!may_manage(connection, params.namespace_name)) {
+    } else if (!credentials_may_manage(&connection->user, params.namespace_name)) {
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s is an administrator of namespace %s only", connection->user.name,
                         connection->user.namespace_name);
     } else if (!access_is_owner(&connection->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
         respond_failure(connection, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
-    } else if (before != NULL && expiry_of(before) > now_of(connection->api)) {
+    } else if (before != NULL && credentials_expiry(before) > now_of(connection->api)) {
         respond_failure(connection, 409, "AlreadyExists", NULL,
                         "credential %s already exists: revoke it first, or create another "
                         "kubeconfig for it with `shoal kubeconfig --access %s`",
@@ -283,7 +281,8 @@ static json_t *find_from_path(struct api_connection *connection)
 {
     const char *name = connection->request.name;
     json_t *credential = find(connection->api, name);
-    if (credential != NULL && may_manage(connection, text_of(credential, "namespace")))
+    if (credential != NULL &&
+        credentials_may_manage(&connection->user, text_of(credential, "namespace")))
         return credential;
     json_decref(credential);
     respond_failure(connection, 404, "NotFound", NULL,

@@ -10,9 +10,10 @@
 #include "base/address.h"
 #include "base/base64.h"
 #include "base/bytes.h"
-#include "base/json_text.h"
+#include "base/memory.h"
 #include "floating/floating.h"
 #include "htpasswd/htpasswd.h"
+#include "ingress_faults.h"
 #include "kinds.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
@@ -24,8 +25,7 @@
 #define CHAIN_LENGTH_MAX 10
 /* Maximum total size of an Ingress's Secrets, which are all read in one event loop iteration. */
 #define SECRETS_BYTES_MAX ((size_t)4 << 20)
-/* Maximum problems listed in a status, and maximum Secrets whose keys are verified for it. */
-#define PROBLEMS_MAX 32
+/* Maximum Secrets whose keys are verified for a status. */
 #define VERIFIED_MAX 16
 
 static bool find_class(const struct core *core, const char *name, struct core_object *ret_class)
@@ -81,41 +81,49 @@ static bool add_node(void *context, const struct core_member *member)
 
 /* ---- Problems */
 
-static void add_problem(json_t *problems, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static void add_problem(json_t *problems, const char *format, ...)
+static void add_fault(struct ingress_faults *faults, enum ingress_fault fault, const char *subject,
+                      const char *format, ...) __attribute__((format(printf, 4, 5)));
+static void add_fault(struct ingress_faults *faults, enum ingress_fault fault, const char *subject,
+                      const char *format, ...)
 {
     struct buf text = BUF_INIT;
     va_list arguments;
-    if (json_array_size(problems) >= PROBLEMS_MAX)
+    if (faults->count == INGRESS_FAULTS_MAX)
         return;
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        if (strcmp(json_text(json_array_get(problems, i)), buf_text(&text)) == 0)
+    for (size_t i = 0; i < faults->count; i++)
+        if (strcmp(faults->items[i].message, buf_text(&text)) == 0)
             text.size_bytes = 0;
-    if (text.size_bytes > 0)
-        (void)json_array_append_new(problems, json_string(buf_text(&text)));
+    if (text.size_bytes > 0) {
+        faults->items[faults->count].fault = fault;
+        faults->items[faults->count].message = mem_strdup(buf_text(&text));
+        faults->items[faults->count++].subject = mem_strdup(subject);
+    }
     buf_fini(&text);
 }
 
-static void add_table_problem(void *problems, const char *reason, const char *message)
+static void add_table_problem(void *faults, const char *reason, const char *message)
 {
-    (void)reason;
-    add_problem(problems, "%s", message);
+    add_fault(faults,
+              strcmp(reason, "OverBudget") == 0    ? INGRESS_FAULT_OVER_BUDGET
+              : strcmp(reason, "HostTaken") == 0   ? INGRESS_FAULT_HOST_TAKEN
+              : strcmp(reason, "NotEnforced") == 0 ? INGRESS_FAULT_NOT_ENFORCED
+                                                   : INGRESS_FAULT_SETTING,
+              "", "%s", message);
 }
 
-static void check_ports(const struct services *services, json_t *problems)
+static void check_ports(const struct services *services, struct ingress_faults *faults)
 {
     struct buf text = BUF_INIT;
     services_ingress_ports_taken(services, &text);
     if (text.size_bytes > 0)
-        add_problem(problems, "%s", buf_text(&text));
+        add_fault(faults, INGRESS_FAULT_PORT_TAKEN, "", "%s", buf_text(&text));
     buf_fini(&text);
 }
 
-static void check_floating(struct api *api, json_t *problems)
+static void check_floating(struct api *api, struct ingress_faults *faults)
 {
     struct buf text = BUF_INIT;
     size_t count = 0;
@@ -126,7 +134,7 @@ static void check_floating(struct api *api, json_t *problems)
         if (addresses[i].ingress)
             (void)floating_why(api, &addresses[i], &text);
         if (text.size_bytes > 0)
-            add_problem(problems, "%s", buf_text(&text));
+            add_fault(faults, INGRESS_FAULT_FLOATING_ADDRESS, "", "%s", buf_text(&text));
     }
     buf_fini(&text);
 }
@@ -141,31 +149,34 @@ static bool is_port(const struct model_service_port *port, const char *text)
 
 static void check_backend(struct api *api, const struct services *services,
                           const char *namespace_name, const struct model_ingress_route *route,
-                          size_t *spent_bytes, json_t *problems)
+                          size_t *spent_bytes, struct ingress_faults *faults)
 {
     const struct service *service = services_find(services, namespace_name, route->service);
     size_t port = 0, ready_count = 0;
     if (service == NULL || service->spec == NULL) {
-        add_problem(problems, "Service %s does not exist", route->service);
+        add_fault(faults, INGRESS_FAULT_BACKEND, route->service, "Service %s does not exist",
+                  route->service);
         return;
     }
     if (service->spec->type == MODEL_SERVICE_EXTERNAL_NAME) {
-        add_problem(problems,
-                    "Service %s has type ExternalName, which an Ingress cannot route to: use a "
-                    "Service without a selector and an EndpointSlice",
-                    route->service);
+        add_fault(faults, INGRESS_FAULT_BACKEND, route->service,
+                  "Service %s has type ExternalName, which an Ingress cannot route to: use a "
+                  "Service without a selector and an EndpointSlice",
+                  route->service);
         return;
     }
     while (port < service->spec->ports_count && !is_port(&service->spec->ports[port], route->port))
         port++;
     if (port == service->spec->ports_count) {
-        add_problem(problems, "Service %s has no TCP port %s", route->service, route->port);
+        add_fault(faults, INGRESS_FAULT_BACKEND, route->service, "Service %s has no TCP port %s",
+                  route->service, route->port);
         return;
     }
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready && service->endpoints[i].ports[port] != 0;
     if (ready_count == 0 && !autoscaled_service_is_idle(api, service, spent_bytes))
-        add_problem(problems, "Service %s has no ready pods", route->service);
+        add_fault(faults, INGRESS_FAULT_NO_PODS, route->service, "Service %s has no ready pods",
+                  route->service);
 }
 
 /* Appends the decoded value of a Secret key. */
@@ -236,7 +247,8 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
     return result;
 }
 
-static void check_secrets(struct api *api, const struct model_ingress *ingress, json_t *problems)
+static void check_secrets(struct api *api, const struct model_ingress *ingress,
+                          struct ingress_faults *faults)
 {
     struct ingress_certificate certificate = {0};
     for (size_t i = 0; i < ingress->certificates_count; i++) {
@@ -251,41 +263,43 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress, 
                                                        buf_text(&certificate.chain),
                                                        buf_text(&certificate.key), &error);
         if (error.code == ERROR_NOT_FOUND)
-            add_problem(problems, "%s: its hosts have no certificate", error.message);
+            add_fault(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
+                      "%s: its hosts have no certificate", error.message);
         else if (error.code != 0)
-            add_problem(problems, "cannot serve the certificate in Secret %s: %s", name,
-                        error.message);
+            add_fault(faults, INGRESS_FAULT_CERTIFICATE_INVALID, name,
+                      "cannot serve the certificate in Secret %s: %s", name, error.message);
     }
     ingress_certificate_fini(&certificate);
 }
 
-static void add_certificate_problems(void *problems, const struct api_certificate *certificate)
+static void add_certificate_problems(void *faults, const struct api_certificate *certificate)
 {
-    add_problem(problems, "%s", certificate->problem);
-    add_problem(problems, "%s", certificate->expiry_warning);
+    add_fault(faults, INGRESS_FAULT_CERTIFICATE_FAILED, certificate->secret, "%s",
+              certificate->problem);
+    add_fault(faults, INGRESS_FAULT_CERTIFICATE_EXPIRING, certificate->secret, "%s",
+              certificate->expiry_warning);
 }
 
 static void check_certificates(struct api *api, const struct model_ingress *ingress,
-                               json_t *problems)
+                               struct ingress_faults *faults)
 {
     char name[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(name, sizeof(name), "%s/%s", ingress->namespace_name, ingress->name);
-    api->host.ingress->each_certificate(api->host.context, name, add_certificate_problems,
-                                        problems);
+    api->host.ingress->each_certificate(api->host.context, name, add_certificate_problems, faults);
 }
 
 /* Reports TLS hosts that another namespace owns, because no certificate is served for them. */
 static void check_tls_hosts(const struct services *services, const struct model_ingress *ingress,
-                            json_t *problems)
+                            struct ingress_faults *faults)
 {
     for (size_t i = 0; i < ingress->certificates_count; i++)
         for (size_t j = 0; j < ingress->certificates[i].hosts_count; j++) {
             const char *host = ingress->certificates[i].hosts[j];
             const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
             if (owner != NULL && strcmp(owner, ingress->namespace_name) != 0)
-                add_problem(problems,
-                            "the certificate is not served for %s, which belongs to namespace %s",
-                            host, owner);
+                add_fault(faults, INGRESS_FAULT_HOST_TAKEN, "",
+                          "the certificate is not served for %s, which belongs to namespace %s",
+                          host, owner);
         }
 }
 
@@ -329,27 +343,30 @@ int ingress_users_read(const struct api_host *host, const struct model_ingress *
     return result;
 }
 
-static void check_users(struct api *api, const struct model_ingress *ingress, json_t *problems)
+static void check_users(struct api *api, const struct model_ingress *ingress,
+                        struct ingress_faults *faults)
 {
     struct buf users = BUF_INIT;
     struct error error = ERROR_INIT;
     if (ingress_users_read(&api->host, ingress, &users, &error) < 0)
-        add_problem(problems,
-                    "all requests are rejected, because the users in Secret %s cannot be read: %s",
-                    ingress->access.secret, error.message);
+        add_fault(faults, INGRESS_FAULT_USERS, ingress->access.secret,
+                  "all requests are rejected, because the users in Secret %s cannot be read: %s",
+                  ingress->access.secret, error.message);
     else if (htpasswd_check(bytes_of_buf(&users), &error) < 0)
-        add_problem(problems, "Secret %s: %s", ingress->access.secret, error.message);
+        add_fault(faults, INGRESS_FAULT_USERS, ingress->access.secret, "Secret %s: %s",
+                  ingress->access.secret, error.message);
     buf_fini(&users);
 }
 
-static void check_access(struct api *api, const struct model_ingress *ingress, json_t *problems)
+static void check_access(struct api *api, const struct model_ingress *ingress,
+                         struct ingress_faults *faults)
 {
     const struct model_ingress_access *access = &ingress->access;
     if (access->problem[0] != '\0')
-        add_problem(problems, "%s; %s", access->problem,
-                    access->is_closed ? "all requests are rejected" : "it is ignored");
+        add_fault(faults, INGRESS_FAULT_SETTING, "", "%s; %s", access->problem,
+                  access->is_closed ? "all requests are rejected" : "it is ignored");
     if (access->secret[0] != '\0')
-        check_users(api, ingress, problems);
+        check_users(api, ingress, faults);
 }
 
 /* ---- Requests received by this node */
@@ -389,21 +406,22 @@ static json_t *count_requests(struct api *api, const char *key)
 
 /* Returns the canary's status, or NULL if the Ingress is not a canary. */
 static json_t *canary_status(const struct core *core, const struct core_object *object,
-                             struct model_ingress *ingress, json_t *problems)
+                             struct model_ingress *ingress, struct ingress_faults *faults)
 {
     const struct model_ingress_canary *canary = &ingress->canary;
     if (canary->weight_total == 0)
         return NULL;
     size_t step = ingress_apply_canary_step(core, object->uid, ingress);
     if (canary->stopped[0] != '\0')
-        add_problem(
-            problems,
+        add_fault(
+            faults, INGRESS_FAULT_CANARY_STOPPED, "",
             "this canary is stopped: %s. Remove its annotation " MODEL_ANNOTATION_CANARY_STOPPED
             " to resume it",
             canary->stopped);
     else if (canary->steps.count > 0 && step == 0)
-        add_problem(problems, "the first step starts when the canary's Services select pods and "
-                              "all of them are Ready");
+        add_fault(faults, INGRESS_FAULT_CANARY_WAITING, "",
+                  "the first step starts when the canary's Services select pods and "
+                  "all of them are Ready");
     return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
 }
 
@@ -424,41 +442,62 @@ json_t *ingress_status(struct api *api, const struct core_object *object)
     return json_pack("{s:{s:o*}}", "loadBalancer", "ingress", nodes);
 }
 
-void ingress_diagnose(struct api *api, const struct core_object *object, json_t *item)
+void ingress_faults_find(struct api *api, const struct core_object *object,
+                         struct ingress_faults *ret_faults)
 {
     struct core *core = api->host.core;
+    struct ingress_faults *faults = ret_faults;
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
-    json_t *problems = json_array(), *canary = NULL;
-    bool served = false;
+    *faults = (struct ingress_faults){.count = 0};
     if (model_ingress_decode(object->body, &ingress, &error) < 0) {
-        add_problem(problems, "%s", error.message);
+        add_fault(faults, INGRESS_FAULT_SETTING, "", "%s", error.message);
     } else if (!ingress_is_served(core, ingress.class_name)) {
-        add_problem(problems, "IngressClass %s belongs to another controller", ingress.class_name);
+        add_fault(faults, INGRESS_FAULT_SETTING, "",
+                  "IngressClass %s belongs to another controller", ingress.class_name);
     } else {
         const struct services *services = core_services(core);
         size_t spent_bytes = 0;
-        served = true;
-        check_ports(services, problems);
-        check_floating(api, problems);
-        canary = canary_status(core, object, &ingress, problems);
-        services_each_ingress_problem(services, object->key, add_table_problem, problems);
+        faults->is_served = true;
+        check_ports(services, faults);
+        check_floating(api, faults);
+        faults->canary = canary_status(core, object, &ingress, faults);
+        services_each_ingress_problem(services, object->key, add_table_problem, faults);
         if (services_ingress_is_admitted(services, object->key)) {
-            check_access(api, &ingress, problems);
-            check_tls_hosts(services, &ingress, problems);
+            check_access(api, &ingress, faults);
+            check_tls_hosts(services, &ingress, faults);
             for (size_t i = 0; i < ingress.routes_count; i++)
                 check_backend(api, services, ingress.namespace_name, &ingress.routes[i],
-                              &spent_bytes, problems);
-            check_certificates(api, &ingress, problems);
-            check_secrets(api, &ingress, problems);
+                              &spent_bytes, faults);
+            check_certificates(api, &ingress, faults);
+            check_secrets(api, &ingress, faults);
         }
     }
     if (error.code == 0)
         model_ingress_fini(&ingress);
+}
+
+void ingress_faults_fini(struct ingress_faults *faults)
+{
+    for (size_t i = 0; i < faults->count; i++) {
+        mem_free(faults->items[i].message);
+        mem_free(faults->items[i].subject);
+    }
+    json_decref(faults->canary);
+}
+
+void ingress_diagnose(struct api *api, const struct core_object *object, json_t *item)
+{
+    struct ingress_faults faults;
+    json_t *messages = json_array();
+    ingress_faults_find(api, object, &faults);
+    for (size_t i = 0; i < faults.count; i++)
+        (void)json_array_append_new(messages, json_string(faults.items[i].message));
     (void)json_object_set_new(json_object_get(item, "status"), "shoal",
-                              json_pack("{s:b, s:o, s:o*, s:o}", "served", (int)served, "problems",
-                                        problems, "canary", canary, "localRequests",
-                                        count_requests(api, object->key)));
+                              json_pack("{s:b, s:o, s:O*, s:o}", "served", (int)faults.is_served,
+                                        "problems", messages, "canary", faults.canary,
+                                        "localRequests", count_requests(api, object->key)));
+    ingress_faults_fini(&faults);
 }
 
 void ingress_describe_ports_taken(const struct services *services, const char *key,

@@ -10,29 +10,26 @@
 #include "scan.h"
 #include "shoal/quarantine.h"
 
-const struct problem_type problem_node_down = {
-    ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-    "Restart the node or its agent. If it is gone for good, run `shoal node remove`."};
-static const struct problem_type disk_pressure = {
-    "DiskPressure", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
-    "Free disk space on the node, for example with `shoal image prune`."};
+const struct problem_type problem_node_down = {ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR,
+                                               HOLD_NODE_S, HINT_NODE_DOWN};
+static const struct problem_type disk_pressure = {"DiskPressure", PROBLEM_SEVERITY_ERROR,
+                                                  HOLD_SHORT_S, HINT_DISK_PRESSURE};
 static const struct problem_type safe_mode = {"SafeMode", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
-                                              "Restart the agent without --safe-mode."};
+                                              HINT_SAFE_MODE};
 static const struct problem_type network_unavailable = {
-    "NetworkUnavailable", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S, "Run `shoal net check`."};
+    "NetworkUnavailable", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S, HINT_NETWORK_UNAVAILABLE};
 static const struct problem_type route_overlap = {"RouteOverlap", PROBLEM_SEVERITY_NOTE, 0,
-                                                  "Remove the route if pods need those addresses."};
-static const struct problem_type failover_paused = {
-    "FailoverPaused", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S, "Check the network between the nodes."};
+                                                  HINT_ROUTE_OVERLAP};
+static const struct problem_type failover_paused = {"FailoverPaused", PROBLEM_SEVERITY_ERROR,
+                                                    HOLD_SHORT_S, HINT_FAILOVER_PAUSED};
 static const struct problem_type incomplete = {"Incomplete", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
-                                               "Query another node."};
+                                               HINT_INCOMPLETE};
 static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-                                                "See `shoal quarantine list`."};
+                                                HINT_QUARANTINED};
 static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-                                            "Release its records with `shoal quarantine release`."};
-static const struct problem_type receiver_failing = {
-    "ReceiverFailing", PROBLEM_SEVERITY_ERROR, HOLD_LONG_S,
-    "See `shoal alert list`. To correct the URL, run `shoal alert add` again."};
+                                            HINT_BLOCKED};
+static const struct problem_type receiver_failing = {"ReceiverFailing", PROBLEM_SEVERITY_ERROR,
+                                                     HOLD_LONG_S, HINT_RECEIVER_FAILING};
 
 /* ---- Nodes that are down */
 
@@ -73,6 +70,7 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
     finding.message = message;
     finding.hides = buf_text(&prefix);
     finding.is_routine = member->status == CORE_MEMBER_SUSPECT;
+    finding.hint = finding.is_routine ? HINT_NODE_SUSPECT : HINT_NONE;
     scan_add(scan, &finding);
     buf_fini(&prefix);
 }
@@ -164,11 +162,12 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
                   "some addresses may be unreachable: ", member->overlap);
     for (size_t i = 0; i < member->problems_count; i++) {
         const struct wire_problem *problem = &member->problems[i];
-        const struct problem_type type = {
-            reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,
-            HOLD_SHORT_S, "See `shoal describe node`, and the log of the node's agent."};
         (void)snprintf(reason, sizeof(reason), "%.*s", (int)problem->reason.size_bytes,
                        (const char *)problem->reason.data);
+        const enum hint hint = hint_of_condition(reason); /* A newer agent has more reasons. */
+        const struct problem_type type = {
+            reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,
+            HOLD_SHORT_S, hint != HINT_NONE ? hint : HINT_UNKNOWN_CONDITION};
         add_condition(scan, node, &type, "", problem->message);
     }
 }
@@ -212,6 +211,8 @@ static bool visit_quarantine(void *context, const struct core_quarantine *quaran
     finding_key_prefix(&finding, &prefix);
     finding.label = buf_text(&label);
     finding.hides = buf_text(&prefix);
+    if (finding.kind->is_custom || finding.kind->by_group_only || !finding.kind->writable)
+        finding.hint = HINT_QUARANTINED_OTHER;
     if (is_current)
         scan_add(scan, &finding);
     buf_clear(&label);
@@ -219,8 +220,7 @@ static bool visit_quarantine(void *context, const struct core_quarantine *quaran
     finding = (struct finding){.type = &blocked,
                                .namespace_name = key.namespace_name,
                                .label = buf_text(&label),
-                               .message = "blocked because its objects crashed agents repeatedly; "
-                                          "see `shoal quarantine list`"};
+                               .message = "blocked because its objects crashed agents repeatedly"};
     if (scan_find(scan, &finding) == NULL &&
         core_namespace_is_blocked(scan->api->host.core, key.namespace_name))
         scan_add(scan, &finding);
@@ -250,9 +250,11 @@ static bool visit_receiver(void *context, const struct core_object *receiver)
     (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);
     (void)snprintf(message, sizeof(message), "alerts are not delivered: %s", status.error);
     if (status.error[0] != '\0')
-        scan_add(scan,
-                 &(struct finding){
-                     .type = &receiver_failing, .name = name, .label = label, .message = message});
+        scan_add(scan, &(struct finding){.type = &receiver_failing,
+                                         .name = name,
+                                         .other = short_name,
+                                         .label = label,
+                                         .message = message});
     return true;
 }
 

@@ -6,14 +6,16 @@
 #include "base/utf8.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/pod/compose_settings.h"
 #include "scan.h"
 
 #define DETAILS_MAX       8
 #define SUBJECTS_MAX      3 /* Per detail. Further subjects are only counted. */
 #define MESSAGE_BYTES_MAX 600
 
-static const struct problem_type truncated = {
-    "Truncated", PROBLEM_SEVERITY_NOTE, 0, "Fix the problems that are listed to see the others."};
+static const struct problem_type truncated = {"Truncated", PROBLEM_SEVERITY_NOTE, 0,
+                                              HINT_TRUNCATED};
 
 const char *problem_severity_name(enum problem_severity severity)
 {
@@ -54,6 +56,11 @@ void problem_summarize(const struct problem *problem, struct buf *text)
     if (more_count > 0)
         buf_printf(text, " and %lld more", (long long)more_count);
     buf_printf(text, ": %s", field_text(detail, "message"));
+}
+
+const char *problem_hint(const struct problem *problem)
+{
+    return field_text(json_array_get(problem->details, 0), "hint");
 }
 
 /* ---- Keys */
@@ -153,14 +160,61 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
     return detail;
 }
 
-static void add_detail(struct problem *problem, const struct finding *finding, bool comes_first)
+static bool is_composed(const struct problem_scan *scan, const struct finding *finding)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (finding->kind == NULL || finding->kind->is_custom || !is_namespaced(finding) ||
+        !model_key_set(&key, finding->kind->kind, finding->namespace_name, finding->name) ||
+        !core_object(scan->api->host.core, model_key_format(&key, text), &object))
+        return false;
+    const struct bytes labels = slice_member(slice_member(object.body, "metadata"), "labels");
+    return slice_member(labels, MODEL_LABEL_COMPOSE_PROJECT).size_bytes > 0;
+}
+
+static void set_hint(const struct problem_scan *scan, json_t *detail, const struct finding *finding)
+{
+    struct buf text = BUF_INIT;
+    hint_render(finding->hint != HINT_NONE ? finding->hint : finding->type->hint,
+                &(struct hint_names){.kind = finding->kind,
+                                     .namespace_name = finding->namespace_name,
+                                     .name = finding->name,
+                                     .pod = finding->pod,
+                                     .container = finding->container,
+                                     .other = finding->other,
+                                     .is_composed = is_composed(scan, finding)},
+                &text);
+    (void)json_object_set_new(detail, "hint", json_string(buf_text(&text)));
+    buf_fini(&text);
+}
+
+/* Keeps a message from imitating a hint. Clients show text in backticks as a command, and a run of
+ * blanks could wrap to a new line in a terminal. */
+static void disarm(char *message)
+{
+    char *to = message;
+    for (const char *from = message; *from != '\0'; from++) {
+        const bool is_blank = strchr(" \t\r\n", *from) != NULL;
+        if (!is_blank || (to > message && to[-1] != ' '))
+            *to++ = is_blank ? ' ' : *from == '`' ? '\'' : *from;
+    }
+    *to = '\0';
+}
+
+static void add_detail(const struct problem_scan *scan, struct problem *problem,
+                       const struct finding *finding, bool comes_first)
 {
     char *message = copy_text(finding->message), *label = copy_text(finding->label);
+    if (finding->quotes_tenant)
+        disarm(message);
     message[utf8_prefix(message, MESSAGE_BYTES_MAX).size_bytes] = '\0';
     json_t *detail = detail_of(problem->details, message, comes_first);
     json_t *objects = json_object_get(detail, "objects"), *count = json_object_get(detail, "count");
     const struct model_kind_info *kind = finding->pod != NULL ? &model_kind_pod : problem->kind;
     const char *name = finding->pod != NULL ? finding->pod : problem->name;
+    if (detail != NULL && (json_integer_value(count) == 0 || comes_first))
+        set_hint(scan, detail, finding);
     (void)json_integer_set(count, json_integer_value(count) + 1);
     if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)
         (void)json_array_append_new(
@@ -176,7 +230,7 @@ static void add_detail(struct problem *problem, const struct finding *finding, b
 
 static const struct model_kind_info *revealed_kind(const struct finding *finding)
 {
-    if (finding->is_public)
+    if (finding->is_public || finding->is_credential)
         return NULL;
     if (finding->pod != NULL)
         return &model_kind_pod;
@@ -192,7 +246,6 @@ static void take_properties(struct problem_scan *scan, struct problem *problem,
     mem_free(problem->cause);
     problem->cause = cause_of(scan, finding);
     problem->is_routine = finding->is_routine;
-    problem->hint = finding->hint != NULL ? finding->hint : finding->type->hint;
     problem->severity = finding->type->severity;
 }
 
@@ -206,19 +259,22 @@ static void create(struct problem_scan *scan, const struct finding *finding)
                                 .kind = finding->kind,
                                 .namespace_name = copy_text(finding->namespace_name),
                                 .name = copy_text(finding->name),
-                                .reveals = revealed_kind(finding),
+                                .reveals = {revealed_kind(finding), finding->other_kind},
+                                .reveals_credential = finding->is_credential,
                                 .hides = copy_text(finding->hides),
                                 .hold_s = finding->type->hold_s,
                                 .progress = finding->progress,
                                 .details = json_array()};
     take_properties(scan, problem, finding);
-    add_detail(problem, finding, false);
+    add_detail(scan, problem, finding, false);
     const char *namespace_name = problem->namespace_name;
     json_int_t count = json_integer_value(json_object_get(list->counts, namespace_name));
     (void)json_object_set_new(list->counts, namespace_name, json_integer(count + 1));
     (void)json_object_set_new(list->indexes, problem->key, json_integer((json_int_t)list->count++));
     list->namespaced_count += is_namespaced(finding);
+    /* A problem with a second object is about pods that still run. */
     if (problem->kind != NULL && model_kind_is_workload(problem->kind) &&
+        finding->other_kind == NULL &&
         json_object_get(scan->workload_problems, namespace_name) == NULL)
         (void)json_object_set_new(scan->workload_problems, namespace_name,
                                   json_string(problem->key));
@@ -232,7 +288,7 @@ static void merge(struct problem_scan *scan, struct problem *problem, const stru
     bool is_explained = finding->is_routine || finding->down_node != 0 || finding->cause != NULL;
     if (was_explained && !is_explained)
         take_properties(scan, problem, finding);
-    add_detail(problem, finding, was_explained && !is_explained);
+    add_detail(scan, problem, finding, was_explained && !is_explained);
 }
 
 /* Returns true, after recording the fact, if a limit excludes the finding's problem. */

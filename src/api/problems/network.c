@@ -2,18 +2,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/assert.h"
+#include "kinds/ingress_faults.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "scan.h"
 
 static const struct problem_type ingress_degraded = {"IngressDegraded", PROBLEM_SEVERITY_ERROR,
-                                                     HOLD_LONG_S, "See `shoal describe ingress`."};
+                                                     HOLD_LONG_S, HINT_INGRESS_SETTING};
+static const struct problem_type certificate_expiring = {
+    "CertificateExpiring", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_CERTIFICATE_EXPIRING};
 static const struct problem_type service_degraded = {"ServiceDegraded", PROBLEM_SEVERITY_ERROR,
-                                                     HOLD_SHORT_S, "See `shoal describe service`."};
-static const struct problem_type no_endpoints = {
-    "NoEndpoints", PROBLEM_SEVERITY_NOTE, 0,
-    "Compare the Service's selector with its pods' labels."};
+                                                     HOLD_SHORT_S, HINT_FLOATING_ADDRESS};
+static const struct problem_type no_endpoints = {"NoEndpoints", PROBLEM_SEVERITY_NOTE, 0,
+                                                 HINT_NO_ENDPOINTS};
 
 /* Returns the key of a problem that may explain a lack of Ready pods in the namespace, or NULL. */
 static const char *workload_problem(const struct problem_scan *scan, const char *namespace_name)
@@ -21,24 +23,62 @@ static const char *workload_problem(const struct problem_scan *scan, const char 
     return json_string_value(json_object_get(scan->workload_problems, namespace_name));
 }
 
+static enum hint hint_of_fault(enum ingress_fault fault)
+{
+    switch (fault) {
+    case INGRESS_FAULT_SETTING:
+        return HINT_INGRESS_SETTING;
+    case INGRESS_FAULT_PORT_TAKEN:
+        return HINT_INGRESS_PORT_TAKEN;
+    case INGRESS_FAULT_FLOATING_ADDRESS:
+        return HINT_FLOATING_ADDRESS;
+    case INGRESS_FAULT_OVER_BUDGET:
+        return HINT_OVER_BUDGET;
+    case INGRESS_FAULT_HOST_TAKEN:
+        return HINT_INGRESS_HOST_TAKEN;
+    case INGRESS_FAULT_NOT_ENFORCED:
+        return HINT_INGRESS_NOT_ENFORCED;
+    case INGRESS_FAULT_BACKEND:
+        return HINT_INGRESS_BACKEND;
+    case INGRESS_FAULT_NO_PODS:
+        return HINT_INGRESS_NO_PODS;
+    case INGRESS_FAULT_USERS:
+        return HINT_INGRESS_USERS;
+    case INGRESS_FAULT_CANARY_STOPPED:
+        return HINT_CANARY_STOPPED;
+    case INGRESS_FAULT_CANARY_WAITING:
+        return HINT_CANARY_WAITING;
+    case INGRESS_FAULT_CERTIFICATE_INVALID:
+        return HINT_CERTIFICATE_INVALID;
+    case INGRESS_FAULT_CERTIFICATE_FAILED:
+        return HINT_CERTIFICATE_FAILED;
+    case INGRESS_FAULT_CERTIFICATE_EXPIRING:
+        return HINT_CERTIFICATE_EXPIRING;
+    }
+    UNREACHABLE();
+}
+
 void diagnose_ingress(struct problem_scan *scan, const struct core_object *object,
                       struct finding base)
 {
-    json_t *ingress = json_pack("{s:{}}", "status");
-    const char *cause = workload_problem(scan, base.namespace_name);
+    struct ingress_faults faults;
     char label[MODEL_KEY_TEXT_BYTES_MAX];
-    ingress_diagnose(scan->api, object, ingress);
-    const json_t *messages = field_at(ingress, "status.shoal.problems");
-    bool is_served = field_true(ingress, "status.shoal.served");
+    ingress_faults_find(scan->api, object, &faults);
     (void)snprintf(label, sizeof(label), "ingress/%s", base.name);
-    base.type = &ingress_degraded;
     base.label = label;
-    for (size_t i = 0; i < json_array_size(messages) && is_served; i++) {
-        base.message = json_text(json_array_get(messages, i));
-        base.cause = strstr(base.message, "has no ready pods") != NULL ? cause : NULL;
+    base.quotes_tenant = true;
+    for (size_t i = 0; i < faults.count && faults.is_served; i++) {
+        const enum ingress_fault fault = faults.items[i].fault;
+        base.type =
+            fault == INGRESS_FAULT_CERTIFICATE_EXPIRING ? &certificate_expiring : &ingress_degraded;
+        base.hint = hint_of_fault(fault);
+        base.message = faults.items[i].message;
+        base.other = faults.items[i].subject;
+        base.cause =
+            fault == INGRESS_FAULT_NO_PODS ? workload_problem(scan, base.namespace_name) : NULL;
         scan_add(scan, &base);
     }
-    json_decref(ingress);
+    ingress_faults_fini(&faults);
 }
 
 void diagnose_service(struct problem_scan *scan, const struct core_object *object,
@@ -53,7 +93,11 @@ void diagnose_service(struct problem_scan *scan, const struct core_object *objec
     base.label = label;
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         const json_t *condition = json_array_get(conditions, i);
-        bool is_idle = strcmp(field_text(condition, "reason"), no_endpoints.reason) == 0;
+        const char *reason = field_text(condition, "reason");
+        bool is_idle = strcmp(reason, no_endpoints.reason) == 0;
+        base.hint = strcmp(reason, "PortTaken") == 0    ? HINT_PORT_TAKEN
+                    : strcmp(reason, "OverBudget") == 0 ? HINT_OVER_BUDGET
+                                                        : HINT_NONE;
         base.type = is_idle ? &no_endpoints : &service_degraded;
         base.message = field_text(condition, "message");
         /* Missing endpoints may be intentional, or another problem may explain them. */

@@ -22,10 +22,10 @@ struct problem {
     enum problem_severity severity;
     const struct model_kind_info *kind; /* NULL if the problem has no object. */
     char *namespace_name, *name;
-    const char *hint;
-    /* A user sees the problem if they may list this kind in the namespace. NULL for all users. */
-    const struct model_kind_info *reveals;
-    char *cause; /* The key of the problem from which this one follows. */
+    /* A user sees the problem if they may list these kinds in the namespace. Each may be NULL. */
+    const struct model_kind_info *reveals[2];
+    bool reveals_credential; /* They must also be allowed to manage its credentials. */
+    char *cause;             /* The key of the problem from which this one follows. */
     /* The problems whose keys start with this prefix cannot be observed while this one lasts. */
     char *hides;
     bool is_routine; /* Healthy clusters also pass through this state, for example in a rollout. */
@@ -44,13 +44,17 @@ struct problem_list {
 
 /* Appends one line that names the subjects of the first detail, and what is wrong with them. */
 void problem_summarize(const struct problem *problem, struct buf *text);
+/* Returns the hint of the first detail, which is never empty. */
+const char *problem_hint(const struct problem *problem);
 
 /* ---- scan.c */
 
 /* A search for problems that spans several event loop iterations. */
 struct problem_scan;
-/* Searches one namespace, or the whole cluster if `namespace_name` is "". */
-struct problem_scan *problem_scan_new(struct api *api, const char *namespace_name);
+/* Searches one namespace, or the whole cluster if `namespace_name` is "". If `user` is not NULL,
+ * the result includes the expiration of their token, and must be shown to nobody else. */
+struct problem_scan *problem_scan_new(struct api *api, const char *namespace_name,
+                                      const struct access_user *user);
 void problem_scan_free(struct problem_scan *scan); /* Accepts NULL. */
 /* Continues until the iteration's budget is used. Returns the result, which belongs to the scan, or
  * NULL if the function must be called again. */

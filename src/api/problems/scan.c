@@ -30,6 +30,7 @@ static const struct stage {
     {.run = diagnose_membership, .works_without_objects = true},
     {.run = diagnose_nodes, .works_without_objects = true},
     {.run = diagnose_receivers},
+    {.run = diagnose_credentials},
     {.run = diagnose_assignments},
     {.kind = &model_kind_pod, .diagnose = diagnose_pod},
     {.kind = &model_kind_deployment, .diagnose = diagnose_workload},
@@ -109,15 +110,19 @@ const struct problem_list *problem_scan_continue(struct problem_scan *scan)
     return &scan->list;
 }
 
-struct problem_scan *problem_scan_new(struct api *api, const char *namespace_name)
+struct problem_scan *problem_scan_new(struct api *api, const char *namespace_name,
+                                      const struct access_user *user)
 {
     struct problem_scan *scan = MEM_NEW(struct problem_scan);
     scan->api = api;
     (void)snprintf(scan->namespace_name, sizeof(scan->namespace_name), "%s", namespace_name);
+    if (user != NULL)
+        scan->user = *user;
     problem_list_init(&scan->list);
     scan->workload_problems = json_object();
     scan->disrupted_namespaces = json_object();
     scan->client_problems = json_array();
+    scan->needs = json_object();
     return scan;
 }
 
@@ -129,5 +134,6 @@ void problem_scan_free(struct problem_scan *scan)
     json_decref(scan->workload_problems);
     json_decref(scan->disrupted_namespaces);
     json_decref(scan->client_problems);
+    json_decref(scan->needs);
     mem_free(scan);
 }

@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_PROBLEMS_SCAN_H
 #define SHOAL_API_PROBLEMS_SCAN_H
 
+#include "hints.h"
 #include "problems.h"
 
 /* Hold times. A pod that fails for a minute has used its first restarts, and five minutes cover the
@@ -13,6 +14,7 @@
 struct problem_scan {
     struct api *api;
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    struct access_user user; /* Zeroed if the scan is for nobody in particular. */
     struct problem_list list;
     size_t stage;
     bool has_advanced, is_paused; /* In the current call. */
@@ -29,13 +31,17 @@ struct problem_scan {
     /* The namespaces in which the outage has left a workload without any Ready pod, and the
      * positions of the problems that may be those of its clients. */
     json_t *disrupted_namespaces, *client_problems;
+    /* What the versions of one workload need, by their hashes (needs.c). */
+    json_t *needs;
+    uint8_t needs_workload_uid[16];
 };
 
+/* Initialize it without designators, so that the compiler rejects a type without a hint. */
 struct problem_type {
     const char *reason;
     enum problem_severity severity;
     uint32_t hold_s;
-    const char *hint;
+    enum hint hint;
 };
 
 /* One observation. Those with the same object and reason form one problem. Strings are copied, and
@@ -47,11 +53,15 @@ struct finding {
     const char *pod;   /* The pod of that object in which the problem shows. */
     const char *label; /* Names the subject in a report, such as "pod/web-0 on m1". */
     const char *message;
-    const char *hint;   /* Replaces that of the type. Not copied. */
+    enum hint hint;                /* Replaces that of the type, unless it is HINT_NONE. */
+    const char *container, *other; /* See `struct hint_names`. */
+    /* The message reveals something about an object of this second kind. */
+    const struct model_kind_info *other_kind;
     uint64_t down_node; /* The problem follows from the failure of this node. */
     const char *cause;  /* Or from the problem with this key. */
     const char *hides;
-    bool is_routine, is_public;
+    bool quotes_tenant; /* The message may contain any text that a tenant or a container chose. */
+    bool is_routine, is_public, is_credential;
     uint64_t progress;
 };
 
@@ -81,6 +91,27 @@ void diagnose_membership(struct problem_scan *scan);
 void diagnose_nodes(struct problem_scan *scan);
 void diagnose_quarantines(struct problem_scan *scan);
 void diagnose_receivers(struct problem_scan *scan);
+
+/* ---- credentials.c */
+void diagnose_credentials(struct problem_scan *scan);
+
+/* ---- causes.c */
+/* The cause of a pod's problem, as far as it decides what to do. */
+struct pod_cause {
+    enum hint hint;        /* Never HINT_NONE. */
+    const char *container; /* Belongs to the pod. May be "". */
+    char other[MODEL_NAME_CHARS_MAX + 1];
+};
+/* Finds the cause for a presented pod that is on a node and is not healthy. */
+void pod_cause_find(const json_t *pod, wall_ms_t now_wall_ms, struct pod_cause *ret_cause);
+/* Finds the cause for a pod that is on no node, from the reason that `core_why_pending` gives. */
+void pod_cause_of_vacancy(const char *reason, struct pod_cause *ret_cause);
+
+/* ---- needs.c */
+/* Reports the objects that a running pod needs, and that are gone or replaced. `base` describes its
+ * workload. */
+void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *assignment,
+                    struct finding base);
 
 /* Each of the following gets a stored object, and a finding with its kind, namespace and name. */
 

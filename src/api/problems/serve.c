@@ -25,25 +25,41 @@ static void response_free(void *state)
     mem_free(response);
 }
 
+static bool may_list(struct api_connection *connection, const struct model_kind_info *kind,
+                     const char *namespace_name)
+{
+    return kind == NULL || access_may(connection->api, &connection->user,
+                                      &(struct access_attrs){.verb = "list",
+                                                             .group = kind->group,
+                                                             .resource = kind->plural,
+                                                             .subresource = "",
+                                                             .namespace_name = namespace_name,
+                                                             .name = ""});
+}
+
 static bool may_see(struct api_connection *connection, const struct problem *problem)
 {
-    const struct model_kind_info *kind = problem->reveals;
-    return kind == NULL ||
-           access_may(connection->api, &connection->user,
-                      &(struct access_attrs){.verb = "list",
-                                             .group = kind->group,
-                                             .resource = kind->plural,
-                                             .subresource = "",
-                                             .namespace_name = problem->namespace_name,
-                                             .name = ""});
+    return may_list(connection, problem->reveals[0], problem->namespace_name) &&
+           may_list(connection, problem->reveals[1], problem->namespace_name) &&
+           (!problem->reveals_credential ||
+            credentials_may_manage(&connection->user, problem->namespace_name));
 }
 
-static const char *unless_empty(const char *text)
+/* Returns the key of the problem's cause, or NULL if it has none that the user may see. */
+static const char *visible_cause(struct api_connection *connection, const struct problem_list *list,
+                                 const struct problem *problem)
 {
-    return text[0] != '\0' ? text : NULL;
+    const json_t *index = json_object_get(list->indexes, problem->cause);
+    if (problem->cause[0] == '\0')
+        return NULL;
+    /* The scan of one namespace does not list the nodes that are down. */
+    const bool is_visible = index != NULL
+                                ? may_see(connection, &list->items[json_integer_value(index)])
+                                : may_list(connection, &model_kind_node, "");
+    return is_visible ? problem->cause : NULL;
 }
 
-static void write_problem(const struct problem *problem, struct buf *text)
+static void write_problem(const struct problem *problem, const char *cause, struct buf *text)
 {
     struct buf summary = BUF_INIT;
     json_t *object = problem->kind != NULL ? json_pack("{s:s, s:s}", "kind", problem->kind->name,
@@ -53,8 +69,10 @@ static void write_problem(const struct problem *problem, struct buf *text)
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:o*, s:s, s:s, s:s*, s:O}", "key", problem->key,
                              "severity", problem_severity_name(problem->severity), "reason",
                              problem->reason, "namespace", problem->namespace_name, "object",
-                             object, "summary", buf_text(&summary), "hint", problem->hint,
-                             "causedBy", unless_empty(problem->cause), "details", problem->details);
+                             object, "summary", buf_text(&summary), "hint", problem_hint(problem),
+                             "causedBy", cause, "details", problem->details);
+    if (problem->is_routine)
+        (void)json_object_set_new(json, "routine", json_true());
     model_json_write(json, text);
     json_decref(json);
     buf_fini(&summary);
@@ -69,7 +87,7 @@ static void pump(void *state)
         const struct problem *problem = &list->items[response->next++];
         if (may_see(connection, problem)) {
             buf_append_text(&response->text, response->written_count++ > 0 ? "," : "");
-            write_problem(problem, &response->text);
+            write_problem(problem, visible_cause(connection, list, problem), &response->text);
         }
         if (!work_has_budget(connection->api))
             break;
@@ -97,10 +115,10 @@ void problems_handle(struct api_connection *connection)
         return;
     }
     struct problems_response *response = MEM_NEW(struct problems_response);
-    *response =
-        (struct problems_response){.work = {.run = pump, .state = response},
-                                   .connection = connection,
-                                   .scan = problem_scan_new(connection->api, namespace_name)};
+    *response = (struct problems_response){
+        .work = {.run = pump, .state = response},
+        .connection = connection,
+        .scan = problem_scan_new(connection->api, namespace_name, &connection->user)};
     buf_append_text(&response->text, "{\"kind\":\"ProblemList\",\"node\":");
     model_json_write_string(bytes_of_string(connection->api->host.node_name), &response->text);
     buf_printf(&response->text, ",\"namespace\":\"%s\",\"items\":[", namespace_name);

@@ -1,9 +1,12 @@
-/* The problems of the replicas of volumes, and of volumes without one. */
+/* The problems of PVCs: missing or failing replicas, and restores in progress. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/ascii.h"
+#include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
 #include "model/units/timestamp.h"
@@ -13,18 +16,22 @@
 /* Allows for the time that an update takes to spread, and for small differences between clocks. */
 #define SLACK_MS 2000
 
+/* Marks the temporary PVC of `shoal volume restore` with the UID of the PVC that it replaces. */
+#define LABEL_RESTORE_OF "shoal.dev/restore-of"
+
 static const struct problem_type replication_failing = {
-    "ReplicationFailing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, "See `shoal volume list`."};
-static const struct problem_type not_replicated = {
-    "NotReplicated", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
-    "Set the annotation " MODEL_VOLUME_REPLICAS " of the PVC."};
+    "ReplicationFailing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_REPLICA_FAILING};
+static const struct problem_type not_replicated = {"NotReplicated", PROBLEM_SEVERITY_WARNING,
+                                                   HOLD_LONG_S, HINT_NOT_REPLICATED};
 static const struct problem_type failover_withheld = {"FailoverWithheld", PROBLEM_SEVERITY_ERROR,
-                                                      HOLD_NODE_S, "See `shoal volume list`."};
+                                                      HOLD_NODE_S, HINT_FAILOVER_WITHHELD};
 static const struct problem_type newer_volume = {"NewerVolume", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-                                                 "See `shoal volume list -A`."};
+                                                 HINT_NEWER_VOLUME};
+static const struct problem_type restoring = {"Restoring", PROBLEM_SEVERITY_NOTE, 0,
+                                              HINT_RESTORING};
 /* Nothing can be done about a missing copy in a cluster of one node. */
 static const struct problem_type single_node = {"NotReplicated", PROBLEM_SEVERITY_NOTE, 0,
-                                                "Add a node, or configure off-site backups."};
+                                                HINT_SINGLE_NODE};
 
 /* Appends what is wrong with the replica, if anything. */
 static void describe_replica(const json_t *replication, const json_t *replica,
@@ -71,6 +78,7 @@ static bool diagnose_replicas(struct problem_scan *scan, const json_t *status,
         finding.message = buf_text(&message);
         finding.down_node =
             down_source != 0 ? down_source : find_down_node(scan, field_text(replica, "node"));
+        finding.hint = finding.down_node != 0 ? HINT_REPLICA_NODE_DOWN : HINT_NONE;
         if (message.size_bytes > 0)
             scan_add(scan, &finding);
         is_settled = is_settled || message.size_bytes > 0 || field_at(replica, "instantMs") != NULL;
@@ -106,32 +114,91 @@ static bool needs_copy(const json_t *pvc)
            json_object_get(field_at(pvc, "metadata.labels"), MODEL_LABEL_SNAPSHOT_OF) == NULL;
 }
 
-void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base)
+static void diagnose_copies(struct problem_scan *scan, const struct core_object *object,
+                            const json_t *pvc, struct finding base)
 {
-    json_t *pvc = present_object(scan->api, object, base.kind);
     const json_t *replication = field_at(pvc, "status.shoal.replication");
     const bool is_alone = scan->nodes_count < 2;
-    char label[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
-    base.label = label;
     diagnose_choice_of_copy(scan, object, json_object_get(replication, "replicas"), base);
     base.type = &replication_failing;
     bool is_settled = diagnose_replicas(scan, field_at(pvc, "status.shoal"), base);
     if (field_at(replication, "problem") != NULL) {
         base.message = field_text(replication, "problem");
+        base.hint = HINT_REPLICA_NO_NODE;
         base.down_node = scan_outage_after(scan, object);
     } else if (!is_settled && field_number(replication, "wanted", 0) > 0) {
         base.message = "its first replica is not complete yet";
+        base.hint = HINT_REPLICA_PENDING;
         base.is_routine = true;
     } else if (replication == NULL && needs_copy(pvc)) {
         base.type = &not_replicated;
         base.message = is_alone ? "its data has no replica, because the cluster has one node"
-                                : "its data has no replica on another node; annotate the PVC "
-                                  "with " MODEL_VOLUME_REPLICAS "=1, or with 0 if it needs none";
+                                : "its data has no replica on another node";
     }
-    if (is_alone)
+    if (is_alone) {
         base.type = &single_node;
+        base.hint = HINT_NONE;
+    }
     if (base.message != NULL)
         scan_add(scan, &base);
+}
+
+/* ---- Restores */
+
+struct restore_search {
+    const char *uid;
+    struct model_key key; /* Its name is "" until the PVC is found. */
+};
+
+static bool find_restored(void *context, const struct core_object *object)
+{
+    struct restore_search *search = context;
+    char uid[MODEL_UID_TEXT_BYTES];
+    return strcmp(model_uid_format(object->uid, uid), search->uid) != 0 ||
+           !model_key_parse(object->key, &search->key);
+}
+
+/* Returns true if the PVC is receiving the data of a restore, for itself or for another PVC. */
+static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struct finding finding)
+{
+    const json_t *labels = field_at(pvc, "metadata.labels");
+    struct restore_search search = {.uid = json_text(json_object_get(labels, LABEL_RESTORE_OF))};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], age[TIMESTAMP_TEXT_BYTES_MAX];
+    struct buf message = BUF_INIT;
+    if (json_object_get(labels, LABEL_RESTORE_OF) != NULL)
+        core_each_object(scan->api->host.core,
+                         model_key_prefix(finding.kind, finding.namespace_name, prefix),
+                         find_restored, &search);
+    if (search.key.name[0] != '\0') {
+        (void)snprintf(prefix, sizeof(prefix), "pvc/%s in %s", search.key.name,
+                       finding.namespace_name);
+        finding.other = finding.name;
+        finding.name = search.key.name;
+        finding.label = prefix;
+    } else if (json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) !=
+                   NULL &&
+               strcmp(field_text(pvc, "status.phase"), "Pending") == 0) {
+        finding.hint = HINT_ADOPTING;
+    } else {
+        return false;
+    }
+    buf_printf(&message, "a restore has been in progress for %s",
+               timestamp_format_age(field_text(pvc, "metadata.creationTimestamp"),
+                                    scan_now_wall_ms(scan), age));
+    finding.type = &restoring;
+    finding.message = buf_text(&message);
+    scan_add(scan, &finding);
+    buf_fini(&message);
+    return true;
+}
+
+void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base)
+{
+    json_t *pvc = present_object(scan->api, object, base.kind);
+    char label[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
+    base.label = label;
+    if (!diagnose_restore(scan, pvc, base))
+        diagnose_copies(scan, object, pvc, base);
     json_decref(pvc);
 }

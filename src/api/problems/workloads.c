@@ -15,39 +15,19 @@
 #define JOB_OUTAGE_MS 120000
 
 static const struct problem_type pods_not_ready = {"PodsNotReady", PROBLEM_SEVERITY_ERROR,
-                                                   HOLD_SHORT_S, "See `shoal describe pod`."};
+                                                   HOLD_SHORT_S, HINT_POD_UNKNOWN};
 static const struct problem_type pod_failed = {"PodFailed", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-                                               "See `shoal logs`, and then delete the pod."};
+                                               HINT_POD_FAILED};
 static const struct problem_type unschedulable = {"Unschedulable", PROBLEM_SEVERITY_ERROR,
-                                                  HOLD_SHORT_S,
-                                                  "See `shoal why` for the verdict of each node."};
+                                                  HOLD_SHORT_S, HINT_WHY};
 static const struct problem_type pods_missing = {"PodsMissing", PROBLEM_SEVERITY_ERROR, HOLD_LONG_S,
-                                                 "See `shoal why`."};
-static const struct problem_type rollout_failed = {
-    "RolloutFailed", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
-    "Fix the pod template, or run `shoal rollout undo`."};
+                                                 HINT_WHY};
+static const struct problem_type rollout_failed = {"RolloutFailed", PROBLEM_SEVERITY_ERROR,
+                                                   HOLD_SHORT_S, HINT_ROLLOUT_FAILED};
 static const struct problem_type job_failed = {"JobFailed", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
-                                               "See `shoal logs`, and then delete the Job."};
+                                               HINT_JOB_FAILED};
 
 /* ---- Pods */
-
-static const char *hint_of(const char *status)
-{
-    static const char image[] = "Check the image name, and that the nodes may pull the image.";
-    static const char logs[] = "See `shoal logs --previous` for why the container exits.";
-    static const struct {
-        const char *part, *hint;
-    } hints[] = {
-        {"Image", image},
-        {"CrashLoopBackOff", logs},
-        {"OOMKilled", "Raise the container's memory limit."},
-        {"Pending", "See `shoal why` for the verdict of each node."},
-    };
-    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
-        if (strstr(status, hints[i].part) != NULL)
-            return hints[i].hint;
-    return NULL;
-}
 
 /* Returns true for a new pod that has not failed yet. */
 static bool is_starting(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms)
@@ -65,6 +45,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     const char *node = field_text(pod, "spec.nodeName"), *detail = pod_state_message(pod);
     struct buf label = BUF_INIT, message = BUF_INIT;
     struct pod_state state;
+    struct pod_cause cause;
     if (pod == NULL)
         return;
     pod_state_of(pod, scan_now_wall_ms(scan), &state);
@@ -73,10 +54,18 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     buf_printf(&message, "%s%s%s",
                strcmp(state.status, "Running") == 0 ? "not ready" : state.status,
                detail[0] != '\0' ? ": " : "", detail);
+    if (node[0] == '\0' && !state.done)
+        pod_cause_of_vacancy(detail, &cause);
+    else
+        pod_cause_find(pod, scan_now_wall_ms(scan), &cause);
     finding.type = state.done ? &pod_failed : &pods_not_ready;
     finding.label = buf_text(&label);
     finding.message = buf_text(&message);
-    finding.hint = hint_of(state.status);
+    finding.hint =
+        node[0] != '\0' && finding.down_node != 0 && !state.done ? HINT_POD_NODE_DOWN : cause.hint;
+    finding.quotes_tenant = node[0] != '\0';
+    finding.container = cause.container;
+    finding.other = cause.other;
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
     finding.is_routine =
         state.done ? !finding.kind->standalone : is_starting(pod, &state, scan_now_wall_ms(scan));
@@ -105,15 +94,17 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
     if (!scan_may_continue(scan))
         return false;
     scan->assignment = pods_cursor_at(&assignment);
-    if (is_healthy(&assignment) || !pods_workload_key(&assignment, &key) ||
+    if (!pods_workload_key(&assignment, &key) ||
         (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, key.namespace_name) != 0))
         return true;
-    add_pod(scan, pods_present(scan->api, &assignment),
-            (struct finding){.kind = model_kind_info(key.kind),
-                             .namespace_name = key.namespace_name,
-                             .name = key.name,
-                             .down_node =
-                                 node_is_down(scan->api, assignment.node) ? assignment.node : 0});
+    struct finding base = {
+        .kind = model_kind_info(key.kind), .namespace_name = key.namespace_name, .name = key.name};
+    if (!is_healthy(&assignment)) {
+        base.down_node = node_is_down(scan->api, assignment.node) ? assignment.node : 0;
+        add_pod(scan, pods_present(scan->api, &assignment), base);
+    }
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && base.down_node == 0)
+        diagnose_needs(scan, &assignment, base);
     return true;
 }
 
@@ -140,6 +131,7 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
     finding.type = &unschedulable;
     for (size_t i = 0; i < json_array_size(slots); i++) {
         struct buf label = BUF_INIT;
+        struct pod_cause cause;
         size_t count = 0, first = 0;
         finding.message = field_text(json_array_get(slots, i), "reason");
         buf_append_text(&label, title);
@@ -154,8 +146,12 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
                            (long long)field_number(slot, "ordinal", 0));
         }
         finding.label = buf_text(&label);
-        if (count > 0 && first == i)
+        if (count > 0 && first == i) {
+            pod_cause_of_vacancy(finding.message, &cause);
+            finding.hint = cause.hint;
+            finding.other = cause.other;
             scan_add(scan, &finding);
+        }
         buf_fini(&label);
     }
 }
@@ -176,6 +172,7 @@ static void add_failure(struct problem_scan *scan, struct finding finding, const
     struct buf message = BUF_INIT;
     buf_printf(&message, "%s failed: %s", what, field_text(condition, "message"));
     finding.message = buf_text(&message);
+    finding.quotes_tenant = true;
     scan_add(scan, &finding);
     buf_fini(&message);
 }
@@ -190,6 +187,8 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
             failed_wall_ms + JOB_OUTAGE_MS < scan->down_wall_ms)
             finding.down_node = 0;
         finding.type = &job_failed;
+        if (strcmp(field_text(failure, "reason"), "DeadlineExceeded") == 0)
+            finding.hint = HINT_JOB_DEADLINE;
         add_failure(scan, finding, "the Job", failure);
     } else if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
                !field_true(job, "spec.suspend")) {
@@ -242,7 +241,7 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
     } else if (explanation == NULL && ready_count < desired_count) {
         /* The reason is unknown, but the workload must not appear healthy. */
         finding.type = &pods_missing;
-        finding.message = "not all pods are ready; see `shoal why`";
+        finding.message = "not all pods are ready";
         scan_add(scan, &finding);
     }
 }

@@ -1,4 +1,4 @@
-/* A list of problems grouped by cause, so that ten pods that fail the same way take one line. */
+/* A list of problems grouped by cause and hint, so that a workload's pods take one entry. */
 #ifndef SHOAL_CLI_STATUS_PROBLEMS_H
 #define SHOAL_CLI_STATUS_PROBLEMS_H
 
@@ -11,7 +11,7 @@
 #define PROBLEMS_MAX 20 /* Maximum problems listed. Any others are only counted. */
 
 struct problem {
-    struct buf cause;
+    struct buf cause, hint;
     struct buf subjects; /* Such as "pod/a on m1, pod/b on m2". */
     json_t *objects;     /* The same subjects as {"label", "kind", "namespace", "name"}. */
     size_t subjects_count;
@@ -26,7 +26,7 @@ struct problems {
 /* Adds one of the `details` of a problem (docs/reference/problems.md). */
 void problems_add(struct problems *problems, const json_t *detail);
 void problems_print(const struct problems *problems, const struct cli *cli);
-/* Returns a new array of {"subjects", "objects", "count", "cause"}. */
+/* Returns a new array of {"subjects", "objects", "count", "cause", "hint"}. */
 json_t *problems_json(const struct problems *problems);
 void problems_fini(struct problems *problems);
 

@@ -320,7 +320,8 @@ const struct cli_command command_status = {
     .description =
         "Shows each node's allocated and total resources, each workload's ready pods and their "
         "nodes,\n"
-        "and all problems grouped by cause. Warnings are problems that break nothing yet, such as\n"
+        "and all problems, each with a hint. Warnings are problems that break nothing yet, such "
+        "as\n"
         "a limit that is 80% used. The report covers only what your role lets you read.",
     .examples = "shoal status\n"
                 "shoal status --check >report || mail -s shoal ops <report\n"

@@ -1,0 +1,46 @@
+/* What is wrong with an Ingress, for its status and for `shoal status` (ingress.c). */
+#ifndef SHOAL_API_KINDS_INGRESS_FAULTS_H
+#define SHOAL_API_KINDS_INGRESS_FAULTS_H
+
+#include <jansson.h>
+
+#include "shoal/core.h"
+
+struct api;
+
+#define INGRESS_FAULTS_MAX 32 /* Further faults are not listed. */
+
+enum ingress_fault {
+    INGRESS_FAULT_SETTING,
+    INGRESS_FAULT_PORT_TAKEN,
+    INGRESS_FAULT_FLOATING_ADDRESS,
+    INGRESS_FAULT_OVER_BUDGET,
+    INGRESS_FAULT_HOST_TAKEN,
+    INGRESS_FAULT_NOT_ENFORCED,
+    INGRESS_FAULT_BACKEND,
+    INGRESS_FAULT_NO_PODS,
+    INGRESS_FAULT_USERS,
+    INGRESS_FAULT_CANARY_STOPPED,
+    INGRESS_FAULT_CANARY_WAITING,
+    INGRESS_FAULT_CERTIFICATE_INVALID,
+    INGRESS_FAULT_CERTIFICATE_FAILED,
+    INGRESS_FAULT_CERTIFICATE_EXPIRING,
+};
+
+struct ingress_faults {
+    struct {
+        enum ingress_fault fault;
+        char *message;
+        char *subject; /* The name of the Service or Secret at fault, or "". */
+    } items[INGRESS_FAULTS_MAX];
+    size_t count;
+    bool is_served;
+    json_t *canary; /* The canary's status, or NULL if the Ingress is not a canary. */
+};
+
+/* Release the result with `ingress_faults_fini`. */
+void ingress_faults_find(struct api *api, const struct core_object *object,
+                         struct ingress_faults *ret_faults);
+void ingress_faults_fini(struct ingress_faults *faults);
+
+#endif

@@ -1,0 +1,91 @@
+/* Credentials and tokens that are about to expire. */
+#include <stdio.h>
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/units/timestamp.h"
+#include "scan.h"
+
+#define DAY_MS UINT64_C(86400000)
+/* How long before and after its expiration a credential is reported. It covers a week's absence. */
+#define NOTICE_MS (7 * DAY_MS)
+
+static const struct problem_type credential_expiring = {
+    "CredentialExpiring", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_CREDENTIAL_EXPIRING};
+/* A credential that is short-lived or has expired may be meant to end. */
+static const struct problem_type credential_ending = {"CredentialExpiring", PROBLEM_SEVERITY_NOTE,
+                                                      0, HINT_CREDENTIAL_EXPIRING};
+static const struct problem_type token_expiring = {"TokenExpiring", PROBLEM_SEVERITY_WARNING,
+                                                   HOLD_LONG_S, HINT_TOKEN_EXPIRING};
+
+/* Returns true during the last week and the last quarter of a lifetime of more than a day. */
+static bool needs_renewal(const json_t *credential, wall_ms_t ends_wall_ms, wall_ms_t now_wall_ms)
+{
+    const uint64_t ttl_ms = (uint64_t)field_number(credential, "ttl", 0) * 1000;
+    const uint64_t left_ms = ends_wall_ms - now_wall_ms;
+    return now_wall_ms < ends_wall_ms && ttl_ms > DAY_MS && left_ms <= NOTICE_MS &&
+           left_ms <= ttl_ms / 4;
+}
+
+static void add_expiry(struct problem_scan *scan, struct finding finding, const char *what,
+                       wall_ms_t ends_wall_ms)
+{
+    char name[ACCESS_NAME_CHARS_MAX + 16], label[ACCESS_NAME_CHARS_MAX + 32];
+    char message[64], time[TIMESTAMP_TEXT_BYTES_MAX];
+    (void)snprintf(name, sizeof(name), "credential/%s", finding.other);
+    (void)snprintf(label, sizeof(label), "%s %s", what, finding.other);
+    (void)snprintf(message, sizeof(message), "%s at %.32s",
+                   scan_now_wall_ms(scan) < ends_wall_ms ? "expires" : "expired",
+                   timestamp_format(ends_wall_ms, time));
+    finding.name = name;
+    finding.label = label;
+    finding.message = message;
+    scan_add(scan, &finding);
+}
+
+/* Returns true if the request was made with one of the credential's tokens. */
+static bool is_own(const struct problem_scan *scan, const char *name, const json_t *credential)
+{
+    const json_t *tokens = json_object_get(credential, "tokens");
+    for (size_t i = 0; i < json_array_size(tokens) && strcmp(name, scan->user.name) == 0; i++)
+        if ((wall_ms_t)field_number(json_array_get(tokens, i), "ends", 0) ==
+            scan->user.ends_wall_ms)
+            return true;
+    return false;
+}
+
+static bool visit_credential(void *context, const struct core_object *object)
+{
+    struct problem_scan *scan = context;
+    if (!scan_may_continue(scan))
+        return false;
+    (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+    json_t *credential = model_stored_parse(object->body.data, object->body.size_bytes);
+    const wall_ms_t now_wall_ms = scan_now_wall_ms(scan);
+    const wall_ms_t ends_wall_ms = credentials_expiry(credential);
+    struct finding finding = {.namespace_name = field_text(credential, "namespace"),
+                              .other = object->key + strlen(ACCESS_PREFIX)};
+    /* Each kubeconfig has its own token, so the user's may expire before the credential does. */
+    if (is_own(scan, finding.other, credential) &&
+        needs_renewal(credential, scan->user.ends_wall_ms, now_wall_ms)) {
+        finding.type = &token_expiring;
+        finding.is_public = true;
+        add_expiry(scan, finding, "your token for credential", scan->user.ends_wall_ms);
+    } else if (ends_wall_ms <= now_wall_ms + NOTICE_MS && now_wall_ms <= ends_wall_ms + NOTICE_MS) {
+        finding.type = needs_renewal(credential, ends_wall_ms, now_wall_ms) ? &credential_expiring
+                                                                            : &credential_ending;
+        finding.is_credential = true;
+        add_expiry(scan, finding, "credential", ends_wall_ms);
+    }
+    json_decref(credential);
+    return true;
+}
+
+void diagnose_credentials(struct problem_scan *scan)
+{
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    memcpy(after, scan->after, sizeof(after));
+    core_each_object_after(scan->api->host.core, ACCESS_PREFIX, after, visit_credential, scan);
+}

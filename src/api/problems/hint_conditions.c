@@ -1,0 +1,143 @@
+/* The templates of the hints for the conditions that nodes report (shoal/problems.h). {name} is the
+ * node. scripts/check verifies that every reason is listed. */
+#include <string.h>
+
+#include "hints.h"
+
+static const char fix_floating[] = "Fix the error in the message. The agent on {name} needs packet "
+                                   "sockets (CONFIG_PACKET) and permission to add addresses.";
+static const char fix_clock[] =
+    "Set the clock of {name}, or enable NTP there with `timedatectl set-ntp true`.";
+static const char fix_voters[] = "Bring back the voters that `shoal lease list` shows as down.";
+static const char fix_disk[] =
+    "Free disk space on {name}, for example by running `shoal image prune` there.";
+static const char fix_policies[] =
+    "Simplify or delete NetworkPolicies. `shoal get networkpolicies -A` lists them.";
+static const char fix_set_aside[] =
+    "Run `shoal set-aside list` on {name}, and restore or discard each object.";
+static const char fix_nftables[] =
+    "Check that the kernel of {name} supports nf_tables and NAT, by running `shoal doctor` there.";
+static const char fix_objects[] = "Delete objects, or raise --max-objects on every node.";
+static const char fix_state[] = "Find large ConfigMaps and Secrets with `shoal get "
+                                "configmaps,secrets -A`, and delete those that are not needed.";
+static const char fix_registers[] =
+    "Find unused PVCs and Leases with `shoal get pvc,leases -A`, and delete them.";
+static const char fix_services[] = "Find the namespace with the most Services with `shoal get "
+                                   "services -A`, and delete or merge some.";
+static const char fix_ingresses[] = "Find the namespace with the most rules with `shoal get "
+                                    "ingresses -A`, and delete or merge some.";
+
+static const struct {
+    const char *reason, *template;
+} conditions[] = {
+    {"AgentStalled", "Report this as a bug, with the output of `journalctl -u shoal` on {name}."},
+    {"APIUnavailable", "Fix the error in the message. If the port is in use on {name}, free it or "
+                       "change the agent's --api-port."},
+    {"ARPUnavailable", fix_floating},
+    {"FloatingAddressFailure", fix_floating},
+    {"HostAddressesUnknown", fix_floating},
+    {"BackupDamaged", "Check the backup storage, and replace the damaged data with `shoal backup "
+                      "run`. Then run `shoal backup verify`."},
+    {"BackupFailed",
+     "Fix the error that `shoal backup status` shows. Then try again with `shoal backup run`."},
+    {"BackupIncomplete",
+     "See what is missing with `shoal backup status`, and complete it with `shoal backup run`."},
+    {"BackupLate", "Check the storage and the connection to it. `shoal backup status` shows the "
+                   "age of each backup."},
+    {"ClockNotSet", fix_clock},
+    {"ClockSkew", fix_clock},
+    {"ClonedDisk", "Stop the agent that runs on the copy of the disk, and join that host as a new "
+                   "node with an empty data directory."},
+    {"CronJobsBlocked", fix_voters},
+    {"NoMajority", fix_voters},
+    {"VolumeMoveStuck", fix_voters},
+    {"DiskFull", fix_disk},
+    {"DuplicateName",
+     "Restart one of the agents with another --name. `shoal gossip status` shows their addresses."},
+    {"FloatingAddressUnavailable",
+     "Check that {name} is on the address's subnet, and that no other host uses the address. "
+     "`shoal get addresspools` lists the pools."},
+    {"IngressUnavailable", "Fix the error in the message. If a port is in use on {name}, free it "
+                           "or change the agent's --http-port or --https-port."},
+    {"LogDiskFull",
+     "Free space on the log disk of {name}, or change the agent's --log-dir or --log-file-size."},
+    {"MemoryPressure", "Find the largest pods with `shoal top pods -A --sort-by memory`, and set "
+                       "their memory requests and limits. Otherwise add memory to {name}."},
+    {"NamespaceIsolated", fix_policies},
+    {"NotSynchronized",
+     "Follow the message, and check that {name} reaches its peers with `shoal net check`."},
+    {"ObjectLimitTooLow", "Raise --max-objects on the node in the message, or delete objects."},
+    {"ObjectsSetAside", fix_set_aside},
+    {"OrphanedVolumes",
+     "Adopt or delete the volumes that `shoal volume list -A` shows as orphaned."},
+    {"PodDNSUnavailable", "Let pods reach port 53 of {name}. `shoal net check` shows what fails."},
+    {"PodNetworkFailure", "Fix the error in the message, and run `shoal doctor` on {name}."},
+    {"PodsUnreachable", "Open the UDP port between the nodes, or load the wireguard module. `shoal "
+                        "net check` shows what fails."},
+    {"PodTrafficBlocked", "Run the commands that `shoal net check` prints, and save the rules in "
+                          "the firewall of {name}."},
+    {"PodTrafficUnencrypted",
+     "Load the wireguard module on both nodes and restart their agents, or use private addresses."},
+    {"PoliciesNotEnforced", fix_nftables},
+    {"ServicesUnavailable", fix_nftables},
+    {"ServicePortInUse",
+     "Stop the process that `ss -lntup` shows on {name}, or give the Service another port."},
+    {"SnapshotFailed", "Fix the error in the message. `shoal events -A --types Warning` shows the "
+                       "failures of each PVC."},
+    {"StateNotWritable",
+     "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
+    {"VolumeMissing", "Mount the disk with the volume on {name} again, or restore the volume from "
+                      "a backup. `shoal volume list -A` shows which PVCs are affected."},
+    {"VolumeRecovery", "Bring back the voters that `shoal lease list` shows as down. Then check "
+                       "the volumes with `shoal volume list -A`."},
+    {"WebhookFailing",
+     "Repair the webhook, or delete its configuration. `shoal get "
+     "validatingwebhookconfigurations,mutatingwebhookconfigurations` lists them."},
+
+    /* Limits (base/limit.h) */
+    {"ObjectLimit", fix_objects},
+    {"NamespaceObjectLimit", fix_objects},
+    {"StateSizeLimit", fix_state},
+    {"NamespaceSizeLimit", fix_state},
+    {"StateFileLimit", fix_state},
+    {"AssignmentLimit", "Find finished Jobs with `shoal get jobs -A`, and delete them or set their "
+                        "ttlSecondsAfterFinished."},
+    {"NodeLimit", "Remove unused nodes, or split the cluster. `shoal get nodes` lists them."},
+    {"RegisterLimit", fix_registers},
+    {"LeaseLimit", fix_registers},
+    {"NamespaceRegisterLimit", fix_registers},
+    {"BanLimit", "Rotate the cluster key, and then lift old bans. `shoal node ban` lists them."},
+    {"QuarantineLimit", "Delete the objects that `shoal quarantine list` shows."},
+    {"DeletionRangeLimit",
+     "Before you reconnect a node that has been offline for a long time, remove its state.mdb."},
+    {"SetAsideLimit", fix_set_aside},
+    {"CredentialLimit", "Find unused credentials with `shoal access list`, and revoke them."},
+    {"NodePortLimit", "Replace NodePort and LoadBalancer Services with an Ingress. `shoal get "
+                      "services -A` lists them."},
+    {"EndpointLimit", fix_services},
+    {"DNSSizeLimit", fix_services},
+    {"IngressRouteLimit", fix_ingresses},
+    {"IngressSizeLimit", fix_ingresses},
+    {"IngressCertificateLimit",
+     "Use wildcard certificates for the hosts that `shoal get ingresses -A` lists."},
+    {"NetworkPolicyLimit", fix_policies},
+    {"DiskSpaceLimit", fix_disk},
+    {"OpenFileLimit", "Raise LimitNOFILE in the agent's service on {name}, or close idle clients."},
+    {"APIConnectionLimit", "Point some clients of {name} at other nodes."},
+    {"PeerConnectionLimit", "Follow fewer logs and forward fewer ports through {name}."},
+};
+#define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
+
+enum hint hint_of_condition(const char *reason)
+{
+    for (size_t i = 0; i < CONDITIONS_COUNT; i++)
+        if (strcmp(conditions[i].reason, reason) == 0)
+            return (enum hint)(HINT_FIRST_CONDITION + i);
+    return HINT_NONE;
+}
+
+const char *hint_condition_template(enum hint hint)
+{
+    const size_t index = (size_t)hint - HINT_FIRST_CONDITION;
+    return index < CONDITIONS_COUNT ? conditions[index].template : NULL;
+}

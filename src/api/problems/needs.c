@@ -1,0 +1,343 @@
+/* Finds running pods whose PVCs, Secrets or ConfigMaps are gone or replaced. Such a pod looks
+ * healthy until it is next started, which may be weeks later (docs/adr/0169).
+ *
+ * Each version of a workload is examined once in a scan. Its "needs" are a JSON object:
+ *   secret, configmap  {missing: {name, key}, newest: {name, created}}, each optional. `newest` is
+ *                      the most recently created object that provides variables
+ *   claims             a set of the names of PVCs
+ *   templates          a set of the names of a StatefulSet's volumeClaimTemplates */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/implicit.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/volume.h"
+#include "scan.h"
+#include "shoal/quarantine.h"
+
+/* The total size of the objects whose keys are read for one version. No pod can use more. */
+#define KEYS_READ_BYTES_MAX ((size_t)8 << 20)
+/* Allows for differences between the clocks of a pod's node and of an object's writer. */
+#define REPLACED_SLACK_MS 2000
+
+static const struct problem_type volume_gone = {"VolumeGone", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
+                                                HINT_VOLUME_GONE};
+static const struct problem_type volume_deleting = {"VolumeDeleting", PROBLEM_SEVERITY_WARNING,
+                                                    HOLD_SHORT_S, HINT_VOLUME_DELETING};
+
+/* The two kinds have separate problems, because many users may read only ConfigMaps. */
+static const struct config_source {
+    const struct model_kind_info *kind;
+    const char *key_ref, *env_ref, *volume, *volume_name; /* Fields of a pod spec. */
+    struct problem_type missing, replaced;
+    enum hint key_hint;
+} config_sources[] = {
+    {&model_kind_secret,
+     "valueFrom.secretKeyRef",
+     "secretRef",
+     "secret",
+     "secretName",
+     {"SecretMissing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_SECRET_MISSING},
+     {"SecretReplaced", PROBLEM_SEVERITY_NOTE, 0, HINT_CONFIG_REPLACED},
+     HINT_SECRET_KEY_MISSING},
+    {&model_kind_configmap,
+     "valueFrom.configMapKeyRef",
+     "configMapRef",
+     "configMap",
+     "name",
+     {"ConfigMapMissing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_CONFIGMAP_MISSING},
+     {"ConfigMapReplaced", PROBLEM_SEVERITY_NOTE, 0, HINT_CONFIG_REPLACED},
+     HINT_CONFIGMAP_KEY_MISSING},
+};
+#define CONFIG_SOURCES_COUNT (sizeof(config_sources) / sizeof(config_sources[0]))
+
+enum presence { PRESENCE_FOUND, PRESENCE_MISSING, PRESENCE_UNKNOWN };
+
+static enum presence look_up(const struct core *core, const struct model_kind_info *kind,
+                             const char *namespace_name, const char *name,
+                             struct core_object *ret_object)
+{
+    const struct implicit *implicit = api_kind(kind)->implicit;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    /* An implicit object, such as kube-root-ca.crt, exists without being stored. */
+    if (!model_key_set(&key, kind->kind, namespace_name, name) ||
+        (implicit != NULL && strcmp(implicit->name, name) == 0))
+        return PRESENCE_UNKNOWN;
+    if (core_object(core, model_key_format(&key, text), ret_object))
+        return PRESENCE_FOUND;
+    return core_is_quarantined(core, text) ? PRESENCE_UNKNOWN : PRESENCE_MISSING;
+}
+
+/* ---- The needs of one version */
+
+struct config_search {
+    const struct core *core;
+    const char *namespace_name;
+    const struct config_source *source;
+    json_t *keys; /* For each object that was read, the set of its keys. */
+    size_t read_bytes;
+    json_t *result;
+};
+
+/* The values of a Secret are encrypted, but its keys are not. */
+static bool lacks_key(struct config_search *search, const struct core_object *object,
+                      const char *key)
+{
+    static const char *const maps[] = {"data", "binaryData"};
+    json_t *keys = json_object_get(search->keys, object->key);
+    if (keys == NULL) {
+        search->read_bytes += object->body.size_bytes;
+        if (search->read_bytes > KEYS_READ_BYTES_MAX)
+            return false;
+        keys = json_object();
+        (void)json_object_set_new(search->keys, object->key, keys);
+        for (size_t i = 0; i < 2; i++) {
+            struct slice_cursor cursor = {.object = slice_member(object->body, maps[i])};
+            while (slice_next_member(&cursor))
+                (void)json_object_setn_new(keys, (const char *)cursor.key.data,
+                                           cursor.key.size_bytes, json_null());
+        }
+    }
+    return json_object_get(keys, key) == NULL;
+}
+
+/* Checks one reference, which may be NULL. `key` is NULL if it refers to the whole object. */
+static void check_reference(struct config_search *search, const json_t *reference,
+                            const char *name_field, const char *key, bool is_variable)
+{
+    const char *name = field_text(reference, name_field);
+    struct core_object object;
+    if (name[0] == '\0')
+        return;
+    const enum presence presence =
+        look_up(search->core, search->source->kind, search->namespace_name, name, &object);
+    const bool is_found = presence == PRESENCE_FOUND;
+    if (!field_true(reference, "optional") && json_object_get(search->result, "missing") == NULL &&
+        (is_found ? key != NULL && lacks_key(search, &object, key) : presence == PRESENCE_MISSING))
+        (void)json_object_set_new(
+            search->result, "missing",
+            json_pack("{s:s, s:s*}", "name", name, "key", is_found ? key : NULL));
+    /* The files of a volume follow the object, but variables keep their values. */
+    if (is_found && is_variable &&
+        (int64_t)object.created_wall_ms > field_number(search->result, "newest.created", 0))
+        (void)json_object_set_new(
+            search->result, "newest",
+            json_pack("{s:s, s:I}", "name", name, "created", (json_int_t)object.created_wall_ms));
+}
+
+static void check_variables(struct config_search *search, const json_t *containers)
+{
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *env = json_object_get(json_array_get(containers, i), "env");
+        const json_t *env_from = json_object_get(json_array_get(containers, i), "envFrom");
+        for (size_t j = 0; j < json_array_size(env_from); j++)
+            check_reference(search, field_at(json_array_get(env_from, j), search->source->env_ref),
+                            "name", NULL, true);
+        for (size_t j = 0; j < json_array_size(env); j++) {
+            const json_t *reference = field_at(json_array_get(env, j), search->source->key_ref);
+            check_reference(search, reference, "name", field_text(reference, "key"), true);
+        }
+    }
+}
+
+static void check_files(struct config_search *search, const json_t *volume, const char *name_field)
+{
+    const json_t *reference = json_object_get(volume, search->source->volume);
+    const json_t *items = json_object_get(reference, "items");
+    check_reference(search, reference, name_field, NULL, false);
+    for (size_t i = 0; i < json_array_size(items); i++)
+        check_reference(search, reference, name_field, field_text(json_array_get(items, i), "key"),
+                        false);
+}
+
+static void check_configs(struct config_search *search, const json_t *spec)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    check_variables(search, json_object_get(spec, "initContainers"));
+    check_variables(search, json_object_get(spec, "containers"));
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const json_t *projected = field_at(json_array_get(volumes, i), "projected.sources");
+        check_files(search, json_array_get(volumes, i), search->source->volume_name);
+        for (size_t j = 0; j < json_array_size(projected); j++)
+            check_files(search, json_array_get(projected, j), "name");
+    }
+}
+
+/* Returns the set of the strings at `path` in the items, except for those named in `skipped`. */
+static json_t *collect_names(const json_t *items, const char *path, const json_t *skipped)
+{
+    json_t *names = json_object();
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        if (field_at(item, path) != NULL &&
+            json_object_get(skipped, field_text(item, "name")) == NULL)
+            (void)json_object_set_new(names, field_text(item, path), json_null());
+    }
+    return names;
+}
+
+static json_t *find_needs(const struct core *core, const char *namespace_name, struct bytes body)
+{
+    json_t *version = model_body_parse(body);
+    const json_t *spec = field_at(version, "spec.template.spec");
+    spec = spec != NULL ? spec : json_object_get(version, "spec");
+    json_t *templates =
+        collect_names(field_at(version, "spec.volumeClaimTemplates"), "metadata.name", NULL);
+    json_t *needs = json_pack("{s:o, s:o}", "templates", templates, "claims",
+                              collect_names(json_object_get(spec, "volumes"),
+                                            "persistentVolumeClaim.claimName", templates));
+    for (size_t i = 0; i < CONFIG_SOURCES_COUNT; i++) {
+        struct config_search search = {.core = core,
+                                       .namespace_name = namespace_name,
+                                       .source = &config_sources[i],
+                                       .keys = json_object(),
+                                       .result = json_object()};
+        check_configs(&search, spec);
+        (void)json_object_set_new(needs, search.source->kind->singular, search.result);
+        json_decref(search.keys);
+    }
+    json_decref(version);
+    return needs;
+}
+
+/* Returns a borrowed reference. Assignments arrive grouped by workload. */
+static const json_t *needs_of(struct problem_scan *scan, const struct wire_assignment *assignment,
+                              const char *namespace_name)
+{
+    struct core *core = scan->api->host.core;
+    const uint8_t *uid = assignment->slot.workload_uid;
+    char hash[17];
+    if (memcmp(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid)) != 0)
+        (void)json_object_clear(scan->needs);
+    memcpy(scan->needs_workload_uid, uid, sizeof(scan->needs_workload_uid));
+    (void)snprintf(hash, sizeof(hash), "%016" PRIx64,
+                   assignment->template_hash ^ assignment->mutation);
+    if (json_object_get(scan->needs, hash) == NULL)
+        (void)json_object_set_new(
+            scan->needs, hash,
+            find_needs(core, namespace_name, core_assignment_body(core, assignment)));
+    return json_object_get(scan->needs, hash);
+}
+
+/* ---- One pod */
+
+struct running_pod {
+    struct problem_scan *scan;
+    const struct wire_assignment *assignment;
+    struct finding base;
+};
+
+/* Returns true if the pod was running before an object was created, so it uses a predecessor. A pod
+ * may have waited for the object, so its own creation proves nothing. */
+static bool predates(const struct wire_assignment *assignment, wall_ms_t created_wall_ms)
+{
+    bool has_run = assignment->ready_wall_ms != 0 &&
+                   assignment->ready_wall_ms + REPLACED_SLACK_MS < created_wall_ms;
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const wall_ms_t started_wall_ms = assignment->containers[i].started_wall_ms;
+        has_run = has_run ||
+                  (started_wall_ms != 0 && started_wall_ms + REPLACED_SLACK_MS < created_wall_ms);
+    }
+    /* Objects take their time from the hybrid clock, which can be ahead of the pod's clock. */
+    return has_run && assignment->created_wall_ms + REPLACED_SLACK_MS < created_wall_ms &&
+           (assignment->object_generation >> 16) + REPLACED_SLACK_MS < created_wall_ms;
+}
+
+/* Reports `finding`, whose message is the object's kind and name followed by `what`. */
+static void add_need(const struct running_pod *pod, struct finding finding, const char *what)
+{
+    struct buf label = BUF_INIT, message = BUF_INIT;
+    char node[256];
+    buf_printf(&label, "pod/%s on %s", finding.pod,
+               nodes_name(pod->scan->api, pod->assignment->node, node));
+    buf_printf(&message, "%s \"%s\" %s", finding.other_kind->singular, finding.other, what);
+    finding.label = buf_text(&label);
+    finding.message = buf_text(&message);
+    scan_add(pod->scan, &finding);
+    buf_fini(&label);
+    buf_fini(&message);
+}
+
+static void diagnose_config(const struct running_pod *pod, const struct config_source *source,
+                            const json_t *result)
+{
+    struct finding finding = pod->base;
+    const char *key = field_text(result, "missing.key");
+    char what[MODEL_NAME_CHARS_MAX + 80];
+    finding.other_kind = source->kind;
+    if (json_object_get(result, "missing") != NULL) {
+        (void)snprintf(what, sizeof(what),
+                       "has no key \"%.253s\" any more, so the pod cannot be started again", key);
+        finding.type = &source->missing;
+        finding.hint = key[0] != '\0' ? source->key_hint : HINT_NONE;
+        finding.other = field_text(result, "missing.name");
+        add_need(pod, finding,
+                 key[0] != '\0' ? what : "is gone, so the pod cannot be started again");
+    } else if (predates(pod->assignment, (wall_ms_t)field_number(result, "newest.created", 0))) {
+        finding.type = &source->replaced;
+        finding.hint = finding.kind->has_rollouts ? HINT_NONE : HINT_CONFIG_REPLACED_ONCE;
+        finding.other = field_text(result, "newest.name");
+        add_need(pod, finding,
+                 "was created after the pod started, so its variables may be outdated");
+    }
+}
+
+/* A PVC that was written again but kept its binding, as after a partition, has the same volume. */
+static bool is_replaced(const struct running_pod *pod, const struct core_object *pvc)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object binding;
+    return predates(pod->assignment, pvc->created_wall_ms) &&
+           (!model_binding_key(pvc->key, pvc->uid, key) ||
+            !core_object(pod->scan->api->host.core, key, &binding) ||
+            predates(pod->assignment, binding.created_wall_ms));
+}
+
+static void diagnose_claim(const struct running_pod *pod, const char *name)
+{
+    struct finding finding = pod->base;
+    struct core_object pvc;
+    finding.type = &volume_gone;
+    finding.other_kind = &model_kind_persistentvolumeclaim;
+    finding.other = name;
+    const enum presence presence =
+        look_up(pod->scan->api->host.core, finding.other_kind, finding.namespace_name, name, &pvc);
+    if (presence == PRESENCE_UNKNOWN)
+        return;
+    if (presence == PRESENCE_MISSING) {
+        add_need(pod, finding, "is gone, so the pod writes to a deleted volume");
+    } else if (is_replaced(pod, &pvc)) {
+        add_need(pod, finding, "was replaced, but the pod still writes to the old volume");
+    } else if (slice_member(slice_member(pvc.body, "metadata"), "deletionTimestamp").size_bytes >
+               0) {
+        finding.type = &volume_deleting;
+        add_need(pod, finding, "is being deleted, and is removed as soon as its pods stop");
+    }
+}
+
+void diagnose_needs(struct problem_scan *scan, const struct wire_assignment *assignment,
+                    struct finding base)
+{
+    const json_t *needs = needs_of(scan, assignment, base.namespace_name);
+    char pod_name[MODEL_NAME_CHARS_MAX + 1], claim[2 * sizeof(pod_name)];
+    const char *name = NULL;
+    json_t *none = NULL;
+    (void)snprintf(pod_name, sizeof(pod_name), "%.*s", (int)assignment->pod_name.size_bytes,
+                   (const char *)assignment->pod_name.data);
+    base.pod = pod_name;
+    const struct running_pod pod = {.scan = scan, .assignment = assignment, .base = base};
+    for (size_t i = 0; i < CONFIG_SOURCES_COUNT; i++)
+        diagnose_config(&pod, &config_sources[i],
+                        json_object_get(needs, config_sources[i].kind->singular));
+    json_object_foreach(json_object_get(needs, "claims"), name, none) diagnose_claim(&pod, name);
+    json_object_foreach(json_object_get(needs, "templates"), name, none)
+    {
+        (void)snprintf(claim, sizeof(claim), "%s-%s", name, pod_name);
+        diagnose_claim(&pod, claim);
+    }
+}
