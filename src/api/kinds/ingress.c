@@ -469,8 +469,11 @@ void ingress_faults_find(struct api *api, const struct core_object *object,
             for (size_t i = 0; i < ingress.routes_count; i++)
                 check_backend(api, services, ingress.namespace_name, &ingress.routes[i],
                               &spent_bytes, faults);
+            faults->is_routed = faults->count == 0;
             check_certificates(api, &ingress, faults);
+            const size_t count = faults->count;
             check_secrets(api, &ingress, faults);
+            faults->is_certified = faults->count == count;
         }
     }
     if (error.code == 0)
@@ -494,9 +497,11 @@ void ingress_diagnose(struct api *api, const struct core_object *object, json_t 
     for (size_t i = 0; i < faults.count; i++)
         (void)json_array_append_new(messages, json_string(faults.items[i].message));
     (void)json_object_set_new(json_object_get(item, "status"), "shoal",
-                              json_pack("{s:b, s:o, s:O*, s:o}", "served", (int)faults.is_served,
-                                        "problems", messages, "canary", faults.canary,
-                                        "localRequests", count_requests(api, object->key)));
+                              json_pack("{s:b, s:b, s:b, s:o, s:O*, s:o}", "served",
+                                        (int)faults.is_served, "routed", (int)faults.is_routed,
+                                        "certified", (int)faults.is_certified, "problems", messages,
+                                        "canary", faults.canary, "localRequests",
+                                        count_requests(api, object->key)));
     ingress_faults_fini(&faults);
 }
 

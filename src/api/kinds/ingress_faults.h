@@ -35,7 +35,9 @@ struct ingress_faults {
     } items[INGRESS_FAULTS_MAX];
     size_t count;
     bool is_served;
-    json_t *canary; /* The canary's status, or NULL if the Ingress is not a canary. */
+    bool is_routed;    /* Nothing is wrong, except possibly with its certificates. */
+    bool is_certified; /* Every TLS Secret has a usable certificate. */
+    json_t *canary;    /* The canary's status, or NULL if the Ingress is not a canary. */
 };
 
 /* Release the result with `ingress_faults_fini`. */
