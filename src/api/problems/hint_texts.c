@@ -13,7 +13,7 @@
 static const char *const templates[HINT_FIRST_CONDITION] = {
     /* The cluster */
     [HINT_NODE_DOWN] = "Check the node's power, network and agent. If it is gone for good, run "
-                       "`shoal node ban {name}`.",
+                       "`shoal node remove {name}`.",
     [HINT_NODE_SUSPECT] =
         "Wait a few seconds. If the node does not recover, check its power, network and agent.",
     [HINT_DISK_PRESSURE] =
