@@ -419,18 +419,19 @@ static void on_retry(uv_timer_t *timer)
 
 static void report_port_conflicts(struct service_feed *feed)
 {
+    struct buf text = BUF_INIT;
     bool any = false;
     for (size_t i = 0; i < feed->owners_count; i++)
         for (size_t j = 0; j < feed->owners[i].frontends_count; j++) {
             const struct podnet_frontend *frontend = &feed->owners[i].frontends[j];
             if (!frontend->rejected)
                 continue;
+            buf_printf(&text, "%s port %u of Service %s", any ? "," : "a process on this node uses",
+                       (unsigned)frontend->port, feed->names[i]);
             any = true;
-            if (feed->retry_ms == RETRY_MS)
-                agent_warn(
-                    "Service %s: port %u is in use by a process on this node and is not forwarded",
-                    feed->names[i], (unsigned)frontend->port);
         }
+    agent_problem(feed->agent, "ServicePortInUse", PROBLEM_WARNING, buf_text(&text));
+    buf_fini(&text);
     if (!any)
         return;
     (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
