@@ -43,6 +43,7 @@ static const struct {
 } groups[] = {
     {"Compose projects", {
         &command_up,
+        &command_rollback,
         &command_down,
         &command_convert}},
     {"Objects", {

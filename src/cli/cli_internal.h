@@ -80,6 +80,7 @@ extern const struct cli_command command_create;
 extern const struct cli_command command_dashboard;
 extern const struct cli_command command_describe;
 extern const struct cli_command command_down;
+extern const struct cli_command command_rollback;
 extern const struct cli_command command_drain;
 extern const struct cli_command command_diff;
 extern const struct cli_command command_edit;

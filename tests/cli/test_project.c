@@ -1,4 +1,5 @@
-/* Tests what `up` and `down` refuse to change. tests/cluster/61-compose.sh runs them for real. */
+/* Tests what `up`, `rollback` and `down` refuse to change. tests/cluster/61-compose.sh runs them
+ * for real. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -164,6 +165,53 @@ START_TEST(up_refuses_a_volume_that_is_being_deleted)
 }
 END_TEST
 
+START_TEST(up_never_asks_for_less_than_a_volume_has)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200,
+         .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                 "\"spec\":{\"resources\":{\"requests\":{\"storage\":\"5Gi\"}}}}"},
+        {.contains = "\"storage\":\"5Gi\"", .status = 403},
+    };
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    EXPECT_HAS(run.out, "keeps its size of 5Gi");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* The snapshots are not valid, so the error names the revision that was chosen. */
+#define REVISION(number, result, snapshot)                                                         \
+    "{\"metadata\":{\"labels\":{\"shoal.dev/compose-revision\":\"" #number "\"},\"annotations\":{" \
+    "\"shoal.dev/compose-result\":\"" #result "\"}},\"data\":{\"snapshot\":\"" #snapshot "\"}}"
+
+static const struct {
+    const char *revisions, *error;
+} histories[] = {
+    {"", "has no revisions of project shop"},
+    {REVISION(1, complete, a), "no earlier revision that succeeded"},
+    {REVISION(1, failed, a) "," REVISION(2, complete, b), "no earlier revision that succeeded"},
+    {REVISION(10, complete, b) "," REVISION(9, unverified, a), "revision 9 is damaged"},
+    {REVISION(1, complete, a) "," REVISION(2, failed, b) "," REVISION(3, pending, c),
+     "revision 1 is"},
+    /* Going back to the same contents would change nothing, unless deploying them has failed. */
+    {REVISION(1, complete, a) "," REVISION(2, complete, b) "," REVISION(4, complete, b),
+     "revision 1 is"},
+    {REVISION(1, complete, a) "," REVISION(2, complete, b) "," REVISION(4, failed, b),
+     "revision 2 is"},
+};
+
+START_TEST(rollback_chooses_the_last_other_revision_that_succeeded)
+{
+    char body[1024];
+    (void)snprintf(body, sizeof(body), "{\"items\":[%s]}", histories[_i].revisions);
+    const struct fake_exchange script[] = {{.status = 200, .body = body}};
+    struct fake_run run = FAKE_RUN(script, "rollback", "shop");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, histories[_i].error);
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/project");
@@ -176,6 +224,9 @@ int main(void)
     tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);
     tcase_add_test(tests, down_keeps_a_volume_that_a_workload_without_pods_needs);
     tcase_add_test(tests, up_refuses_a_volume_that_is_being_deleted);
+    tcase_add_test(tests, up_never_asks_for_less_than_a_volume_has);
+    tcase_add_loop_test(tests, rollback_chooses_the_last_other_revision_that_succeeded, 0,
+                        sizeof(histories) / sizeof(histories[0]));
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -2,10 +2,12 @@
 # `shoal up` and `shoal down`. tests/nightly/compose-apps compares them with Docker Compose.
 # shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 
-# compose_write PROJECT: replaces the project's file with stdin. SLEEPER stands for a service that does nothing.
+# compose_write PROJECT: replaces the project's file with stdin. SLEEPER stands for a service that does nothing, and
+# SERVER for one that listens on port 80.
 compose_write() {
     mkdir -p "$MACHINES_DIR/shared/$1"
-    sed "s|SLEEPER|image: 'shoal.example/busybox:1', command: sleep 1000, init: true|g" >"$MACHINES_DIR/shared/$1/compose.yaml"
+    sed "s|SLEEPER|image: 'shoal.example/busybox:1', command: sleep 1000, init: true|g
+        s|SERVER|image: 'shoal.example/busybox:1', command: httpd -f -p 80, init: true|g" >"$MACHINES_DIR/shared/$1/compose.yaml"
 }
 # compose_run PROJECT COMMAND...
 compose_run() { machine_exec m1 env -C "$MACHINES_DIR/shared/$1" shoal "${@:2}" </dev/null; }
@@ -20,7 +22,7 @@ services:
   setup: {image: 'shoal.example/busybox:1', command: 'true'}
   edited: {SLEEPER, configs: [note]}
   follower: {SLEEPER, depends_on: {edited: {condition: service_started, restart: true}}}
-  removed: {SLEEPER, volumes: ["data:/data"], ports: ["8081:80"]}
+  removed: {SERVER, volumes: ["data:/data"], ports: ["8081:80"]}
   optional: {SLEEPER, profiles: [extra]}
 configs: {note: {content: first}}
 volumes: {data: {}}
@@ -45,6 +47,45 @@ YAML
     then_clean
 }
 
+# tests/nightly/compose-revisions has the slower checks.
+case_rollback_returns_to_the_version_before_a_failed_up() {
+    local project=$MACHINES_DIR/shared/back
+    given_cluster
+    compose_write back <<'YAML'
+services:
+  web:
+    image: shoal.example/busybox:1
+    init: true
+    deploy: {replicas: 2} # The failed version takes the place of one.
+    environment: [MODE]
+    configs: [note]
+    command: [sh, -c, '[ $$MODE != typo ] && echo $$MODE `cat /note` >/tmp/index.html && exec httpd -f -p 80 -h /tmp']
+    ports: ["8081:80"]
+  removed: {SLEEPER}
+configs: {note: {content: first}}
+YAML
+    # new_pods_serve TEXT
+    new_pods_serve() {
+        machine_exec m1 shoal delete pod -l app=web
+        expect_soon 20 "the replacements serve '$1'" eval "[[ \$(machine_exec m6 curl -sS -m 1 http://m2:8081/) == '$1' ]]"
+    }
+    echo MODE=good >"$project/.env"
+    compose_run back up
+    echo MODE=typo >"$project/.env"
+    sed -i 's/first/second/; s/\b80\b/90/; s/removed:/added:/' "$project/compose.yaml"
+    expect_fail 1 compose_run back up --timeout 4s
+    expect_match "what it waits for" 'Waiting: service web: ' "$output"
+    expect_match "the way back" 'shoal rollback back -n default' "$output"
+    machine_exec m1 shoal get deployment removed
+    new_pods_serve "good first"
+    machine_exec m1 shoal rollback back
+    expect_equal "the services" "removed web" "$(machine_exec m1 shoal get deployments -o 'jsonpath={.items[*].metadata.name}')"
+    new_pods_serve "good first"
+    expect_match "the revisions" '1 .*complete.*2 .*failed.*3 .*complete +rollback to revision 1' "$(compose_run back rollback --list)"
+    compose_run back down
+    then_clean
+}
+
 case_compose_names_keep_their_addresses() {
     local address before
     given_disposable_cluster
@@ -59,7 +100,7 @@ services:
     command: sh -c 'mkdir -p /site; echo first >/site/index.html; httpd -p 8000 -h /site; sleep 4; touch /site/ready; sleep 1000'
     init: true
     networks: [back]
-  proxy: {SLEEPER, ports: ["8081:8081"], networks: [back, front], depends_on: {web: {condition: service_healthy}}}
+  proxy: {SERVER, ports: ["8081:80"], networks: [back, front], depends_on: {web: {condition: service_healthy}}}
   outsider: {SLEEPER, networks: [front]}
 networks: {back: {internal: true}, front: {}}
 YAML
@@ -150,7 +191,7 @@ YAML
     compose_editor up
     compose_editor up --no-build
     expect_equal "the pods" "$before" "$(compose_editor get pods -o name)"
-    compose_write two <<<'{services: {other: {SLEEPER, ports: ["8081:80"]}}}'
+    compose_write two <<<'{services: {other: {SERVER, ports: ["8081:80"]}}}'
     expect_fail 1 compose_run two up
     expect_match "a port that is taken" 'port 8081 is in use' "$output"
     compose_editor down --volumes

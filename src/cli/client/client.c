@@ -386,7 +386,7 @@ static int request_once(struct client *client, const struct client_request *requ
  * streamed body cannot be retried. */
 static bool should_retry(const struct client *client, const struct client_request *request)
 {
-    return client->http.status == 503 && request->body_next == NULL &&
+    return client->http.status == 503 && request->body_next == NULL && !request->is_proxied &&
            http_response_header(&client->http, "Retry-After", 0) != NULL;
 }
 

@@ -38,6 +38,7 @@ struct client_request {
     void (*on_writable)(void *context);
     void *context;
     uint32_t idle_timeout_ms; /* 0 selects CLIENT_IDLE_TIMEOUT_MS. */
+    bool is_proxied;          /* An application responds, so its Retry-After is ignored. */
 };
 
 struct client_response {

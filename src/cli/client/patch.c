@@ -47,9 +47,9 @@ static int patch_one(struct cli *cli, struct client *client, const struct client
     return result;
 }
 
-int patch_all(struct cli *cli, const struct cli_arguments *arguments,
-              const struct resources *resources, const char *subresource, const char *content_type,
-              json_t *patch, const char *done)
+int patch_all_as(struct cli *cli, const struct cli_arguments *arguments, const char *manager,
+                 const struct resources *resources, const char *subresource,
+                 const char *content_type, json_t *patch, const char *done)
 {
     struct client *client = NULL;
     struct error error = ERROR_INIT;
@@ -68,6 +68,8 @@ int patch_all(struct cli *cli, const struct cli_arguments *arguments,
         if (subresource != NULL)
             buf_printf(&path, "/%s", subresource);
         buf_append_text(&path, "?fieldValidation=Strict");
+        if (manager != NULL)
+            buf_printf(&path, "&fieldManager=%s", manager);
         const struct client_request request = {
             .method = "PATCH",
             .path = buf_text(&path),
@@ -83,4 +85,11 @@ int patch_all(struct cli *cli, const struct cli_arguments *arguments,
     }
     free(body);
     return code;
+}
+
+int patch_all(struct cli *cli, const struct cli_arguments *arguments,
+              const struct resources *resources, const char *subresource, const char *content_type,
+              json_t *patch, const char *done)
+{
+    return patch_all_as(cli, arguments, NULL, resources, subresource, content_type, patch, done);
 }

@@ -26,5 +26,9 @@ int patch_parse(struct cli *cli, const struct cli_arguments *arguments,
 int patch_all(struct cli *cli, const struct cli_arguments *arguments,
               const struct resources *resources, const char *subresource, const char *content_type,
               json_t *patch, const char *done);
+/* Like patch_all(), but records `manager` as the field manager, unless it is NULL. */
+int patch_all_as(struct cli *cli, const struct cli_arguments *arguments, const char *manager,
+                 const struct resources *resources, const char *subresource,
+                 const char *content_type, json_t *patch, const char *done);
 
 #endif

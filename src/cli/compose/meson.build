@@ -3,6 +3,7 @@ compose_private_inc = include_directories('.') # For tests/cli/compose.
 compose_lib = static_library('compose',
   combine ? units : files(
     'project.c',
+    'snapshot.c',
     'source.c',
     'convert/binds.c',
     'convert/build.c',

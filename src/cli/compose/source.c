@@ -237,6 +237,25 @@ bool source_is_private(const struct compose_source *source, const char *text)
     return has_key(source->private_texts, text);
 }
 
+void source_mark_private_pair(struct compose_source *source, const char *name, const char *value)
+{
+    struct buf pair = BUF_INIT;
+    buf_printf(&pair, "%s=%s", name, value);
+    if (value[0] != '\0')
+        source_mark_private(source, buf_text(&pair));
+    buf_fini(&pair);
+}
+
+bool source_is_private_pair(const struct compose_source *source, const char *name,
+                            const char *value)
+{
+    struct buf pair = BUF_INIT;
+    buf_printf(&pair, "%s=%s", name, value);
+    bool is_private = source_is_private(source, buf_text(&pair));
+    buf_fini(&pair);
+    return is_private;
+}
+
 void source_inherit_privacy(struct compose_source *source, const char *whole, const char *part)
 {
     const char *value = NULL;

@@ -68,5 +68,10 @@ json_t *source_keep(struct compose_source *source, json_t *value);
 void source_inherit_privacy(struct compose_source *source, const char *whole, const char *part);
 void source_mark_private(struct compose_source *source, const char *text);
 bool source_is_private(const struct compose_source *source, const char *text);
+/* The same for "NAME=VALUE". An entry of `environment` is judged with its name, so that a literal
+ * does not depend on whether some other variable has the same value. */
+void source_mark_private_pair(struct compose_source *source, const char *name, const char *value);
+bool source_is_private_pair(const struct compose_source *source, const char *name,
+                            const char *value);
 
 #endif

@@ -107,7 +107,7 @@ const struct cli_command command_convert = {
     .synopsis = "[-f FILE]",
     .summary = "Convert a Compose file to Kubernetes manifests",
     .description =
-        "Prints what `shoal up` would apply. Each service becomes a Deployment (a DaemonSet if\n"
+        "Prints the manifests of the project. Each service becomes a Deployment (a DaemonSet if\n"
         "global, a Job if it runs to completion) and a Service of the same name. Differences from\n"
         "Docker Compose are printed as notes. The output includes Secrets with the values of\n"
         "variables, so do not commit it.",

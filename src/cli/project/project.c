@@ -9,6 +9,10 @@
 #include "model/units/timestamp.h"
 #include "output/output.h"
 
+/* Most waits are shorter than this, and need no explanation. */
+#define WAIT_FIRST_MESSAGE_MS 3000
+#define WAIT_NEXT_MESSAGE_MS  5000
+
 /* The kinds that a project can have. Objects of other kinds are never deleted, whatever their
  * labels. */
 static const enum model_kind kinds[] = {
@@ -40,6 +44,11 @@ const char *project_name(const json_t *object)
     return field_text(object, "metadata.name");
 }
 
+const char *project_label(const json_t *object, const char *key)
+{
+    return json_text(json_object_get(field_at(object, "metadata.labels"), key));
+}
+
 json_t *project_find(const json_t *objects, const json_t *object)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
@@ -64,7 +73,39 @@ void project_print(const struct project *project, const json_t *object, const ch
     buf_fini(&plain);
 }
 
+void project_wait_for(const struct project *project, struct project_wait *wait, const char *subject,
+                      const char *reason)
+{
+    uint64_t now_ms = client_now_ms(project->client);
+    if (wait->next_ms == 0)
+        wait->next_ms = now_ms + WAIT_FIRST_MESSAGE_MS;
+    if (now_ms >= wait->next_ms && strcmp(reason, buf_text(&wait->printed)) != 0) {
+        output_progress_end(project->cli);
+        (void)fflush(project->cli->io.out);
+        (void)fprintf(project->cli->io.err, "Waiting: %s\n", reason);
+        buf_clear(&wait->printed);
+        buf_append_text(&wait->printed, reason);
+        wait->next_ms = now_ms + WAIT_NEXT_MESSAGE_MS;
+    }
+    output_progress(project->cli, "waiting for %s", subject);
+}
+
+void project_wait_end(const struct project *project, struct project_wait *wait)
+{
+    output_progress_end(project->cli);
+    buf_fini(&wait->printed);
+}
+
 /* ---- Listing */
+
+bool project_has_only_own_kinds(const json_t *manifests)
+{
+    size_t own_count = 0;
+    for (size_t i = 0; i < json_array_size(manifests); i++)
+        for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++)
+            own_count += project_kind(json_array_get(manifests, i)) == model_kind_info(kinds[k]);
+    return own_count == json_array_size(manifests);
+}
 
 /* An object with an owner is not the project's: its controller has copied the label. */
 static void add_unowned(json_t *objects, const struct model_kind_info *kind, const json_t *items)
@@ -78,25 +119,44 @@ static void add_unowned(json_t *objects, const struct model_kind_info *kind, con
     }
 }
 
-int project_list(const struct project *project, json_t **ret_objects, struct error *error)
+int project_list_kind(const struct project *project, const struct model_kind_info *kind,
+                      json_t *objects, struct error *error)
 {
     struct buf query = BUF_INIT;
-    int result = 0;
+    json_t *items = NULL;
     buf_append_text(&query, "labelSelector=");
     resource_escape(&query, COMPOSE_LABEL_PROJECT "=");
     resource_escape(&query, project->compose->label);
     buf_append_byte(&query, '&');
-    *ret_objects = json_array();
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && result == 0; i++) {
-        const struct model_kind_info *kind = model_kind_info(kinds[i]);
-        json_t *items = NULL;
-        result = resource_select(project->client, kind, project->namespace_name, buf_text(&query),
+    int result = resource_select(project->client, kind, project->namespace_name, buf_text(&query),
                                  &items, error);
-        add_unowned(*ret_objects, kind, items);
-        json_decref(items);
-    }
+    add_unowned(objects, kind, items);
+    json_decref(items);
     buf_fini(&query);
     return result;
+}
+
+static int list_kinds(const struct project *project, bool only_configs, json_t **ret_objects,
+                      struct error *error)
+{
+    *ret_objects = json_array();
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        const struct model_kind_info *kind = model_kind_info(kinds[i]);
+        if ((kind->holds_data || !only_configs) &&
+            project_list_kind(project, kind, *ret_objects, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int project_list_configs(const struct project *project, json_t **ret_configs, struct error *error)
+{
+    return list_kinds(project, true, ret_configs, error);
+}
+
+int project_list(const struct project *project, json_t **ret_objects, struct error *error)
+{
+    return list_kinds(project, false, ret_objects, error);
 }
 
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error)
@@ -105,7 +165,7 @@ int project_list_pods(const struct project *project, json_t **ret_pods, struct e
                          ret_pods, error);
 }
 
-/* ---- Deleting */
+/* ---- Writing and deleting */
 
 bool project_is_running_kind(const struct model_kind_info *kind)
 {
@@ -117,27 +177,31 @@ bool project_is_supporting_kind(const struct model_kind_info *kind)
     return !project_is_running_kind(kind) && !kind->owns_volume_data;
 }
 
-static int delete_object(const struct project *project, const json_t *object, struct error *error)
+int project_write(const struct project *project, const char *method, const json_t *object,
+                  const char *content_type, const json_t *body, struct error *error)
 {
     struct buf path = BUF_INIT;
-    json_t *options = json_pack("{s:s, s:{s:s}}", "propagationPolicy", "Background",
-                                "preconditions", "uid", field_text(object, "metadata.uid"));
-    char *body = json_dumps(options, JSON_COMPACT);
-    resource_path(project_kind(object), project->namespace_name, project_name(object), &path);
+    char *text = json_dumps(body, JSON_COMPACT);
+    resource_path(project_kind(object), project->namespace_name,
+                  strcmp(method, "POST") != 0 ? project_name(object) : NULL, &path);
     const struct client_request request = {
-        .method = "DELETE",
+        .method = method,
         .path = buf_text(&path),
-        .content_type = "application/json",
-        .body = {(const uint8_t *)body, body != NULL ? strlen(body) : 0}};
+        .content_type = content_type,
+        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0}};
     int result = project->is_dry_run ? 0 : client_call(project->client, &request, NULL, error);
-    if (result < 0 && error->code == ERROR_NOT_FOUND)
-        result = 0;
-    if (result == 0)
-        project_print(project, object, "deleted");
-    free(body);
-    json_decref(options);
+    free(text);
     buf_fini(&path);
     return result;
+}
+
+int project_delete_object(const struct project *project, const json_t *object, struct error *error)
+{
+    json_t *options = json_pack("{s:s, s:{s:s}}", "propagationPolicy", "Background",
+                                "preconditions", "uid", field_text(object, "metadata.uid"));
+    int result = project_write(project, "DELETE", object, "application/json", options, error);
+    json_decref(options);
+    return result < 0 && error->code == ERROR_NOT_FOUND ? 0 : result;
 }
 
 /* Finds a pod of one of the `workloads`. If that is NULL, finds any terminating pod of the project
@@ -147,11 +211,9 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
 {
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const json_t *pod = json_array_get(pods, i);
-        const json_t *label =
-            json_object_get(field_at(pod, "metadata.labels"), COMPOSE_LABEL_PROJECT);
         if (workloads == NULL && field_at(pod, "metadata.deletionTimestamp") != NULL &&
             strcmp(field_text(pod, "status.reason"), "NodeLost") != 0 &&
-            strcmp(json_text(label), project->compose->label) == 0)
+            strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), project->compose->label) == 0)
             return pod;
         for (size_t k = 0; k < json_array_size(workloads); k++)
             if (model_pod_belongs_to(pod, field_text(json_array_get(workloads, k), "metadata.uid")))
@@ -163,6 +225,7 @@ static const json_t *find_pod_of(const struct project *project, const json_t *po
 static int await_pods(const struct project *project, const json_t *workloads, struct error *error)
 {
     uint64_t until_ms = client_now_ms(project->client) + project->timeout_ms;
+    struct project_wait wait = {.printed = BUF_INIT};
     int result = 0;
     for (bool is_left = true; is_left && result == 0;) {
         json_t *pods = NULL;
@@ -173,12 +236,12 @@ static int await_pods(const struct project *project, const json_t *workloads, st
             result = error_set(error, ERROR_TIMEOUT, "pod %s is still terminating after %s",
                                project_name(pod), project->timeout);
         } else if (is_left) {
-            output_progress(project->cli, "waiting for pods to terminate");
+            project_wait_for(project, &wait, "pods to terminate", "old pods are terminating");
             client_sleep(project->client, PROJECT_POLL_MS);
         }
         json_decref(pods);
     }
-    output_progress_end(project->cli);
+    project_wait_end(project, &wait);
     return result;
 }
 
@@ -196,7 +259,9 @@ int project_delete(const struct project *project, const json_t *objects,
         if (isolates_pods[project_kind(object)->kind] && !project->is_dry_run)
             result = await_pods(project, NULL, error);
         if (result == 0)
-            result = delete_object(project, object, error);
+            result = project_delete_object(project, object, error);
+        if (result == 0)
+            project_print(project, object, "deleted");
         if (model_kind_is_workload(project_kind(object)) && !project->is_dry_run)
             (void)json_array_append(workloads, object);
     }

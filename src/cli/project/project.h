@@ -1,5 +1,5 @@
-/* A Compose project in a namespace: what `shoal up` and `shoal down` share (docs/adr/0092). The
- * cluster keeps no record of a project other than the label COMPOSE_LABEL_PROJECT. */
+/* A Compose project in a namespace: what `shoal up`, `rollback` and `down` share (docs/adr/0092).
+ * The project's objects are those with the label COMPOSE_LABEL_PROJECT. */
 #ifndef SHOAL_CLI_PROJECT_H
 #define SHOAL_CLI_PROJECT_H
 
@@ -24,16 +24,41 @@ int project_init(struct project *project, struct cli *cli, const struct cli_argu
 /* `object` is a manifest, or an object from project_list(). */
 const struct model_kind_info *project_kind(const json_t *object);
 const char *project_name(const json_t *object);
+const char *project_label(const json_t *object, const char *key); /* "" if it is missing. */
 /* Returns the element of `objects` with the kind and name of `object`, or NULL. */
 json_t *project_find(const json_t *objects, const json_t *object);
 /* Prints a line such as "deployment.apps/web RESULT". */
 void project_print(const struct project *project, const json_t *object, const char *result);
 
+/* The state of the messages about one wait. Start with zeros. */
+struct project_wait {
+    uint64_t next_ms;
+    struct buf printed;
+};
+
+/* Shows what the command waits for. Call it at each poll. If the wait lasts, `reason` is printed on
+ * a line of its own whenever it has changed, at a limited rate. Both strings must be sanitized. */
+void project_wait_for(const struct project *project, struct project_wait *wait, const char *subject,
+                      const char *reason);
+void project_wait_end(const struct project *project, struct project_wait *wait);
+
+/* Returns true if a project can have objects of the kinds of all `manifests`. */
+bool project_has_only_own_kinds(const json_t *manifests);
+/* Appends the project's objects of one kind to the array `objects`. */
+int project_list_kind(const struct project *project, const struct model_kind_info *kind,
+                      json_t *objects, struct error *error);
+/* Gets a new array of the project's ConfigMaps and Secrets. */
+int project_list_configs(const struct project *project, json_t **ret_configs, struct error *error);
 /* Gets a new array of the project's objects in the cluster, workloads first. */
 int project_list(const struct project *project, json_t **ret_objects, struct error *error);
 /* Gets a new array of the namespace's pods. */
 int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error);
 
+/* Sends `body` to the object's path, or for a POST to its collection. Does nothing in a dry run. */
+int project_write(const struct project *project, const char *method, const json_t *object,
+                  const char *content_type, const json_t *body, struct error *error);
+/* Deletes a listed object without a message, unless it is gone or was replaced. */
+int project_delete_object(const struct project *project, const json_t *object, struct error *error);
 /* Deletes those objects from project_list() that `is_chosen`, and waits until their pods are gone.
  * An object that was replaced since it was listed is not deleted. */
 int project_delete(const struct project *project, const json_t *objects,

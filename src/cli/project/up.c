@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "objects/convert.h"
 #include "output/output.h"
 
@@ -45,24 +44,16 @@ static int select_named(struct up *up, const char *name, struct error *error)
 static int select_services(struct up *up, struct error *error)
 {
     size_t names_count = cli_operands_count(up->arguments);
-    up->services_count = up->project.compose->services_count;
-    up->services = MEM_NEW_ARRAY(struct up_service, up->services_count + 1);
-    for (size_t i = 0; i < up->services_count; i++)
-        up->services[i] = (struct up_service){.compose = &up->project.compose->services[i],
-                                              .stage = names_count > 0 ? UP_SKIPPED : UP_WAITING,
-                                              .old_pods = json_object()};
+    up_add_services(up, names_count > 0 ? UP_SKIPPED : UP_WAITING);
     for (size_t i = 0; i < names_count; i++)
         if (select_named(up, cli_operand(up->arguments, i), error) < 0)
             return -1;
     /* Backward, because dependencies come first. */
     for (size_t i = up->services_count; i-- > 0;) {
         const struct compose_service *service = up->services[i].compose;
-        for (size_t k = 0; k < service->dependencies_count; k++) {
-            struct up_service *other = &up->services[service->dependencies[k].service];
-            other->must_complete |= service->dependencies[k].condition == COMPOSE_COMPLETED;
+        for (size_t k = 0; k < service->dependencies_count; k++)
             if (up->services[i].stage != UP_SKIPPED && !cli_flag(up->arguments, "no-deps", false))
-                other->stage = UP_WAITING;
-        }
+                up->services[service->dependencies[k].service].stage = UP_WAITING;
     }
     return 0;
 }
@@ -100,71 +91,44 @@ static void drop_inactive(const struct up *up, json_t *orphans)
     free(notes);
 }
 
-/* Gets a new array of the project's objects that are no longer in its files. */
-static int find_orphans(const struct up *up, json_t **ret_orphans, struct error *error)
+/* Returns a new array of the project's `objects` that are no longer in its files. */
+static json_t *find_orphans(const struct up *up, const json_t *objects)
 {
     if (cli_operands_count(up->arguments) > 0 || !cli_flag(up->arguments, "remove-orphans", true))
-        return 0;
-    if (project_list(&up->project, ret_orphans, error) < 0)
-        return -1;
-    drop_listed(*ret_orphans, up->project.compose->objects);
-    if (json_array_size(*ret_orphans) > 0)
-        drop_inactive(up, *ret_orphans);
-    return 0;
-}
-
-static void print_unused_volumes(const struct up *up, const json_t *orphans)
-{
-    for (size_t i = 0; i < json_array_size(orphans); i++)
-        if (project_kind(json_array_get(orphans, i))->owns_volume_data)
-            project_print(&up->project, json_array_get(orphans, i),
-                          "kept, although no service uses it");
+        return json_array();
+    json_t *orphans = up_orphans(objects, up->project.compose->objects);
+    if (json_array_size(orphans) > 0)
+        drop_inactive(up, orphans);
+    return orphans;
 }
 
 /* ---- The command */
 
-/* Orphaned workloads stop first, because a renamed service may take over their volumes and ports.
- * Orphaned configuration goes last, because old pods use it until they are replaced. */
 static int deploy(struct up *up, struct error *error)
 {
-    const struct project *project = &up->project;
-    json_t *orphans = NULL;
-    bool has_failed = up_validate(up, error) < 0 || up_build(up, error) < 0 ||
-                      find_orphans(up, &orphans, error) < 0 ||
-                      project_delete(project, orphans, project_is_running_kind, error) < 0 ||
-                      up_apply_supporting(up, error) < 0 || up_start(up, error) < 0 ||
-                      project_delete(project, orphans, project_is_supporting_kind, error) < 0;
-    if (!has_failed)
-        print_unused_volumes(up, orphans);
-    if (!has_failed && !project->is_dry_run)
-        up_warn_unmounted(up);
-    json_decref(orphans);
-    return has_failed ? -1 : project->is_dry_run ? 0 : up_print_urls(up, error);
-}
-
-static void up_fini(struct up *up)
-{
-    for (size_t i = 0; i < up->services_count; i++) {
-        json_decref(up->services[i].live);
-        json_decref(up->services[i].old_pods);
-        buf_fini(&up->services[i].problem);
-        buf_fini(&up->services[i].crashed_pod);
+    json_t *objects = NULL, *orphans = NULL;
+    bool has_failed = up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
+                      up_build(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
+    if (!has_failed) {
+        orphans = find_orphans(up, objects);
+        has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
     }
-    mem_free(up->services);
-    json_decref(up->warnings);
-    compose_project_free(up->project.compose);
+    json_decref(objects);
+    json_decref(orphans);
+    return has_failed ? -1 : 0;
 }
 
 static int run_up(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct up up = {.arguments = arguments};
+    struct up up = {.arguments = arguments,
+                    .waits = cli_flag(arguments, "wait", true),
+                    .recreates = cli_flag(arguments, "force-recreate", false)};
     if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
         return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
     int code = project_init(&up.project, cli, arguments);
     if (code != CLI_OK)
         return code;
-    up.warnings = json_object();
     up.project.compose = convert_load_project(cli, arguments);
     if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
         code = CLI_FAILURE;
@@ -183,7 +147,7 @@ const struct cli_command command_up = {
         "Validates the whole project, builds its images, and starts its services in the order of\n"
         "depends_on. Then waits until they are ready, and prints their URLs. Only services that\n"
         "have changed are restarted. Services that are no longer in the file are deleted, unless\n"
-        "you name services. Volumes are never deleted.",
+        "you name services. Volumes are never deleted. `shoal rollback` undoes the change.",
     .examples = "shoal up\n"
                 "shoal up web            # only this service and its dependencies\n"
                 "shoal up -f compose.yaml -f production.yaml -n shop\n"

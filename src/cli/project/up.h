@@ -1,8 +1,12 @@
-/* The steps of `shoal up`. Unless stated otherwise, each returns 0, or -1 and sets `error`. */
+/* The steps of `shoal up` and `shoal rollback`. Unless stated otherwise, each returns 0, or -1 and
+ * sets `error`. */
 #ifndef SHOAL_CLI_PROJECT_UP_H
 #define SHOAL_CLI_PROJECT_UP_H
 
 #include "project.h"
+
+#define UP_MANAGER              "shoal"
+#define UP_ANNOTATION_RESTARTED "kubectl.kubernetes.io/restartedAt"
 
 enum up_stage {
     UP_SKIPPED, /* Not selected on the command line. */
@@ -19,6 +23,7 @@ struct up_service {
     json_t *live;       /* Its workload in the cluster, or NULL if there is none. */
     bool is_replaced;   /* This run replaces its pods. */
     json_t *old_pods;   /* The UIDs of the pods that this run replaces, as keys. */
+    json_t *routes; /* Its Services and Ingresses that exist, and are updated once it is ready. */
 
     /* What the last poll found. */
     bool has_started;
@@ -26,27 +31,63 @@ struct up_service {
     uint64_t ready_since_ms; /* 0 while it is not ready. */
     uint64_t troubled_ms;    /* When a pod last had a problem. */
     struct buf problem;      /* Why it does not make progress; empty if it does. */
+    struct buf activity;     /* What it is doing, for when it has no problem. */
     struct buf crashed_pod;  /* A pod whose log may explain the problem; may be empty. */
 };
 
 struct up {
     struct project project;
     const struct cli_arguments *arguments;
+    bool is_rollback;
+    bool waits;     /* Also for the services that nothing depends on, and for the URLs. */
+    bool recreates; /* Replaces the pods even if nothing has changed. */
     struct up_service *services; /* In the order of `compose_project.services`. */
     size_t services_count;
     json_t *warnings; /* Those already printed, as keys. */
 };
 
+/* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
+void up_add_services(struct up *up, enum up_stage stage);
+void up_fini(struct up *up);
+/* Returns a new array of the `objects` that are not in `manifests`. ConfigMaps and Secrets are
+ * never orphans, because earlier revisions need them. */
+json_t *up_orphans(const json_t *objects, const json_t *manifests);
+/* Records a revision, applies the validated project, deletes the `orphans` and prints the URLs.
+ * `objects` is from project_list(). */
+int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
+              struct error *error);
+
+/* up_configs.c: renames the ConfigMaps and Secrets of the selected services after their versions,
+ * and drops the others from the project. */
+int up_name_configs(struct up *up, struct error *error);
+/* Fails if a ConfigMap, Secret or PVC that the selected services use does not exist. */
+int up_check_references(const struct up *up, struct error *error);
+
+/* up_undone.c: makes the next apply responsible for the fields of the `live` workload's template
+ * that an undo has set, or for all of them in a rollback. Does not change the template. */
+int up_reclaim_template(const struct up *up, const json_t *live, struct error *error);
+
+/* rollback.c: any editor of the namespace can forge a revision, which an administrator would then
+ * apply. Fails if the `proposed` object has privileged pods, unless the `live` workload has had the
+ * same ones. `live` may be NULL. */
+int rollback_check_privileges(const struct project *project, const json_t *live,
+                              const json_t *proposed, struct error *error);
+
 /* up_apply.c: checks that no object belongs to someone else, and that the API accepts them all.
- * Changes nothing in the cluster. Fills in `live`. */
+ * Changes nothing in the cluster but field managers. Fills in `live` and `routes`. */
 int up_validate(struct up *up, struct error *error);
-/* Applies the objects that the selected services need, except workloads. */
+/* Returns false if the manifest belongs to a service that is skipped. */
+bool up_is_selected(const struct up *up, const json_t *manifest);
+/* Applies the objects that the selected services need, except workloads and `routes`. */
 int up_apply_supporting(struct up *up, struct error *error);
+int up_apply_routes(const struct up *up, const struct up_service *service, struct error *error);
 /* Applies the service's workload. `restarts` replaces its pods even if nothing has changed. */
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error);
 
 /* up_build.c: builds the images of the selected services, and puts them in their workloads. */
 int up_build(struct up *up, struct error *error);
+/* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
+bool up_needs_administrator(const json_t *workload);
 
 /* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
  * Explains each failure. */
@@ -63,10 +104,15 @@ void up_explain(const struct up *up, const struct up_service *service);
  * What a bind mount becomes depends on the local files, so it can change although the Compose file
  * has not. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
+/* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
+void up_keep_size(const struct project *project, const json_t *live, json_t *manifest);
 /* Prints the nodes' warnings about VOLUMEs without a mount. */
 void up_warn_unmounted(const struct up *up);
 
-/* up_urls.c: waits briefly for certificates, and prints how to reach the selected services. */
+/* up_urls.c: prints how to reach the selected services. Fails if a URL does not work in time. */
 int up_print_urls(const struct up *up, struct error *error);
+/* Returns a container port that the service's URLs need and a ready pod has not opened, or 0. */
+uint16_t up_find_closed_port(const struct up *up, const struct up_service *service,
+                             const json_t *pods);
 
 #endif

@@ -8,13 +8,8 @@
 #include "output/output.h"
 #include "up.h"
 
-#define QUERY        "?fieldManager=shoal&fieldValidation=Strict&force=true"
+#define QUERY        "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true"
 #define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
-
-static const char *label_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(field_at(object, "metadata.labels"), key));
-}
 
 static int prefix_title(const json_t *object, struct error *error)
 {
@@ -67,16 +62,16 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
 /* Returns the service whose workload is `manifest`, or whose workload's name is in its label. */
 static struct up_service *service_of(const struct up *up, const json_t *manifest)
 {
-    const char *app = label_of(manifest, "app");
+    const char *app = project_label(manifest, "app");
     for (size_t i = 0; i < up->services_count; i++) {
         const json_t *workload = up->services[i].compose->workload;
-        if (workload == manifest || (app != NULL && strcmp(app, project_name(workload)) == 0))
+        if (workload == manifest || strcmp(app, project_name(workload)) == 0)
             return &up->services[i];
     }
     return NULL;
 }
 
-static bool is_selected(const struct up *up, const json_t *manifest)
+bool up_is_selected(const struct up *up, const json_t *manifest)
 {
     const struct up_service *service = service_of(up, manifest);
     return service == NULL || service->stage != UP_SKIPPED;
@@ -86,28 +81,39 @@ static bool is_selected(const struct up *up, const json_t *manifest)
 
 static int check_owner(const struct project *project, const json_t *live, struct error *error)
 {
-    const char *owner = label_of(live, COMPOSE_LABEL_PROJECT);
-    if (owner != NULL && strcmp(owner, project->compose->label) == 0)
+    const char *owner = project_label(live, COMPOSE_LABEL_PROJECT);
+    if (strcmp(owner, project->compose->label) == 0)
         return 0;
     return error_set(error, ERROR_EXISTS,
                      "it exists in namespace %s and belongs to %s%s; rename it in the Compose "
                      "file, or choose another namespace with --namespace",
-                     project->namespace_name, owner != NULL ? "project " : "no project",
-                     owner != NULL ? owner : "");
+                     project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner);
 }
 
 /* A Job is replaced instead of updated, so it is validated as a new object. */
-static int try_manifest(const struct up *up, json_t *manifest, bool exists, struct error *error)
+static int try_manifest(const struct up *up, json_t *manifest, const json_t *live,
+                        struct error *error)
 {
     struct applied applied;
     json_t *tried = json_deep_copy(manifest);
-    if (exists && project_kind(manifest)->runs_to_completion)
+    if (live != NULL && project_kind(manifest)->runs_to_completion)
         (void)json_object_set_new(json_object_get(tried, "metadata"), "name",
                                   json_sprintf("%.50s-dry-run", project_name(manifest)));
     int result = apply(up, tried, true, &applied, error);
+    if (result == 0 && up->is_rollback && model_kind_is_workload(project_kind(manifest)))
+        result = applied.object != NULL
+                     ? rollback_check_privileges(&up->project, live, applied.object, error)
+                     : error_set(error, ERROR_INVALID, "the response is not JSON");
     json_decref(applied.object);
     json_decref(tried);
     return result;
+}
+
+static bool is_route(const json_t *manifest)
+{
+    static const bool routes[MODEL_KINDS_COUNT] = {
+        [MODEL_KIND_INGRESS] = true, [MODEL_KIND_SERVICE] = true};
+    return routes[project_kind(manifest)->kind];
 }
 
 static int validate(struct up *up, json_t *manifest, struct error *error)
@@ -126,10 +132,16 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
                            "it is being deleted; run `shoal up` again once it is gone");
     if (result == 0)
         result = up_check_storage(live, manifest, error);
+    if (result == 0 && project_kind(manifest)->owns_volume_data)
+        up_keep_size(project, live, manifest);
+    if (result == 0 && project_kind(manifest)->has_rollouts)
+        result = up_reclaim_template(up, live, error);
     if (result == 0)
-        result = try_manifest(up, manifest, live != NULL, error);
+        result = try_manifest(up, manifest, live, error);
     if (service != NULL && service->compose->workload == manifest)
         service->live = json_incref(live);
+    else if (service != NULL && live != NULL && is_route(manifest))
+        (void)json_array_append(service->routes, manifest);
     json_decref(live);
     return result < 0 ? prefix_title(manifest, error) : 0;
 }
@@ -139,7 +151,7 @@ int up_validate(struct up *up, struct error *error)
     const json_t *manifests = up->project.compose->objects;
     for (size_t i = 0; i < json_array_size(manifests); i++) {
         json_t *manifest = json_array_get(manifests, i);
-        if (is_selected(up, manifest) && validate(up, manifest, error) < 0)
+        if (up_is_selected(up, manifest) && validate(up, manifest, error) < 0)
             return error_prefix(error, "nothing was changed");
     }
     return 0;
@@ -147,20 +159,37 @@ int up_validate(struct up *up, struct error *error)
 
 /* ---- Applying */
 
+static int apply_and_print(const struct up *up, json_t *manifest, struct error *error)
+{
+    struct applied applied;
+    if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
+        return prefix_title(manifest, error);
+    if (strcmp(applied.result, "unchanged") != 0)
+        project_print(&up->project, manifest, applied.result);
+    json_decref(applied.object);
+    return 0;
+}
+
 int up_apply_supporting(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
     for (size_t i = 0; i < json_array_size(manifests); i++) {
         json_t *manifest = json_array_get(manifests, i);
-        struct applied applied;
-        if (model_kind_is_workload(project_kind(manifest)) || !is_selected(up, manifest))
+        const struct up_service *service = service_of(up, manifest);
+        if (model_kind_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest) ||
+            (service != NULL && project_find(service->routes, manifest) != NULL))
             continue;
-        if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
-            return prefix_title(manifest, error);
-        if (strcmp(applied.result, "unchanged") != 0)
-            project_print(&up->project, manifest, applied.result);
-        json_decref(applied.object);
+        if (apply_and_print(up, manifest, error) < 0)
+            return -1;
     }
+    return 0;
+}
+
+int up_apply_routes(const struct up *up, const struct up_service *service, struct error *error)
+{
+    for (size_t i = 0; i < json_array_size(service->routes); i++)
+        if (apply_and_print(up, json_array_get(service->routes, i), error) < 0)
+            return -1;
     return 0;
 }
 
@@ -190,21 +219,13 @@ static int delete_job(const struct up *up, struct up_service *service, struct er
 /* Sets the annotation of `rollout restart`. Later applies keep it, since its manager differs. */
 static int restart(const struct project *project, struct applied *applied, struct error *error)
 {
-    struct buf path = BUF_INIT, body = BUF_INIT;
-    resource_path(project_kind(applied->object), project->namespace_name,
-                  project_name(applied->object), &path);
-    buf_printf(&body,
-               "{\"spec\":{\"template\":{\"metadata\":{\"annotations\":{"
-               "\"kubectl.kubernetes.io/restartedAt\":\"%llu\"}}}}}",
-               (unsigned long long)project->cli->io.now_wall_ms());
-    const struct client_request request = {.method = "PATCH",
-                                           .path = buf_text(&path),
-                                           .content_type = PATCH_MERGE,
-                                           .body = {body.data, body.size_bytes}};
-    int result = project->is_dry_run ? 0 : client_call(project->client, &request, NULL, error);
+    json_t *patch =
+        json_pack("{s:{s:{s:{s:{s:o}}}}}", "spec", "template", "metadata", "annotations",
+                  UP_ANNOTATION_RESTARTED,
+                  json_sprintf("%llu", (unsigned long long)project->cli->io.now_wall_ms()));
+    int result = project_write(project, "PATCH", applied->object, PATCH_MERGE, patch, error);
     (void)snprintf(applied->result, RESULT_BYTES, "restarted");
-    buf_fini(&path);
-    buf_fini(&body);
+    json_decref(patch);
     return result;
 }
 

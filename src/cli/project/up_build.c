@@ -125,8 +125,7 @@ static int build_image(struct up *up, const struct compose_build *build, const c
     return has_failed ? -1 : 0;
 }
 
-/* `workload` may be NULL. */
-static bool needs_administrator(const json_t *workload)
+bool up_needs_administrator(const json_t *workload)
 {
     struct buf reason = BUF_INIT;
     char *text = json_dumps(workload, JSON_COMPACT);
@@ -147,7 +146,7 @@ static const struct up_service *find_privileged(const struct up *up,
         const struct up_service *service = &up->services[i];
         if (service->stage != UP_SKIPPED &&
             compose_service_runs_image_of(service->compose, builder->compose) &&
-            needs_administrator(service->compose->workload))
+            up_needs_administrator(service->compose->workload))
             return service;
     }
     return NULL;
@@ -169,7 +168,7 @@ static void keep_image(const struct up *up, const struct up_service *service)
     const json_t *containers = field_at(live, "spec.template.spec.containers");
     const char *image = field_text(json_array_get(containers, 0), "image");
     json_t *cluster_image = cluster_image_of(up, service);
-    if (privileged != NULL && !needs_administrator(live))
+    if (privileged != NULL && !up_needs_administrator(live))
         image = json_text(cluster_image);
     if (image[0] != '\0')
         compose_service_set_image(service->compose, image);

@@ -9,10 +9,12 @@
 #include "workloads/rollout.h"
 
 /* A container without a health check is ready as soon as it runs, even if it is about to exit. */
-#define SETTLE_MS 2000
+#define SETTLE_MS ((uint64_t)COMPOSE_SETTLE_S * 1000)
 /* A pod that gets further only for a moment between two failures has not recovered. */
 #define RECOVERY_MS 10000
-#define LOG_QUERY   "/log?tailLines=10&limitBytes=8192"
+/* How long a ready container may take to open the port of its URL. */
+#define LISTEN_MS 60000
+#define LOG_QUERY "/log?tailLines=10&limitBytes=8192"
 
 /* The state of the pods of a service, without those that are being replaced. */
 struct census {
@@ -21,6 +23,7 @@ struct census {
     int64_t restarts_count;
     const json_t *troubled; /* A pod that has a problem, or NULL. */
     struct pod_state troubled_state;
+    const json_t *unready; /* A pod that is not healthy yet, or NULL. */
 };
 
 static const json_t *first_container(const json_t *pod)
@@ -40,6 +43,8 @@ static void count_pod(const struct up *up, const struct up_service *service, con
     census->started_count +=
         state.done || state.restarts > 0 || field_at(first_container(pod), "state.running") != NULL;
     census->restarts_count += state.restarts;
+    if (!state.healthy)
+        census->unready = pod;
     if (state.tone == TONE_BAD || field_text(pod, "spec.nodeName")[0] == '\0') {
         census->troubled = pod;
         census->troubled_state = state;
@@ -99,6 +104,29 @@ static void describe_problem(const struct up *up, struct up_service *service,
         output_plain(&service->crashed_pod, project_name(pod));
 }
 
+static void describe_activity(const struct up *up, struct up_service *service,
+                              const struct census *census)
+{
+    struct buf *text = &service->activity;
+    struct pod_state state;
+    buf_clear(text);
+    if (census->unready != NULL) {
+        const char *message = pod_state_message(census->unready);
+        bool runs = field_at(first_container(census->unready), "state.running") != NULL;
+        pod_state_of(census->unready, up->project.cli->io.now_wall_ms(), &state);
+        output_plain(text, runs ? "its health check has not passed yet" : state.status);
+        buf_append_text(text, message[0] != '\0' ? ": " : "");
+        output_plain(text, message);
+    } else if (census->has_terminating) {
+        buf_append_text(text, "old pods are terminating");
+    } else if (service->must_complete) {
+        buf_append_text(text, "it has not completed yet");
+    } else {
+        buf_printf(text, "%zu new pod%s running", census->count,
+                   census->count == 1 ? " is" : "s are");
+    }
+}
+
 /* Returns true if the workload has given up, and sets the problem if the pods show none. */
 static bool has_failed(struct up_service *service)
 {
@@ -122,7 +150,23 @@ static bool is_running(const struct up_service *service, const struct census *ce
     return !service->must_complete && census->count > 0 && census->healthy_count == census->count;
 }
 
-static void update_stage(const struct up *up, struct up_service *service,
+/* Until the port is open, the service's routes keep leading to the port that worked. */
+static bool is_listening(const struct up *up, struct up_service *service, const json_t *pods)
+{
+    uint16_t port = up_find_closed_port(up, service, pods);
+    if (port == 0)
+        return true;
+    buf_clear(&service->activity);
+    buf_printf(&service->activity,
+               "nothing listens on port %u of the container; check the port and that the server "
+               "listens on 0.0.0.0, or add a healthcheck if it starts slowly",
+               port);
+    if (client_now_ms(up->project.client) - service->ready_since_ms >= LISTEN_MS)
+        service->stage = UP_FAILED;
+    return false;
+}
+
+static void update_stage(const struct up *up, struct up_service *service, const json_t *pods,
                          const struct census *census)
 {
     uint64_t now_ms = client_now_ms(up->project.client);
@@ -135,10 +179,15 @@ static void update_stage(const struct up *up, struct up_service *service,
     service->restarts_count = census->restarts_count;
     service->has_started |= census->count > 0 && census->started_count == census->count;
     bool is_undisturbed = !service->is_replaced && census->restarts_count == 0;
+    /* With this setting, the rollout is complete only after the pods have settled. */
+    bool has_settled =
+        (field_number(service->live, "spec.minReadySeconds", 0) >= COMPOSE_SETTLE_S &&
+         !census->has_terminating) ||
+        now_ms - service->ready_since_ms >= SETTLE_MS;
     if (has_failed(service)) {
         service->stage = UP_FAILED;
     } else if (is_complete ||
-               (runs && (is_undisturbed || now_ms - service->ready_since_ms >= SETTLE_MS))) {
+               (runs && (is_undisturbed || has_settled) && is_listening(up, service, pods))) {
         service->stage = UP_READY;
         if (service->is_replaced)
             project_print(&up->project, service->compose->workload,
@@ -161,7 +210,8 @@ int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
         service->troubled_ms = now_ms;
     if (census.troubled != NULL || now_ms - service->troubled_ms >= RECOVERY_MS)
         describe_problem(up, service, &census);
-    update_stage(up, service, &census);
+    describe_activity(up, service, &census);
+    update_stage(up, service, pods, &census);
     return 0;
 }
 
@@ -210,6 +260,8 @@ void up_explain(const struct up *up, const struct up_service *service)
     buf_append_text(&reason, buf_text(&service->problem));
     if (reason.size_bytes == 0)
         query_why(project, workload, &reason);
+    if (reason.size_bytes == 0)
+        buf_append_text(&reason, buf_text(&service->activity));
     output_progress_end(project->cli);
     (void)fprintf(project->cli->io.err, "Service %s is not ready%s%s\n", service->compose->name,
                   reason.size_bytes > 0 ? ": " : "", buf_text(&reason));

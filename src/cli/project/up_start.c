@@ -12,6 +12,7 @@ struct start {
     struct up *up;
     json_t *pods; /* From the last poll. */
     bool waits;   /* Also wait for the services that nothing depends on. */
+    struct project_wait wait;
     uint64_t progress_ms;
     int64_t progress_restarts_count; /* The total at `progress_ms`. */
 };
@@ -69,7 +70,7 @@ static int apply_unblocked(struct start *start, struct error *error)
     struct up *up = start->up;
     for (size_t i = 0; i < up->services_count; i++) {
         struct up_service *service = &up->services[i];
-        bool restarts = cli_flag(up->arguments, "force-recreate", false);
+        bool restarts = up->recreates;
         if (service->stage != UP_WAITING || !check_dependencies(up, service, &restarts))
             continue;
         if (up_apply_service(up, service, restarts, error) < 0)
@@ -96,6 +97,8 @@ static int poll_applied(struct start *start, struct error *error)
             return -1;
         if (service->stage == UP_FAILED)
             up_explain(up, service);
+        if (service->stage == UP_READY && up_apply_routes(up, service, error) < 0)
+            return -1;
     }
     return 0;
 }
@@ -141,15 +144,32 @@ static void fail_applied(const struct up *up)
         }
 }
 
-/* Returns true, and shows it, if there is something to wait for. */
-static bool has_work(const struct start *start)
+static void describe_applied(const struct up *up, struct buf *text)
 {
-    struct buf applied = BUF_INIT, waiting = BUF_INIT;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        const struct buf *state =
+            service->problem.size_bytes > 0 ? &service->problem : &service->activity;
+        if (service->stage == UP_APPLIED)
+            buf_printf(text, "%sservice %s: %s", text->size_bytes > 0 ? "; " : "",
+                       service->compose->name,
+                       state->size_bytes > 0 ? buf_text(state) : "starting");
+    }
+}
+
+/* Returns true, and shows it, if there is something to wait for. */
+static bool has_work(struct start *start)
+{
+    struct buf applied = BUF_INIT, waiting = BUF_INIT, reason = BUF_INIT;
     size_t applied_count = list_stage(start->up, UP_APPLIED, &applied);
     bool is_busy =
         list_stage(start->up, UP_WAITING, &waiting) > 0 || (start->waits && applied_count > 0);
-    if (is_busy)
-        output_progress(start->up->project.cli, "waiting for %s", buf_text(&applied));
+    describe_applied(start->up, &reason);
+    if (waiting.size_bytes > 0)
+        buf_printf(&reason, "; not started yet: %s", buf_text(&waiting));
+    if (is_busy && applied_count > 0)
+        project_wait_for(&start->up->project, &start->wait, buf_text(&applied), buf_text(&reason));
+    buf_fini(&reason);
     buf_fini(&applied);
     buf_fini(&waiting);
     return is_busy;
@@ -177,11 +197,15 @@ static int run(struct start *start, struct error *error)
 int up_start(struct up *up, struct error *error)
 {
     struct start start = {.up = up,
-                          .waits = cli_flag(up->arguments, "wait", true) && !up->project.is_dry_run,
+                          .waits = up->waits && !up->project.is_dry_run,
                           .progress_ms = client_now_ms(up->project.client)};
     struct buf failed = BUF_INIT;
     int result = run(&start, error);
-    output_progress_end(up->project.cli);
+    project_wait_end(&up->project, &start.wait);
+    /* These are the services that were not waited for. */
+    for (size_t i = 0; i < up->services_count && result == 0; i++)
+        if (up->services[i].stage == UP_APPLIED)
+            result = up_apply_routes(up, &up->services[i], error);
     if (result == 0 && list_stage(up, UP_FAILED, &failed) > 0)
         result =
             error_set(error, ERROR_UNAVAILABLE,

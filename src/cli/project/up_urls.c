@@ -1,13 +1,19 @@
-/* Prints the addresses at which a project is reachable from outside the cluster. */
+/* Prints the addresses at which a project is reachable from outside the cluster, once they work. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
 #include "output/output.h"
 #include "output/table.h"
 #include "up.h"
+#include "up_reach.h"
 
+#define CHECK_INTERVAL_MS 500
 /* A certificate authority normally needs a few seconds. */
 #define CERTIFICATE_WAIT_MS 60000
+/* A port or host that a deleted object had changes hands almost at once. */
+#define TAKEN_WAIT_MS 5000
 
 /* Returns the scheme, guessed from the container's port. Services that do not speak HTTP mostly use
  * the port that IANA has assigned to them. */
@@ -25,100 +31,201 @@ static const char *scheme_of(const struct compose_endpoint *endpoint)
     return endpoint->container_port == 443 || endpoint->container_port == 8443 ? "https" : "http";
 }
 
-/* Returns the Service that asks to publish the port, or NULL for a host port. */
-static const json_t *find_publisher(const json_t *objects, uint16_t port)
+static void format_url(const struct compose_endpoint *endpoint, const char *address,
+                       struct buf *url)
 {
-    for (size_t i = 0; i < json_array_size(objects); i++) {
-        const json_t *object = json_array_get(objects, i), *ports = field_at(object, "spec.ports");
-        if (strcmp(field_text(object, "spec.type"), "LoadBalancer") != 0)
-            continue;
-        for (size_t k = 0; k < json_array_size(ports); k++)
-            if (field_number(json_array_get(ports, k), "port", 0) == port)
-                return object;
+    if (endpoint->host != NULL)
+        buf_printf(url, "%s://%s%s", scheme_of(endpoint), endpoint->host,
+                   strcmp(endpoint->path, "/") != 0 ? endpoint->path : "");
+    else
+        buf_printf(url, "%s://%s:%u", scheme_of(endpoint), address, endpoint->port);
+}
+
+static const json_t *find_running_pod(const struct up_service *service, const json_t *pods)
+{
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")) &&
+            field_at(pod, "metadata.deletionTimestamp") == NULL &&
+            strcmp(field_condition(pod, "Ready"), "True") == 0)
+            return pod;
     }
     return NULL;
 }
 
-/* Fails if another Service has the port. */
-static int add_row(struct table *table, const struct compose_service *service,
-                   const struct compose_endpoint *endpoint, const json_t *objects,
-                   struct error *error)
+static bool is_refused(const struct up *up, const json_t *pod,
+                       const struct compose_endpoint *endpoint)
 {
-    const json_t *publisher =
-        endpoint->host == NULL ? find_publisher(objects, endpoint->port) : NULL;
-    const char *address =
-        field_text(json_array_get(field_at(publisher, "status.loadBalancer.ingress"), 0), "ip");
-    if (publisher != NULL && address[0] == '\0')
-        return error_set(error, ERROR_CONFLICT,
-                         "service %s runs, but its port %u is in use by another Service; publish "
-                         "another port",
-                         service->name, endpoint->port);
-    table_cell(table, TONE_NONE, "%s", service->name);
+    return up->waits && pod != NULL && string_has_prefix(scheme_of(endpoint), "http") &&
+           reach_is_refused(&up->project, pod, endpoint->container_port);
+}
+
+/* Files often publish ports that are rarely open, such as a debugger's. A closed published port
+ * therefore counts only if the service has no other. */
+uint16_t up_find_closed_port(const struct up *up, const struct up_service *service,
+                             const json_t *pods)
+{
+    const json_t *pod = find_running_pod(service, pods);
+    bool has_open = false;
+    uint16_t closed = 0;
+    for (size_t i = 0; i < service->compose->endpoints_count; i++) {
+        const struct compose_endpoint *endpoint = &service->compose->endpoints[i];
+        if ((has_open && endpoint->host == NULL) || !is_refused(up, pod, endpoint))
+            has_open = true;
+        else if (endpoint->host != NULL)
+            return endpoint->container_port;
+        else
+            closed = endpoint->container_port;
+    }
+    return has_open ? 0 : closed;
+}
+
+/* The result of checking all endpoints once. */
+struct survey {
+    struct table table; /* The URLs that work. */
+    size_t rows_count;
+    struct buf closed;  /* A warning about the ports that are closed; may be empty. */
+    struct buf problem; /* Of the endpoint that deserves the least patience; empty if all work. */
+    enum reach_state state;
+};
+
+static void survey_fini(struct survey *survey)
+{
+    table_fini(&survey->table);
+    buf_fini(&survey->closed);
+    buf_fini(&survey->problem);
+}
+
+static void check_endpoint(const struct up *up, const struct reach_view *view,
+                           const struct up_service *service,
+                           const struct compose_endpoint *endpoint, struct reach *reach)
+{
+    const json_t *pod = find_running_pod(service, view->pods);
+    *reach = (struct reach){.address = pod != NULL ? field_text(pod, "status.hostIP") : "NODE"};
+    if (endpoint->host == NULL)
+        reach_check_port(view, service->compose->workload, endpoint, reach);
+    else if (up->waits)
+        reach_check_ingress(view, endpoint, reach);
+    if (reach->state == REACH_OK && is_refused(up, pod, endpoint)) {
+        reach->state = REACH_REFUSED;
+        buf_printf(&reach->problem, "nothing listens on port %u of the container",
+                   endpoint->container_port);
+    }
+}
+
+static void describe_failure(const struct up_service *service,
+                             const struct compose_endpoint *endpoint, const struct reach *reach,
+                             struct buf *text)
+{
     if (endpoint->host != NULL)
-        table_cell(table, TONE_BOLD, "%s://%s", scheme_of(endpoint), endpoint->host);
+        output_plain(text, endpoint->host);
     else
-        table_cell(table, TONE_BOLD, "%s://%s:%u", scheme_of(endpoint),
-                   publisher != NULL ? address : "NODE", endpoint->port);
-    return 0;
+        buf_printf(text, "port %u", endpoint->port);
+    buf_append_text(text, " does not reach service ");
+    output_plain(text, service->compose->name);
+    buf_append_text(text, ": ");
+    output_plain(text, buf_text(&reach->problem));
 }
 
-static void await_certificate(const struct project *project, const json_t *ingress,
-                              const char *secret, uint64_t until_ms)
+static void survey_service(const struct up *up, const struct reach_view *view,
+                           const struct up_service *service, struct survey *survey)
 {
-    struct error error = ERROR_INIT;
-    json_t *found = NULL;
-    while (resource_get(project->client, model_kind_info(MODEL_KIND_SECRET),
-                        project->namespace_name, secret, &found, &error) < 0 &&
-           error.code == ERROR_NOT_FOUND && client_now_ms(project->client) < until_ms) {
-        output_progress(project->cli, "waiting for a certificate");
-        client_sleep(project->client, PROJECT_POLL_MS);
-    }
-    output_progress_end(project->cli);
-    if (found == NULL && error.code == ERROR_NOT_FOUND) {
-        (void)error_set(&error, ERROR_TIMEOUT,
-                        "there is no certificate yet. The host name must resolve to the nodes; for "
-                        "details, run: shoal describe ingress/%s -n %s",
-                        project_name(ingress), project->namespace_name);
-        output_warning(project->cli, error.message);
-    }
-    json_decref(found);
-}
-
-static void await_certificates(const struct project *project, const json_t *objects)
-{
-    uint64_t wait_ms =
-        project->timeout_ms < CERTIFICATE_WAIT_MS ? project->timeout_ms : CERTIFICATE_WAIT_MS;
-    uint64_t until_ms = client_now_ms(project->client) + wait_ms;
-    for (size_t i = 0; i < json_array_size(objects); i++) {
-        const json_t *object = json_array_get(objects, i), *tls = field_at(object, "spec.tls");
-        for (size_t k = 0; k < json_array_size(tls); k++) {
-            const char *secret = field_text(json_array_get(tls, k), "secretName");
-            if (secret[0] != '\0')
-                await_certificate(project, object, secret, until_ms);
+    for (size_t i = 0; i < service->compose->endpoints_count; i++) {
+        const struct compose_endpoint *endpoint = &service->compose->endpoints[i];
+        struct buf url = BUF_INIT;
+        struct reach reach;
+        check_endpoint(up, view, service, endpoint, &reach);
+        if (reach.state == REACH_OK) {
+            format_url(endpoint, reach.address, &url);
+            table_cell(&survey->table, TONE_NONE, "%s", service->compose->name);
+            table_cell(&survey->table, TONE_BOLD, "%s", buf_text(&url));
+            survey->rows_count++;
+        } else if (reach.state == REACH_REFUSED && endpoint->host == NULL) {
+            buf_append_text(&survey->closed, survey->closed.size_bytes > 0 ? "; " : "");
+            describe_failure(service, endpoint, &reach, &survey->closed);
+        } else if (survey->state == REACH_OK || reach.state < survey->state) {
+            buf_clear(&survey->problem);
+            describe_failure(service, endpoint, &reach, &survey->problem);
+            survey->state = reach.state;
         }
+        buf_fini(&reach.problem);
+        buf_fini(&url);
     }
+}
+
+/* A service that is scaled to zero is meant to be unreachable. */
+static bool has_urls(const struct up_service *service)
+{
+    return service->stage != UP_SKIPPED && service->compose->endpoints_count > 0 &&
+           field_number(service->compose->workload, "spec.replicas", 1) > 0;
+}
+
+static int take_survey(const struct up *up, struct survey *ret_survey, struct error *error)
+{
+    const struct project *project = &up->project;
+    struct error ignored = ERROR_INIT;
+    struct reach_view view = {.project = project, .objects = json_array()};
+    *ret_survey = (struct survey){.table = TABLE_INIT};
+    TABLE_COLUMNS(&ret_survey->table, "SERVICE", "URL");
+    bool has_failed =
+        project_list_kind(project, model_kind_info(MODEL_KIND_SERVICE), view.objects, error) < 0 ||
+        resource_list(project->client, model_kind_info(MODEL_KIND_INGRESS), project->namespace_name,
+                      &view.ingresses, error) < 0 ||
+        project_list_pods(project, &view.pods, error) < 0;
+    if (!has_failed)
+        (void)resource_list(project->client, model_kind_info(MODEL_KIND_NODE), NULL, &view.nodes,
+                            &ignored);
+    for (size_t i = 0; i < up->services_count && !has_failed; i++)
+        if (has_urls(&up->services[i]))
+            survey_service(up, &view, &up->services[i], ret_survey);
+    json_decref(view.objects);
+    json_decref(view.ingresses);
+    json_decref(view.pods);
+    json_decref(view.nodes);
+    return has_failed ? -1 : 0;
+}
+
+/* Repeats the survey until all URLs work, or waiting longer is pointless. */
+static int await_urls(const struct up *up, struct survey *ret_survey, struct error *error)
+{
+    const struct project *project = &up->project;
+    struct project_wait wait = {.printed = BUF_INIT};
+    uint64_t start_ms = client_now_ms(project->client);
+    int result = 0;
+    while ((result = take_survey(up, ret_survey, error)) == 0 && ret_survey->state != REACH_OK) {
+        uint64_t waited_ms = client_now_ms(project->client) - start_ms;
+        if (waited_ms >= project->timeout_ms ||
+            waited_ms >= (ret_survey->state == REACH_TAKEN ? TAKEN_WAIT_MS : CERTIFICATE_WAIT_MS))
+            break;
+        project_wait_for(project, &wait, "the URLs", buf_text(&ret_survey->problem));
+        survey_fini(ret_survey);
+        client_sleep(project->client, CHECK_INTERVAL_MS);
+    }
+    project_wait_end(project, &wait);
+    return result;
 }
 
 int up_print_urls(const struct up *up, struct error *error)
 {
-    struct table table = TABLE_INIT;
-    json_t *objects = NULL;
-    size_t rows_count = 0;
-    int result = project_list(&up->project, &objects, error);
-    if (result == 0 && cli_flag(up->arguments, "wait", true))
-        await_certificates(&up->project, objects);
-    TABLE_COLUMNS(&table, "SERVICE", "URL");
-    for (size_t i = 0; i < up->services_count && result == 0; i++) {
-        const struct compose_service *service = up->services[i].compose;
-        size_t count = up->services[i].stage != UP_SKIPPED ? service->endpoints_count : 0;
-        for (size_t k = 0; k < count && result == 0; k++, rows_count++)
-            result = add_row(&table, service, &service->endpoints[k], objects, error);
-    }
-    if (result == 0 && rows_count > 0) {
+    struct survey survey;
+    bool has_any = false;
+    for (size_t i = 0; i < up->services_count; i++)
+        has_any |= has_urls(&up->services[i]);
+    if (!has_any)
+        return 0;
+    int result = await_urls(up, &survey, error);
+    if (result == 0 && survey.closed.size_bytes > 0)
+        output_warning(up->project.cli, buf_text(&survey.closed));
+    if (result == 0 && survey.rows_count > 0) {
         cli_print(up->project.cli, "");
-        table_print(&table, up->project.cli, true);
+        table_print(&survey.table, up->project.cli, true);
     }
-    table_fini(&table);
-    json_decref(objects);
+    if (result == 0 && survey.state != REACH_OK)
+        result =
+            error_set(error, ERROR_UNAVAILABLE, "%s%s", buf_text(&survey.problem),
+                      survey.state == REACH_UNCERTIFIED
+                          ? "; the name must resolve to the nodes, and their port 80 must be open"
+                          : "");
+    survey_fini(&survey);
     return result;
 }

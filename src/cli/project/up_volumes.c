@@ -4,6 +4,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/identity.h"
+#include "model/units/quantity.h"
 #include "output/output.h"
 #include "up.h"
 
@@ -57,6 +58,27 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
         if (check_mount(live, json_array_get(mounts, i), manifest, error) < 0)
             return -1;
     return 0;
+}
+
+static uint64_t requested_bytes(const json_t *claim)
+{
+    uint64_t size_bytes = 0;
+    const char *text = field_text(claim, "spec.resources.requests.storage");
+    return model_quantity_parse_whole(text, &size_bytes) == MODEL_QUANTITY_OK ? size_bytes : 0;
+}
+
+void up_keep_size(const struct project *project, const json_t *live, json_t *manifest)
+{
+    const char *size = field_text(live, "spec.resources.requests.storage");
+    struct buf text = BUF_INIT;
+    if (requested_bytes(live) <= requested_bytes(manifest))
+        return;
+    buf_printf(&text, "keeps its size of %s, because a volume cannot shrink to %s", size,
+               field_text(manifest, "spec.resources.requests.storage"));
+    project_print(project, manifest, buf_text(&text));
+    buf_fini(&text);
+    (void)json_object_set_new(field_at(manifest, "spec.resources.requests"), "storage",
+                              json_string(size));
 }
 
 static void warn_service(const struct up *up, const struct up_service *service, const json_t *pods,

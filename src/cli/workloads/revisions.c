@@ -10,6 +10,7 @@
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
+#include "rollout.h"
 
 static const struct cli_option history_options[] = {
     CLI_OPTION_NAMESPACE,
@@ -184,7 +185,8 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     if (subject_read(cli, arguments, &subject, &error) == 0)
         revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
     if (revision != NULL)
-        code = patch_all(cli, arguments, &subject.resources, NULL, PATCH_JSON,
+        code =
+            patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL, PATCH_JSON,
                          json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",
                                    "value", model_revision_template(revision)),
                          "rolled back");

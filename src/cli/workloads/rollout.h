@@ -5,6 +5,9 @@
 #include "client/client.h"
 #include "client/resource.h"
 
+/* The field manager of `rollout undo`. */
+#define ROLLOUT_UNDO_MANAGER "shoal-undo"
+
 /* Prints the workload's progress until all its pods run the current template, or fails with
  * ERROR_TIMEOUT. Without `wait`, prints the status once. */
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,

@@ -237,6 +237,7 @@ static const struct known table[] = {
     {PREFIX "granted-by-tenant", FLAG},
     {.name = PREFIX "pending-owners"},
     {PREFIX "compose-bind", FLAG},
+    {.name = PREFIX "compose-result"},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
     /* `model_check_volume_policy` checks the values of these. */
     {MODEL_VOLUME_REPLICAS, .is_for_claims = true},
@@ -251,6 +252,7 @@ static const struct known table[] = {
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
     {MODEL_LABEL_COMPOSE_PROJECT, .is_label = true},
+    {PREFIX "compose-revision", .is_label = true},
 };
 
 static bool is_in_claim(const struct model_checker *checker)

@@ -251,6 +251,39 @@ START_TEST(a_changed_value_or_file_changes_the_pod_template)
 }
 END_TEST
 
+START_TEST(a_snapshot_restores_the_services)
+{
+    write_file("compose.yaml",
+               "services:\n"
+               "  app: {image: i, secrets: [s], depends_on: {db: {condition: service_healthy, "
+               "restart: true}},\n"
+               "    ports: ['53:54/udp'], x-shoal: {ingress: {host: a.example, path: /b}}}\n"
+               "  db: {image: i, volumes: [/data]}\n"
+               "secrets: {s: {file: compose.yaml}}\n");
+    struct compose_project *project = convert();
+    json_t *snapshot = compose_project_snapshot(project);
+    /* Sorting puts app before its dependency. */
+    char *text = json_dumps(snapshot, JSON_SORT_KEYS);
+    json_t *stored = json_loads(text, 0, NULL);
+    ck_assert(!has_key(stored, "Secret/s") && !has_key(stored, "PersistentVolumeClaim/db-data"));
+    struct compose_project *restored = compose_project_restore("shop", stored);
+    json_t *again = compose_project_snapshot(restored);
+    ck_assert(json_equal(snapshot, again));
+    ck_assert_str_eq(restored->services[1].name, "app");
+    ck_assert_str_eq(restored->services[1].endpoints[1].path, "/b");
+    ck_assert_ptr_null(compose_project_restore("other", stored));
+    ck_assert_ptr_null(compose_project_restore("shop", NULL));
+    put(field_at(stored, "Deployment/db"), "service", json_string("app"));
+    ck_assert_ptr_null(compose_project_restore("shop", stored));
+    compose_project_free(project);
+    compose_project_free(restored);
+    json_decref(snapshot);
+    json_decref(stored);
+    json_decref(again);
+    free(text);
+}
+END_TEST
+
 /* Each line or file doubles the size of the previous one. */
 START_TEST(a_link_does_not_copy_other_files)
 {
@@ -302,6 +335,7 @@ int main(void)
     tcase_add_checked_fixture(generated, enter_directory, leave_directory);
     tcase_add_test(generated, services_are_described_in_dependency_order);
     tcase_add_loop_test(generated, a_changed_value_or_file_changes_the_pod_template, 0, 5);
+    tcase_add_test(generated, a_snapshot_restores_the_services);
     tcase_add_test(generated, a_link_does_not_copy_other_files);
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);
     suite_add_tcase(suite, archived);

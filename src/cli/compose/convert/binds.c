@@ -132,7 +132,7 @@ static void mount_claim(struct service *service, const char *from, struct mount 
     json_t *annotations = json_pack("{s:s}", COMPOSE_ANNOTATION_BIND, "true");
     volumes_add_storage(service,
                         (struct manifest){.name = name, .origin = root, .annotations = annotations},
-                        &mount, path);
+                        NULL, &mount, path);
     json_decref(annotations);
     source_note(service->source, path, "what is written to %s is kept in the volume %s",
                 mount.target, name);

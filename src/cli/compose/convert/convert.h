@@ -142,9 +142,9 @@ spec_converter volumes_inherit, volumes_mount, volumes_shared_memory, volumes_tm
 void volumes_add(struct service *service, const char *name, const char *type, json_t *settings,
                  const struct mount *mount);
 /* Mounts storage that outlives the pod. Uses the name, origin and annotations of `claim`. Without
- * an origin, the PVC must exist already. */
-void volumes_add_storage(struct service *service, struct manifest claim, const struct mount *mount,
-                         const struct model_path *path);
+ * an origin, the PVC must exist already. `size` is the value of `x-shoal.size`, or NULL. */
+void volumes_add_storage(struct service *service, struct manifest claim, json_t *size,
+                         const struct mount *mount, const struct model_path *path);
 
 /* Returns a new value for `conversion.binds`. */
 json_t *binds_index(json_t *services);

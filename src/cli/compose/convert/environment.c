@@ -53,7 +53,7 @@ void container_environment(struct service *service, json_t *value, const struct 
     {
         if (json_is_null(text))
             source_note(service->source, path, "variable %s is not set and is omitted", name);
-        else if (source_is_private(service->source, json_text(text)))
+        else if (source_is_private_pair(service->source, name, json_text(text)))
             add_private(service, name, json_text(text));
         else
             push(list_at(service->container, "env"),

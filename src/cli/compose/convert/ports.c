@@ -159,6 +159,7 @@ static void emit_ingress(struct service *service, const json_t *route, const cha
                              "http", "paths", "path", prefix, "pathType", "Prefix", "backend",
                              "service", "name", backend, "port", "number", (json_int_t)port);
     add_endpoint(service, (struct compose_endpoint){.host = host,
+                                                    .path = prefix,
                                                     .port = tls != NULL ? 443 : 80,
                                                     .container_port = (uint16_t)port,
                                                     .https = tls != NULL});

@@ -9,7 +9,6 @@
 #include "model/object/revision.h"
 #include "model/pod/compose_settings.h"
 
-#define ANNOTATION_CHECKSUM   "shoal.dev/config-checksum"
 #define CHECKSUM_BYTES        8
 #define CHECKSUM_MEMORY_BYTES ((size_t)8 << 20)
 #define STOP_GRACE_PERIOD_S   10 /* Docker's default. */
@@ -175,8 +174,12 @@ static void finish_server(struct service *service, const struct model_path *path
     put(service->workload, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->name));
     if (text_is(service->model, "deploy.update_config.failure_action", "rollback"))
         put(service->annotations, MODEL_ANNOTATION_UNDO, json_string("true"));
-    if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT)
+    if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT) {
+        /* Without a check, a container that exits at once is ready long enough to replace a pod. */
+        if (!has_key(service->container, "readinessProbe"))
+            (void)put_default(service->workload, "minReadySeconds", json_integer(COMPOSE_SETTLE_S));
         return;
+    }
     /* Compose stops the old container first. Two databases on one directory would corrupt it. */
     if (field_at(service->model, "deploy.update_config") != NULL)
         source_note(service->source,
@@ -205,7 +208,7 @@ static void add_checksum(struct service *service)
     ASSERT(result == 0); /* It fails only without memory. */
     mem_free(contents);
     hex_encode(hash, CHECKSUM_BYTES, text);
-    put(service->pod_annotations, ANNOTATION_CHECKSUM, json_string(text));
+    put(service->pod_annotations, COMPOSE_ANNOTATION_CHECKSUM, json_string(text));
 }
 
 static void emit_workload(struct service *service, const struct model_path *path)

@@ -3,6 +3,7 @@
 #include "load/load.h"
 #include "model/object/volume_policy.h"
 #include "model/pod/seed_volumes.h"
+#include "model/units/quantity.h"
 
 #define CLAIM_SIZE     "1Gi" /* A PVC must specify a size, which is not enforced. */
 #define HOST_DIRECTORY "/var/lib/compose"
@@ -61,8 +62,27 @@ void volumes_add(struct service *service, const char *name, const char *type, js
         add_seed(service, unique);
 }
 
-void volumes_add_storage(struct service *service, struct manifest claim, const struct mount *mount,
-                         const struct model_path *path)
+/* Returns a volume's size as a new quantity. Both "10Gi" and Compose's "10g" are valid. */
+static json_t *claim_size(struct compose_source *source, json_t *size,
+                          const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "x-shoal"), "size");
+    uint64_t size_bytes = 0;
+    if (size == NULL)
+        return json_string(CLAIM_SIZE);
+    if (model_quantity_parse_whole(json_text(size), &size_bytes) == MODEL_QUANTITY_OK &&
+        size_bytes > 0)
+        return json_incref(size);
+    json_t *bytes = scalar_convert(source, SPEC_BYTES, size, at),
+           *quantity = convert_quantity(bytes);
+    if (bytes != NULL && quantity == NULL)
+        source_error(source, at, "must be a positive size, such as 10Gi");
+    json_decref(bytes);
+    return quantity != NULL ? quantity : json_string(CLAIM_SIZE);
+}
+
+void volumes_add_storage(struct service *service, struct manifest claim, json_t *size,
+                         const struct mount *mount, const struct model_path *path)
 {
     service->writes_data = service->writes_data || !mount->read_only;
     if (service->kind == SERVICE_DAEMON_SET) {
@@ -79,8 +99,9 @@ void volumes_add_storage(struct service *service, struct manifest claim, const s
     }
     if (claim.origin != NULL) {
         claim.kind = "PersistentVolumeClaim";
-        claim.body = json_pack("{s:{s:[s], s:{s:{s:s}}}}", "spec", "accessModes", "ReadWriteOnce",
-                               "resources", "requests", "storage", CLAIM_SIZE);
+        claim.body =
+            json_pack("{s:{s:[s], s:{s:{s:o}}}}", "spec", "accessModes", "ReadWriteOnce",
+                      "resources", "requests", "storage", claim_size(service->source, size, path));
         (void)convert_emit(service->conversion, &claim, path);
     }
     volumes_add(service, claim.name, "persistentVolumeClaim",
@@ -194,7 +215,7 @@ static void mount_named(struct service *service, const char *key, const struct m
                         (struct manifest){.name = name,
                                           .origin = has_key(volume, "external") ? NULL : key,
                                           .annotations = annotations},
-                        mount, path);
+                        json_object_get(extension, "size"), mount, path);
     json_decref(annotations);
 }
 
@@ -213,7 +234,7 @@ static void mount_anonymous(struct service *service, const char *owner, const st
     }
     json_t *origin = json_sprintf("%s%s", owner, mount->target);
     convert_name(name, "%s", json_text(origin));
-    volumes_add_storage(service, (struct manifest){.name = name, .origin = json_text(origin)},
+    volumes_add_storage(service, (struct manifest){.name = name, .origin = json_text(origin)}, NULL,
                         mount, path);
     json_decref(origin);
 }

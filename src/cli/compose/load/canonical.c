@@ -30,8 +30,6 @@ static void add_pair(struct compose_source *source, const struct spec_field *fie
     if ((field->flags & SPEC_NULLS) && name[0] != '\0' && name[strlen(name) - 1] == ' ')
         source_error(source, path, "the name '%.80s' ends with a space", name);
     put(pairs, name, equals != NULL ? json_string(equals + 1) : missing_value(field));
-    if (equals != NULL && source_is_private(source, text))
-        source_mark_private(source, equals + 1);
     mem_free(name);
 }
 
@@ -234,6 +232,30 @@ static void report_unknown(struct compose_source *source, const struct spec_fiel
         source_error(source, path, "unknown field");
 }
 
+/* Other tools have extensions too, so a name with two typos counts only if its contents fit. */
+static bool resembles_our_extension(const struct spec_field *fields, const char *name,
+                                    json_t *value)
+{
+    const struct spec_field *ours = spec_find(fields, "x-shoal");
+    const char *first_key = json_object_iter_key(json_object_iter(value));
+    bool fits = ours != NULL && first_key != NULL && spec_find(ours->fields, first_key) != NULL;
+    return model_edit_distance(name, "x-shoal") <= (fits ? 2 : 1);
+}
+
+static void report_extension(struct compose_source *source, const struct spec_field *fields,
+                             json_t *value, const struct model_path *path)
+{
+    static const char place[] = "belongs directly under a service or a top-level volume";
+    if (!resembles_our_extension(fields, path->key, value))
+        return;
+    if (strcmp(path->key, "x-shoal") != 0)
+        source_note(source, path, "ignored: did you mean x-shoal?");
+    else if (fields == spec_project) /* It may hold an anchor. */
+        source_note(source, path, "ignored: it %s", place);
+    else
+        source_error(source, path, "%s", place);
+}
+
 json_t *canonical_map(struct compose_source *source, const struct spec_field *fields, json_t *value,
                       const struct model_path *path)
 {
@@ -250,10 +272,11 @@ json_t *canonical_map(struct compose_source *source, const struct spec_field *fi
             put(map, name, canonical_field(source, field, item, at));
         else if (!string_has_prefix(name, "x-"))
             report_unknown(source, fields, at);
-        else if (fields == spec_project) /* The model keeps only top-level extensions. */
+        else
+            report_extension(source, fields, item, at);
+        /* The model keeps only top-level extensions. */
+        if (fields == spec_project && string_has_prefix(name, "x-"))
             put(map, name, json_incref(item));
-        else if (strcmp(name, "x-shoal") == 0)
-            source_error(source, at, "belongs directly under a service or a top-level volume");
     }
     return map;
 }

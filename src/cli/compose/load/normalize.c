@@ -22,7 +22,7 @@ static void inherit_variables(const struct scope *scope, json_t *pairs)
         if (inherited == NULL || !source_charge(scope->source, strlen(inherited)))
             continue;
         put(pairs, name, json_string(inherited));
-        source_mark_private(scope->source, inherited);
+        source_mark_private_pair(scope->source, name, inherited);
     }
 }
 
@@ -170,7 +170,8 @@ static void read_env_files(const struct scope *outer, json_t *service,
             dotenv_read(&scope, file, has_key(item, "format"), MODEL_PATH_INDEX(path, index),
                         variables);
     }
-    json_object_foreach(variables, name, item) source_mark_private(scope.source, json_text(item));
+    json_object_foreach(variables, name, item)
+        source_mark_private_pair(scope.source, name, json_text(item));
     (void)json_object_update_missing(environment, variables);
     (void)json_object_del(service, "env_file");
     json_decref(variables);

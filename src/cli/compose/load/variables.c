@@ -145,6 +145,8 @@ json_t *scope_interpolate(const struct scope *scope, const json_t *fallback, con
         result = json_string(buf_text(&state.result));
     if (state.is_private)
         source_mark_private(scope->source, json_text(result));
+    if (state.is_private && path != NULL && path->key != NULL)
+        source_mark_private_pair(scope->source, path->key, json_text(result));
     buf_fini(&state.result);
     return result;
 }

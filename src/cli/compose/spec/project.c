@@ -44,6 +44,7 @@ static const struct spec_field volume_extension[] = {
     {IS("failover", TEXT, 0), .choices = "manual|automatic", HONORED(NULL, "`shoal.dev/failover`")},
     {IS("replicas", INTEGER, ZERO), HONORED(NULL, "`shoal.dev/replicas`")},
     {IS("replication_interval", TEXT, 0), HONORED(NULL, "`shoal.dev/replication-interval`")},
+    {IS("size", SCALAR, 0), HONORED(NULL, "the storage request, such as `10Gi` (default: `1Gi`)")},
     {.name = NULL},
 };
 
@@ -53,7 +54,7 @@ static const struct spec_field volume[] = {
     {EXTERNAL, HONORED(NULL, "an existing PVC")},
     {IS("labels", PAIRS, 0), HONORED(NULL, "annotations of the PVC")},
     {IS("name", TEXT, 0), HONORED(NULL, "the name of the PVC")},
-    {MAP("x-shoal", volume_extension, 0), HONORED(NULL, "annotations of the PVC")},
+    {MAP("x-shoal", volume_extension, 0), HONORED(NULL, "settings of the PVC")},
     {.name = NULL},
 };
 

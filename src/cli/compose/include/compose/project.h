@@ -17,6 +17,10 @@
 #define COMPOSE_LABEL_PROJECT "shoal.dev/compose-project"
 /* Marks a PVC that takes the place of a bind mount. Compose never deletes such a directory. */
 #define COMPOSE_ANNOTATION_BIND "shoal.dev/compose-bind"
+/* On a pod template, a password hash of the contents of its ConfigMaps and Secrets. */
+#define COMPOSE_ANNOTATION_CHECKSUM "shoal.dev/config-checksum"
+/* How long a new container must run before it counts as started successfully. */
+#define COMPOSE_SETTLE_S 2
 
 struct compose_strings {
     const char *const *items;
@@ -65,6 +69,7 @@ struct compose_dependency {
 /* A way to reach a service from outside the cluster. */
 struct compose_endpoint {
     const char *host; /* The host name of an Ingress, or NULL for a port on every node. */
+    const char *path; /* The path prefix of an Ingress, or NULL. */
     uint16_t port;    /* 443 or 80 for an Ingress. */
     uint16_t container_port;
     bool udp;
@@ -113,5 +118,14 @@ bool compose_service_runs_image_of(const struct compose_service *service,
 /* Replaces the image in the service's workload with the result of its build. Does the same for the
  * services that use that image without building it. */
 void compose_service_set_image(struct compose_service *service, const char *reference);
+
+/* ---- Snapshots, from which a converted project can be deployed again without its files */
+
+/* Returns a new map from "KIND/NAME" to entries, each of which has the manifest as "object". It
+ * omits PVCs, ConfigMaps and Secrets. Entries of several snapshots can be mixed. */
+json_t *compose_project_snapshot(const struct compose_project *project);
+/* Returns a new, converted project with the label `label`, or NULL if `snapshot` is malformed. It
+ * has no model, directory or builds. Other users may have written the snapshot. */
+struct compose_project *compose_project_restore(const char *label, const json_t *snapshot);
 
 #endif

@@ -1,0 +1,158 @@
+/* Saves a converted project as JSON, and restores it. The entry of a workload also describes its
+ * service. Dependencies are named, because their indexes differ between snapshots. */
+#include "base/memory.h"
+#include "model/kind.h"
+#include "source.h"
+
+#define SNAPSHOT_SERVICES_MAX 1000 /* Ordering the services takes quadratic time. */
+
+static const struct model_kind_info *snapshot_kind(const json_t *object)
+{
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(object, "apiVersion"), field_text(object, "kind"));
+    return kind == NULL || kind->holds_data || kind->owns_volume_data ? NULL : kind;
+}
+
+static json_t *save_service(const struct compose_service *service)
+{
+    json_t *dependencies = json_object(), *endpoints = json_array();
+    for (size_t i = 0; i < service->dependencies_count; i++) {
+        const struct compose_dependency *item = &service->dependencies[i];
+        put(dependencies, service->project->services[item->service].name,
+            json_pack("{s:i, s:b, s:b}", "condition", (int)item->condition, "required",
+                      item->required, "restart", item->restart));
+    }
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        const struct compose_endpoint *item = &service->endpoints[i];
+        push(endpoints, json_pack("{s:s*, s:s*, s:i, s:i, s:b, s:b}", "host", item->host, "path",
+                                  item->path, "port", item->port, "containerPort",
+                                  item->container_port, "udp", item->udp, "https", item->https));
+    }
+    return json_pack("{s:s, s:o, s:o}", "service", service->name, "dependencies", dependencies,
+                     "endpoints", endpoints);
+}
+
+json_t *compose_project_snapshot(const struct compose_project *project)
+{
+    json_t *snapshot = json_object(), *object = NULL;
+    size_t index = 0;
+    json_array_foreach(project->objects, index, object)
+    {
+        if (snapshot_kind(object) == NULL)
+            continue;
+        size_t i = 0;
+        while (i < project->services_count && project->services[i].workload != object)
+            i++;
+        json_t *entry =
+            i < project->services_count ? save_service(&project->services[i]) : json_object();
+        json_t *key =
+            json_sprintf("%s/%s", field_text(object, "kind"), field_text(object, "metadata.name"));
+        put(entry, "object", json_deep_copy(object));
+        put(snapshot, json_text(key), entry);
+        json_decref(key);
+    }
+    return snapshot;
+}
+
+/* ---- Restoring */
+
+/* `order` maps the names of the services that were restored earlier to their indexes. */
+static void restore_service(struct compose_project *project, const json_t *entry, json_t *order)
+{
+    json_t *dependencies = json_object_get(entry, "dependencies"), *item = NULL;
+    const json_t *endpoints = json_object_get(entry, "endpoints");
+    const char *name = NULL;
+    size_t index = 0;
+    struct compose_service service = {
+        .name = field_text(entry, "service"),
+        .workload = json_object_get(entry, "object"),
+        .dependencies =
+            MEM_NEW_ARRAY(struct compose_dependency, json_object_size(dependencies) + 1),
+        .endpoints = MEM_NEW_ARRAY(struct compose_endpoint, json_array_size(endpoints) + 1),
+        .project = project};
+    json_object_foreach(dependencies, name, item)
+    {
+        int64_t condition = field_number(item, "condition", COMPOSE_STARTED);
+        if (has_key(order, name) && condition >= COMPOSE_STARTED && condition <= COMPOSE_COMPLETED)
+            service.dependencies[service.dependencies_count++] = (struct compose_dependency){
+                .service = (size_t)json_integer_value(json_object_get(order, name)),
+                .condition = (enum compose_condition)condition,
+                .required = field_true(item, "required"),
+                .restart = field_true(item, "restart")};
+    }
+    json_array_foreach(endpoints, index, item)
+    {
+        service.endpoints[service.endpoints_count++] = (struct compose_endpoint){
+            .host = has_key(item, "host") ? field_text(item, "host") : NULL,
+            .path = has_key(item, "host") ? field_text(item, "path") : NULL,
+            .port = (uint16_t)field_number(item, "port", 0),
+            .container_port = (uint16_t)field_number(item, "containerPort", 0),
+            .udp = field_true(item, "udp"),
+            .https = field_true(item, "https")};
+    }
+    put(order, service.name, json_integer((json_int_t)project->services_count));
+    project->services[project->services_count++] = service;
+}
+
+/* Returns the first of the `remaining` entries that depends on none of them. A mix of snapshots can
+ * have a cycle, in which case any entry will do. */
+static json_t *next_to_restore(json_t *remaining)
+{
+    const char *name = NULL, *other = NULL;
+    json_t *entry = NULL, *unused = NULL;
+    json_object_foreach(remaining, name, entry)
+    {
+        bool is_blocked = false;
+        json_object_foreach(json_object_get(entry, "dependencies"), other, unused)
+        {
+            is_blocked = is_blocked || has_key(remaining, other);
+        }
+        if (!is_blocked)
+            return entry;
+    }
+    return json_object_iter_value(json_object_iter(remaining));
+}
+
+/* Adds the entry's object. Adds the entry to `services` if it is that of a workload. */
+static bool restore_object(struct compose_project *project, json_t *entry, json_t *services)
+{
+    json_t *object = json_object_get(entry, "object");
+    const struct model_kind_info *kind = snapshot_kind(object);
+    const json_t *label =
+        json_object_get(field_at(object, "metadata.labels"), COMPOSE_LABEL_PROJECT);
+    if (kind == NULL || strcmp(json_text(label), project->label) != 0 ||
+        json_object_size(services) == SNAPSHOT_SERVICES_MAX)
+        return false;
+    push(project->objects, json_incref(object));
+    if (!model_kind_is_workload(kind))
+        return true;
+    bool is_new = !has_key(services, field_text(entry, "service"));
+    put(services, field_text(entry, "service"), json_incref(entry));
+    return is_new;
+}
+
+struct compose_project *compose_project_restore(const char *label, const json_t *snapshot)
+{
+    struct compose_project *project = MEM_NEW(struct compose_project);
+    json_t *services = json_object(), *order = json_object(), *entry = NULL;
+    const char *key = NULL;
+    project->source = source_new(&(struct compose_options){.err = NULL});
+    project->name = project->label = json_text(source_keep(project->source, json_string(label)));
+    project->objects = json_array();
+    json_t *entries = source_keep(project->source, json_deep_copy(snapshot));
+    bool is_valid = json_object_size(entries) > 0;
+    json_object_foreach(entries, key, entry)
+    {
+        is_valid = is_valid && restore_object(project, entry, services);
+    }
+    project->services = MEM_NEW_ARRAY(struct compose_service, json_object_size(services) + 1);
+    while ((entry = next_to_restore(services)) != NULL) {
+        restore_service(project, entry, order);
+        (void)json_object_del(services, field_text(entry, "service"));
+    }
+    json_decref(services);
+    json_decref(order);
+    if (!is_valid)
+        compose_project_free(project);
+    return is_valid ? project : NULL;
+}

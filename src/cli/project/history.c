@@ -1,0 +1,230 @@
+#include "history.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/patch.h"
+#include "model/encoding/json_field.h"
+#include "model/load.h"
+#include "model/object/revision.h"
+
+/* ---- Reading */
+
+long project_history_number(const json_t *revision)
+{
+    long number = strtol(project_label(revision, HISTORY_LABEL_REVISION), NULL, 10);
+    return number > 0 && number < INT32_MAX ? number : 0;
+}
+
+const char *project_history_annotation(const json_t *revision, const char *key)
+{
+    return json_text(json_object_get(field_at(revision, "metadata.annotations"), key));
+}
+
+static const char *snapshot_text(const json_t *revision)
+{
+    return field_text(revision, "data.snapshot");
+}
+
+json_t *project_history_snapshot(const json_t *revision)
+{
+    return json_loads(snapshot_text(revision), 0, NULL);
+}
+
+/* Returns a new array of the revisions among `objects`, oldest first. */
+static json_t *sort_revisions(const json_t *objects)
+{
+    json_t *revisions = json_array();
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        json_t *object = json_array_get(objects, i);
+        size_t at = json_array_size(revisions);
+        if (project_history_number(object) == 0)
+            continue;
+        while (at > 0 && project_history_number(json_array_get(revisions, at - 1)) >
+                             project_history_number(object))
+            at--;
+        (void)json_array_insert(revisions, at, object);
+    }
+    return revisions;
+}
+
+int project_history_list(const struct project *project, json_t **ret_revisions, struct error *error)
+{
+    json_t *objects = json_array();
+    int result = project_list_kind(project, model_kind_info(MODEL_KIND_CONFIGMAP), objects, error);
+    *ret_revisions = sort_revisions(objects);
+    json_decref(objects);
+    return result;
+}
+
+static json_t *newest_of(const json_t *revisions)
+{
+    return json_array_get(revisions, json_array_size(revisions) - 1);
+}
+
+bool project_history_has_succeeded(const json_t *revision)
+{
+    const char *result = project_history_annotation(revision, HISTORY_ANNOTATION_RESULT);
+    return strcmp(result, HISTORY_COMPLETE) == 0 || strcmp(result, HISTORY_UNVERIFIED) == 0;
+}
+
+/* Returns the newest successful revision whose snapshot is not `excluded`, which may be NULL. */
+static json_t *find_success(const json_t *revisions, const char *excluded)
+{
+    for (size_t i = json_array_size(revisions); i-- > 0;) {
+        json_t *revision = json_array_get(revisions, i);
+        if (project_history_has_succeeded(revision) &&
+            (excluded == NULL || strcmp(snapshot_text(revision), excluded) != 0))
+            return revision;
+    }
+    return NULL;
+}
+
+json_t *project_history_last_success(const json_t *revisions)
+{
+    return find_success(revisions, NULL);
+}
+
+/* A rollback that has failed or was interrupted is continued by running it again. */
+json_t *project_history_previous(const json_t *revisions)
+{
+    const json_t *newest = newest_of(revisions);
+    return find_success(revisions,
+                        project_history_has_succeeded(newest) ? snapshot_text(newest) : NULL);
+}
+
+/* ---- Writing */
+
+static json_t *new_revision(const struct project *project, long number, const char *snapshot,
+                            const char *cause)
+{
+    char name[96];
+    (void)snprintf(name, sizeof(name), "%s-revision-%ld", project->compose->label, number);
+    for (char *c = name; (c = strchr(c, '_')) != NULL;)
+        *c = '-';
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s, s:o}, s:{s:s, s:s}}, s:b, s:{s:s}}", "apiVersion",
+                     "v1", "kind", "ConfigMap", "metadata", "name", name, "labels",
+                     COMPOSE_LABEL_PROJECT, project->compose->label, HISTORY_LABEL_REVISION,
+                     json_sprintf("%ld", number), "annotations", HISTORY_ANNOTATION_RESULT,
+                     HISTORY_PENDING, MODEL_ANNOTATION_CAUSE, cause, "immutable", true, "data",
+                     "snapshot", snapshot);
+}
+
+int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
+                        const char *cause, struct error *error)
+{
+    char *text = json_dumps(snapshot, JSON_COMPACT | JSON_SORT_KEYS);
+    int result = 0;
+    if (text == NULL || strlen(text) >= MODEL_DATA_BYTES_MAX - sizeof("snapshot")) {
+        result = error_set(error, ERROR_LIMIT,
+                           "the project's manifests exceed %zu KiB; split it into several projects",
+                           MODEL_DATA_BYTES_MAX >> 10);
+    } else if (strcmp(text, snapshot_text(newest_of(revisions))) != 0) {
+        long number = project_history_number(newest_of(revisions)) + 1;
+        json_t *revision = new_revision(project, number, text, cause);
+        result = project_write(project, "POST", revision, "application/json", revision, error);
+        if (result < 0)
+            (void)error_prefix(error, "cannot record revision %ld", number);
+        (void)json_array_append_new(revisions, revision);
+    }
+    free(text);
+    return result;
+}
+
+int project_history_set_result(const struct project *project, json_t *revisions, const char *result,
+                               struct error *error)
+{
+    json_t *revision = newest_of(revisions);
+    if (strcmp(project_history_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_COMPLETE) ==
+        0)
+        return 0;
+    json_t *patch =
+        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", HISTORY_ANNOTATION_RESULT, result);
+    (void)json_object_update_recursive(revision, patch);
+    int outcome = project_write(project, "PATCH", revision, PATCH_MERGE, patch, error);
+    json_decref(patch);
+    return outcome;
+}
+
+/* ---- Collecting */
+
+/* Removes the keys of `unused` that occur as a string anywhere in `value`. The names are random, so
+ * this finds every form of reference without knowing any. */
+static void drop_mentioned(json_t *unused, json_t *value)
+{
+    const char *key = NULL;
+    json_t *item = NULL;
+    size_t index = 0;
+    if (json_is_string(value))
+        (void)json_object_del(unused, json_text(value));
+    json_object_foreach(value, key, item) drop_mentioned(unused, item);
+    json_array_foreach(value, index, item) drop_mentioned(unused, item);
+}
+
+/* Also covers the revisions of single workloads, which `rollout undo` restores. */
+static int drop_used(const struct project *project, json_t *unused, struct error *error)
+{
+    static const enum model_kind users[] = {
+        MODEL_KIND_DEPLOYMENT,
+        MODEL_KIND_REPLICASET,
+        MODEL_KIND_DAEMONSET,
+        MODEL_KIND_STATEFULSET,
+        MODEL_KIND_CONTROLLERREVISION,
+        MODEL_KIND_CRONJOB,
+        MODEL_KIND_JOB,
+        MODEL_KIND_POD,
+    };
+    for (size_t i = 0; i < sizeof(users) / sizeof(users[0]) && json_object_size(unused) > 0; i++) {
+        json_t *items = NULL;
+        if (resource_list(project->client, model_kind_info(users[i]), project->namespace_name,
+                          &items, error) < 0)
+            return -1;
+        drop_mentioned(unused, items);
+        json_decref(items);
+    }
+    return 0;
+}
+
+static int trim_revisions(const struct project *project, const json_t *revisions, json_t *unused,
+                          struct error *error)
+{
+    const json_t *last_success = project_history_last_success(revisions);
+    for (size_t i = 0; i < json_array_size(revisions); i++) {
+        const json_t *revision = json_array_get(revisions, i);
+        if (json_array_size(revisions) - i <= HISTORY_KEPT_COUNT || revision == last_success) {
+            json_t *snapshot = project_history_snapshot(revision);
+            drop_mentioned(unused, snapshot);
+            json_decref(snapshot);
+        } else if (project_delete_object(project, revision, error) < 0) {
+            return -1;
+        }
+    }
+    return 0;
+}
+
+/* A concurrent `up` records its revision before it creates anything, so the revisions are listed
+ * after the candidates. */
+int project_history_collect(const struct project *project, struct error *error)
+{
+    json_t *configs = NULL, *revisions = NULL, *unused = json_object(), *config = NULL;
+    size_t index = 0;
+    bool has_failed = project_list_configs(project, &configs, error) < 0 ||
+                      project_history_list(project, &revisions, error) < 0;
+    json_array_foreach(configs, index, config)
+    {
+        if (field_true(config, "immutable") && project_history_number(config) == 0)
+            (void)json_object_set(unused, project_name(config), config);
+    }
+    has_failed = has_failed || trim_revisions(project, revisions, unused, error) < 0 ||
+                 drop_used(project, unused, error) < 0;
+    const char *name = NULL;
+    json_object_foreach(unused, name, config)
+    {
+        has_failed = has_failed || project_delete_object(project, config, error) < 0;
+    }
+    json_decref(configs);
+    json_decref(revisions);
+    json_decref(unused);
+    return has_failed ? -1 : 0;
+}

@@ -1,0 +1,221 @@
+/* shoal rollback: deploys an earlier revision of a Compose project. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "history.h"
+#include "model/encoding/json_field.h"
+#include "model/object/revision.h"
+#include "model/units/timestamp.h"
+#include "objects/convert.h"
+#include "output/table.h"
+#include "up.h"
+
+static const struct cli_option options[] = {
+    CONVERT_PROJECT_OPTIONS,
+    CLI_OPTION_NAMESPACE,
+    {.name = "to-revision",
+     .value = "NUMBER",
+     .help = "Revision to deploy (default: the last other one that succeeded)"},
+    {.name = "list", .help = "List the revisions instead"},
+    {.name = "wait", .help = "Wait until all services are ready (default: true)"},
+    {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: 10m)"},
+    {.name = "dry-run", .help = "Show what would change"},
+    {.name = NULL},
+};
+
+static void print_revisions(struct cli *cli, const json_t *revisions)
+{
+    struct table table = TABLE_INIT;
+    TABLE_COLUMNS(&table, "REVISION", "AGE", "RESULT", "CHANGE-CAUSE");
+    for (size_t i = 0; i < json_array_size(revisions); i++) {
+        const json_t *revision = json_array_get(revisions, i);
+        const char *result = project_history_annotation(revision, HISTORY_ANNOTATION_RESULT);
+        char age[TIMESTAMP_TEXT_BYTES_MAX];
+        table_cell(&table, TONE_NONE, "%ld", project_history_number(revision));
+        table_cell(&table, TONE_NONE, "%s",
+                   timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
+                                        cli->io.now_wall_ms(), age));
+        table_cell(&table, strcmp(result, HISTORY_FAILED) == 0 ? TONE_BAD : TONE_NONE, "%s",
+                   result);
+        table_cell(&table, TONE_NONE, "%s",
+                   project_history_annotation(revision, MODEL_ANNOTATION_CAUSE));
+    }
+    table_print(&table, cli, true);
+    table_fini(&table);
+}
+
+/* Finds revision `number`, or the default if that is NULL. Returns NULL on error. */
+static const json_t *find_target(const struct project *project, const json_t *revisions,
+                                 const char *number, struct error *error)
+{
+    const json_t *target = number == NULL ? project_history_previous(revisions) : NULL;
+    for (size_t i = 0; i < json_array_size(revisions) && number != NULL; i++)
+        if (strcmp(project_label(json_array_get(revisions, i), HISTORY_LABEL_REVISION), number) ==
+            0)
+            target = json_array_get(revisions, i);
+    if (target == NULL)
+        (void)error_set(error, ERROR_NOT_FOUND,
+                        "project %s has no %s%s; to list its revisions, run: shoal rollback %s -n "
+                        "%s --list",
+                        project->compose->label,
+                        number != NULL ? "revision " : "earlier revision that succeeded",
+                        number != NULL ? number : "", project->compose->label,
+                        project->namespace_name);
+    return target;
+}
+
+/* ---- Privileges */
+
+static bool is_privileged(const json_t *workload)
+{
+    const json_t *pod = field_at(workload, "spec.template.spec");
+    const json_t *containers = field_at(pod, "containers");
+    const json_t *ports = field_at(json_array_get(containers, 0), "ports");
+    /* The converter sets a container's ports only for host ports, and none of the others. */
+    return up_needs_administrator(workload) || json_array_size(ports) > 0 ||
+           json_array_size(containers) != 1 || field_at(pod, "initContainers") != NULL ||
+           field_text(pod, "serviceAccountName")[0] != '\0';
+}
+
+static json_t *annotations_without_restart(const json_t *template)
+{
+    json_t *annotations = json_object();
+    (void)json_object_update(annotations, field_at(template, "metadata.annotations"));
+    (void)json_object_del(annotations, UP_ANNOTATION_RESTARTED);
+    return annotations;
+}
+
+static bool runs_the_same(const json_t *template, const json_t *other)
+{
+    json_t *left = annotations_without_restart(template),
+           *right = annotations_without_restart(other);
+    bool is_same =
+        json_equal(left, right) && json_equal(field_at(template, "spec"), field_at(other, "spec"));
+    json_decref(left);
+    json_decref(right);
+    return is_same;
+}
+
+int rollback_check_privileges(const struct project *project, const json_t *live,
+                              const json_t *proposed, struct error *error)
+{
+    const json_t *template = field_at(proposed, "spec.template");
+    const struct model_kind_info *kind = project_kind(proposed)->revisions;
+    json_t *revisions = NULL;
+    if (!is_privileged(proposed) || runs_the_same(template, field_at(live, "spec.template")))
+        return 0;
+    if (live != NULL && kind != NULL &&
+        resource_list(project->client, kind, project->namespace_name, &revisions, error) < 0)
+        return -1;
+    bool has_run = false;
+    for (size_t i = 0; i < json_array_size(revisions) && !has_run; i++) {
+        json_t *earlier = model_revision_template(json_array_get(revisions, i));
+        has_run = runs_the_same(template, earlier) &&
+                  field_find(field_at(json_array_get(revisions, i), "metadata.ownerReferences"),
+                             "uid", field_text(live, "metadata.uid")) != NULL;
+        json_decref(earlier);
+    }
+    json_decref(revisions);
+    return has_run ? 0
+                   : error_set(error, ERROR_DENIED,
+                               "it has privileges on its node, and its own history does not "
+                               "confirm this version; run `shoal up` with the earlier files");
+}
+
+/* ---- The command */
+
+static int deploy_revision(struct up *up, const json_t *target, struct error *error)
+{
+    const char *label = up->project.compose->label;
+    long number = project_history_number(target);
+    char cause[48];
+    json_t *snapshot = project_history_snapshot(target), *objects = NULL, *orphans = NULL;
+    up->project.compose = compose_project_restore(label, snapshot);
+    json_decref(snapshot);
+    if (up->project.compose == NULL || !project_has_only_own_kinds(up->project.compose->objects)) {
+        compose_project_free(up->project.compose);
+        return error_set(error, ERROR_INVALID,
+                         "revision %ld is damaged; choose another with --to-revision", number);
+    }
+    up_add_services(up, UP_WAITING);
+    (void)snprintf(cause, sizeof(cause), "rollback to revision %ld", number);
+    (void)fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld\n", label, number);
+    int result = up_check_references(up, error);
+    if (result < 0)
+        (void)error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
+    else if (up_validate(up, error) < 0 || project_list(&up->project, &objects, error) < 0)
+        result = -1;
+    if (result == 0) {
+        orphans = up_orphans(objects, up->project.compose->objects);
+        result = up_deploy(up, objects, orphans, cause, error);
+    }
+    json_decref(objects);
+    json_decref(orphans);
+    up_fini(up);
+    return result;
+}
+
+static int roll_back(const struct project *project, const struct cli_arguments *arguments,
+                     struct error *error)
+{
+    json_t *revisions = NULL;
+    int result = project_history_list(project, &revisions, error);
+    if (result == 0 && json_array_size(revisions) == 0) {
+        result = error_set(error, ERROR_NOT_FOUND,
+                           "namespace %s has no revisions of project %s; check --namespace",
+                           project->namespace_name, project->compose->label);
+    } else if (result == 0 && cli_flag(arguments, "list", false)) {
+        print_revisions(project->cli, revisions);
+    } else if (result == 0) {
+        struct up up = {.project = *project,
+                        .arguments = arguments,
+                        .is_rollback = true,
+                        .waits = cli_flag(arguments, "wait", true)};
+        const json_t *target =
+            find_target(project, revisions, cli_value(arguments, "to-revision"), error);
+        result = target != NULL ? deploy_revision(&up, target, error) : -1;
+    }
+    json_decref(revisions);
+    return result;
+}
+
+static int run_rollback(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct project project;
+    struct compose_project named = {.label = NULL}, *loaded = NULL;
+    if (cli_operands_count(arguments) > 1)
+        return cli_usage_error(cli, arguments, "specify at most one project");
+    int code = project_init(&project, cli, arguments);
+    if (code != CLI_OK)
+        return code;
+    named.label = cli_operands_count(arguments) == 1 ? cli_operand(arguments, 0)
+                                                     : cli_value(arguments, "project-name");
+    if (named.label == NULL && (loaded = convert_load_project(cli, arguments)) == NULL)
+        return cli_usage_error(cli, arguments, "name the project to roll back without its files");
+    project.compose = loaded != NULL ? loaded : &named;
+    if (cli_connect(cli, arguments, &project.client, &error) < 0 ||
+        roll_back(&project, arguments, &error) < 0)
+        code = cli_fail(cli, &error);
+    compose_project_free(loaded);
+    return code;
+}
+
+const struct cli_command command_rollback = {
+    .name = "rollback",
+    .synopsis = "[PROJECT]",
+    .summary = "Roll a Compose project back to an earlier revision",
+    .description =
+        "Restores the services of an earlier `shoal up`, with their images, variables, secrets,\n"
+        "files, ports and routes, and removes the services that were added since. Volumes and "
+        "your\n"
+        "local files are not changed. Without PROJECT, the Compose file provides the name.",
+    .examples = "shoal rollback\n"
+                "shoal rollback shop --list\n"
+                "shoal rollback shop --to-revision 3",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_rollback,
+};

@@ -1,0 +1,151 @@
+/* Gives each version of a ConfigMap or Secret its own immutable object, so that a pod template
+ * always means the same contents (docs/adr/0167). */
+#include <sodium.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "model/encoding/json_field.h"
+#include "up.h"
+
+/* The suffix of a name is random, because a hash would let users who cannot read a Secret guess its
+ * values. It has no vowels, so that it forms no words. */
+#define SUFFIX_CHARS    8
+#define SUFFIX_ALPHABET "bcdfghjklmnpqrstvwxz2456789"
+
+/* The places where the converter refers to another object. */
+static const struct reference {
+    enum model_kind kind;
+    bool is_variable;   /* In an item of the container's `env`, instead of the pod's `volumes`. */
+    const char *holder; /* A path in that item. */
+    const char *key;
+} references[] = {
+    {MODEL_KIND_SECRET, true, "valueFrom.secretKeyRef", "name"},
+    {MODEL_KIND_SECRET, false, "secret", "secretName"},
+    {MODEL_KIND_CONFIGMAP, false, "configMap", "name"},
+    {MODEL_KIND_PERSISTENTVOLUMECLAIM, false, "persistentVolumeClaim", "claimName"},
+};
+
+typedef void reference_visitor(void *context, const struct model_kind_info *kind, json_t *holder,
+                               const char *key);
+
+static void each_reference(const struct up *up, reference_visitor *visit, void *context)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        const json_t *pod = field_at(up->services[i].compose->workload, "spec.template.spec");
+        const json_t *container = json_array_get(field_at(pod, "containers"), 0);
+        if (up->services[i].stage == UP_SKIPPED)
+            continue;
+        for (size_t k = 0; k < sizeof(references) / sizeof(references[0]); k++) {
+            const struct reference *place = &references[k];
+            const json_t *items =
+                place->is_variable ? field_at(container, "env") : field_at(pod, "volumes");
+            for (size_t n = 0; n < json_array_size(items); n++) {
+                json_t *holder = field_at(json_array_get(items, n), place->holder);
+                if (holder != NULL)
+                    visit(context, model_kind_info(place->kind), holder, place->key);
+            }
+        }
+    }
+}
+
+/* ---- Naming */
+
+static bool has_same_field(const json_t *a, const json_t *b, const char *key)
+{
+    const json_t *left = json_object_get(a, key), *right = json_object_get(b, key);
+    return json_object_size(left) + json_object_size(right) == 0 || json_equal(left, right);
+}
+
+static bool is_version_of(const json_t *live, const json_t *manifest)
+{
+    const char *base = project_name(manifest), *name = project_name(live);
+    return project_kind(live) == project_kind(manifest) && field_true(live, "immutable") &&
+           field_at(live, "metadata.deletionTimestamp") == NULL &&
+           strlen(name) == strlen(base) + 1 + SUFFIX_CHARS &&
+           strncmp(name, base, strlen(base)) == 0 && has_same_field(live, manifest, "data") &&
+           has_same_field(live, manifest, "binaryData");
+}
+
+/* Returns a new string: the name of the object with these contents, or else an unused name. */
+static json_t *choose_name(const json_t *manifest, const json_t *existing)
+{
+    char suffix[SUFFIX_CHARS + 1] = "";
+    for (size_t i = 0; i < json_array_size(existing); i++)
+        if (is_version_of(json_array_get(existing, i), manifest))
+            return json_string(project_name(json_array_get(existing, i)));
+    ASSERT(sodium_init() >= 0);
+    for (size_t i = 0; i < SUFFIX_CHARS; i++)
+        suffix[i] = SUFFIX_ALPHABET[randombytes_uniform(sizeof(SUFFIX_ALPHABET) - 1)];
+    return json_sprintf("%s-%s", project_name(manifest), suffix);
+}
+
+struct renaming {
+    const json_t *manifest;
+    json_t *name;
+    bool is_used;
+};
+
+static void rename_reference(void *context, const struct model_kind_info *kind, json_t *holder,
+                             const char *key)
+{
+    struct renaming *renaming = context;
+    if (kind != project_kind(renaming->manifest) ||
+        strcmp(field_text(holder, key), project_name(renaming->manifest)) != 0)
+        return;
+    (void)json_object_set(holder, key, renaming->name);
+    renaming->is_used = true;
+}
+
+int up_name_configs(struct up *up, struct error *error)
+{
+    json_t *manifests = up->project.compose->objects, *existing = NULL;
+    int result = 0;
+    for (size_t i = json_array_size(manifests); i-- > 0 && result == 0;) {
+        json_t *manifest = json_array_get(manifests, i);
+        /* The names in the template take the place of the checksum. */
+        (void)json_object_del(field_at(manifest, "spec.template.metadata.annotations"),
+                              COMPOSE_ANNOTATION_CHECKSUM);
+        if (!project_kind(manifest)->holds_data)
+            continue;
+        if (existing == NULL)
+            result = project_list_configs(&up->project, &existing, error);
+        struct renaming renaming = {.manifest = manifest, .name = choose_name(manifest, existing)};
+        each_reference(up, rename_reference, &renaming);
+        (void)json_object_set_new(json_object_get(manifest, "metadata"), "name", renaming.name);
+        (void)json_object_set_new(manifest, "immutable", json_true());
+        if (!renaming.is_used)
+            (void)json_array_remove(manifests, i);
+    }
+    json_decref(existing);
+    return result;
+}
+
+/* ---- Checking */
+
+struct reference_check {
+    const struct project *project;
+    struct error *error;
+    int result;
+};
+
+static void check_reference(void *context, const struct model_kind_info *kind, json_t *holder,
+                            const char *key)
+{
+    struct reference_check *check = context;
+    const char *name = field_text(holder, key);
+    json_t *live = NULL;
+    if (check->result == 0)
+        check->result = resource_get(check->project->client, kind, check->project->namespace_name,
+                                     name, &live, check->error);
+    if (field_at(live, "metadata.deletionTimestamp") != NULL)
+        check->result =
+            error_set(check->error, ERROR_NOT_FOUND, "%s %s is being deleted", kind->name, name);
+    json_decref(live);
+}
+
+int up_check_references(const struct up *up, struct error *error)
+{
+    struct reference_check check = {.project = &up->project, .error = error};
+    each_reference(up, check_reference, &check);
+    return check.result;
+}

@@ -1,0 +1,234 @@
+/* Deploys a validated project as a new revision, for `up` and `rollback`. What the running version
+ * needs is removed only after the new one is ready. */
+#include <string.h>
+
+#include "base/memory.h"
+#include "history.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+#include "up.h"
+
+void up_add_services(struct up *up, enum up_stage stage)
+{
+    up->services_count = up->project.compose->services_count;
+    up->services = MEM_NEW_ARRAY(struct up_service, up->services_count + 1);
+    up->warnings = json_object();
+    for (size_t i = 0; i < up->services_count; i++) {
+        struct compose_service *service = &up->project.compose->services[i];
+        up->services[i] = (struct up_service){
+            .compose = service, .stage = stage, .old_pods = json_object(), .routes = json_array()};
+        for (size_t k = 0; k < service->dependencies_count; k++)
+            up->services[service->dependencies[k].service].must_complete |=
+                service->dependencies[k].condition == COMPOSE_COMPLETED;
+    }
+}
+
+void up_fini(struct up *up)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        json_decref(up->services[i].live);
+        json_decref(up->services[i].old_pods);
+        json_decref(up->services[i].routes);
+        buf_fini(&up->services[i].problem);
+        buf_fini(&up->services[i].activity);
+        buf_fini(&up->services[i].crashed_pod);
+    }
+    mem_free(up->services);
+    json_decref(up->warnings);
+    compose_project_free(up->project.compose);
+}
+
+/* ---- Orphans */
+
+json_t *up_orphans(const json_t *objects, const json_t *manifests)
+{
+    json_t *orphans = json_array();
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        json_t *object = json_array_get(objects, i);
+        if (!project_kind(object)->holds_data && project_find(manifests, object) == NULL)
+            (void)json_array_append(orphans, object);
+    }
+    return orphans;
+}
+
+static void add_holding(json_t *holdings, const char *type, const char *name)
+{
+    struct buf key = BUF_INIT;
+    buf_printf(&key, "%s %s", type, name);
+    if (name[0] != '\0')
+        (void)json_object_set_new(holdings, buf_text(&key), json_true());
+    buf_fini(&key);
+}
+
+/* Returns a new set of what two versions of a service cannot have at the same time. */
+static json_t *holdings_of(const json_t *workload)
+{
+    const json_t *pod = field_at(workload, "spec.template.spec");
+    const json_t *container = json_array_get(field_at(pod, "containers"), 0);
+    json_t *holdings = json_object(), *item = NULL;
+    const char *resource = NULL;
+    size_t index = 0;
+    add_holding(holdings, "name", pod != NULL ? project_name(workload) : "");
+    add_holding(holdings, "network", field_true(pod, "hostNetwork") ? "host" : "");
+    json_array_foreach(field_at(pod, "volumes"), index, item)
+    {
+        add_holding(holdings, "claim", field_text(item, "persistentVolumeClaim.claimName"));
+        add_holding(holdings, "path", field_text(item, "hostPath.path"));
+        add_holding(holdings, "export", field_text(item, "nfs.path"));
+    }
+    json_array_foreach(field_at(container, "ports"), index, item)
+    {
+        char port[24];
+        (void)snprintf(port, sizeof(port), "%lld", (long long)field_number(item, "hostPort", 0));
+        add_holding(holdings, "port", port);
+    }
+    json_object_foreach(field_at(container, "resources.limits"), resource, item)
+        add_holding(holdings, "device", strchr(resource, '/') != NULL ? resource : "");
+    return holdings;
+}
+
+/* Returns true if a service is about to get something that the orphan has, as after a rename. */
+static bool is_in_the_way(const struct up *up, const json_t *orphan)
+{
+    json_t *held = holdings_of(orphan), *unused = NULL;
+    const char *key = NULL;
+    bool is_needed = false;
+    for (size_t i = 0; i < up->services_count; i++) {
+        json_t *wanted = holdings_of(up->services[i].compose->workload);
+        json_t *shared = holdings_of(up->services[i].live);
+        json_object_foreach(held, key, unused)
+        {
+            is_needed |=
+                json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
+        }
+        json_decref(wanted);
+        json_decref(shared);
+    }
+    json_decref(held);
+    return is_needed;
+}
+
+static bool is_ingress(const struct model_kind_info *kind)
+{
+    static const bool ingresses[MODEL_KINDS_COUNT] = {[MODEL_KIND_INGRESS] = true};
+    return ingresses[kind->kind];
+}
+
+static bool is_other_supporting_kind(const struct model_kind_info *kind)
+{
+    return project_is_supporting_kind(kind) && !is_ingress(kind);
+}
+
+/* An old host name stays until the new ones work. */
+static int replace_objects(struct up *up, const json_t *orphans, struct error *error)
+{
+    const struct project *project = &up->project;
+    json_t *early = json_array(), *late = json_array(), *orphan = NULL;
+    size_t index = 0;
+    json_array_foreach(orphans, index, orphan)(void)
+        json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
+    bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
+                      up_apply_supporting(up, error) < 0 || up_start(up, error) < 0 ||
+                      project_delete(project, late, project_is_running_kind, error) < 0 ||
+                      project_delete(project, late, is_other_supporting_kind, error) < 0;
+    json_array_foreach(late, index, orphan)
+    {
+        if (!has_failed && !up->is_rollback && project_kind(orphan)->owns_volume_data)
+            project_print(project, orphan, "kept, although no service uses it");
+    }
+    if (!has_failed && !project->is_dry_run) {
+        up_warn_unmounted(up);
+        has_failed = up_print_urls(up, error) < 0;
+    }
+    has_failed = has_failed || project_delete(project, late, is_ingress, error) < 0;
+    json_decref(early);
+    json_decref(late);
+    return has_failed ? -1 : 0;
+}
+
+/* ---- The revision */
+
+/* Returns a new snapshot of the project as this run leaves it: the selected services, and whatever
+ * else of the last revision stays. `ret_is_proven` is false if the latter has never succeeded. */
+static json_t *take_snapshot(const struct up *up, const json_t *revisions, const json_t *objects,
+                             const json_t *orphans, bool *ret_is_proven)
+{
+    json_t *snapshot = compose_project_snapshot(up->project.compose), *entry = NULL;
+    json_t *last =
+        project_history_snapshot(json_array_get(revisions, json_array_size(revisions) - 1));
+    json_t *proven = project_history_snapshot(project_history_last_success(revisions));
+    const char *key = NULL;
+    void *next = NULL;
+    json_object_foreach_safe(snapshot, next, key, entry)
+    {
+        if (!up_is_selected(up, json_object_get(entry, "object")))
+            (void)json_object_del(snapshot, key);
+    }
+    *ret_is_proven = true;
+    json_object_foreach(last, key, entry)
+    {
+        const json_t *object = json_object_get(entry, "object");
+        if (json_object_get(snapshot, key) != NULL || project_find(objects, object) == NULL ||
+            project_find(orphans, object) != NULL)
+            continue;
+        (void)json_object_set(snapshot, key, entry);
+        *ret_is_proven &= json_equal(entry, json_object_get(proven, key)) != 0;
+    }
+    json_decref(last);
+    json_decref(proven);
+    return snapshot;
+}
+
+/* The outcome does not depend on this, so a failure is only a warning. */
+static void finish_revision(const struct up *up, json_t *revisions, const char *result)
+{
+    struct error error = ERROR_INIT;
+    if (project_history_set_result(&up->project, revisions, result, &error) == 0 &&
+        project_history_collect(&up->project, &error) == 0)
+        return;
+    (void)error_prefix(&error, "cannot update the project's revisions");
+    output_warning(up->project.cli, error.message);
+}
+
+static void suggest_rollback(const struct up *up, const json_t *revisions)
+{
+    const struct project *project = &up->project;
+    const json_t *previous = project_history_previous(revisions);
+    bool has_bad_template = false;
+    for (size_t i = 0; i < up->services_count; i++)
+        has_bad_template |= up->services[i].stage == UP_FAILED && up->services[i].is_replaced;
+    if (previous != NULL && !up->is_rollback)
+        (void)fprintf(
+            project->cli->io.err, "%sTo go back to revision %ld, run: shoal rollback %s -n %s\n",
+            has_bad_template ? "Pods that are replaced may get the failed version. " : "",
+            project_history_number(previous), project->compose->label, project->namespace_name);
+}
+
+int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
+              struct error *error)
+{
+    json_t *revisions = NULL, *snapshot = NULL;
+    bool is_proven = false;
+    if (up->project.is_dry_run)
+        return replace_objects(up, orphans, error);
+    int result = project_history_list(&up->project, &revisions, error);
+    if (result == 0) {
+        snapshot = take_snapshot(up, revisions, objects, orphans, &is_proven);
+        result = project_history_add(&up->project, revisions, snapshot, cause, error);
+    }
+    json_decref(snapshot);
+    if (result < 0) {
+        json_decref(revisions);
+        return error_prefix(error, "nothing was changed");
+    }
+    result = replace_objects(up, orphans, error);
+    finish_revision(up, revisions,
+                    result < 0   ? HISTORY_FAILED
+                    : !is_proven ? HISTORY_PENDING
+                    : up->waits  ? HISTORY_COMPLETE
+                                 : HISTORY_UNVERIFIED);
+    if (result < 0)
+        suggest_rollback(up, revisions);
+    json_decref(revisions);
+    return result;
+}

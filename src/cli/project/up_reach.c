@@ -1,0 +1,180 @@
+/* Checks whether requests to an endpoint arrive at its service. The checks use only the API,
+ * because a workstation need not have a route to the nodes' other ports. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+#include "up_reach.h"
+
+#define PROBE_TIMEOUT_MS 3000
+
+/* Appends the message of a condition of the node with this address, if that contains `part`. */
+static bool node_reports(const struct reach_view *view, const char *address, const char *type,
+                         const char *part, struct buf *problem)
+{
+    for (size_t i = 0; i < json_array_size(view->nodes); i++) {
+        const json_t *node = json_array_get(view->nodes, i);
+        const json_t *condition = field_find(field_at(node, "status.conditions"), "type", type);
+        struct buf message = BUF_INIT;
+        buf_printf(&message, "%s,", field_text(condition, "message"));
+        bool reports = field_find(field_at(node, "status.addresses"), "address", address) != NULL &&
+                       strcmp(field_text(condition, "status"), "True") == 0 &&
+                       strstr(buf_text(&message), part) != NULL;
+        buf_fini(&message);
+        if (reports) {
+            buf_printf(problem, "node %s: %s", project_name(node),
+                       field_text(condition, "message"));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the first address of a Service or Ingress whose node does not report that it cannot serve
+ * it. If there is none, returns NULL and sets `problem`. */
+static const char *working_address(const struct reach_view *view, const json_t *object,
+                                   const char *type, const char *part, struct buf *problem)
+{
+    const json_t *addresses = field_at(object, "status.loadBalancer.ingress");
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        const char *address = field_text(json_array_get(addresses, i), "ip");
+        buf_clear(problem);
+        if (!node_reports(view, address, type, part, problem))
+            return address;
+    }
+    return NULL;
+}
+
+/* ---- Published ports */
+
+/* Returns the Service that asks to publish the port, or NULL for a host port. */
+static const json_t *find_publisher(const json_t *objects, const json_t *workload, uint16_t port)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *object = json_array_get(objects, i), *ports = field_at(object, "spec.ports");
+        if (strcmp(field_text(object, "spec.type"), "LoadBalancer") != 0 ||
+            strcmp(project_label(object, "app"), project_name(workload)) != 0)
+            continue;
+        for (size_t k = 0; k < json_array_size(ports); k++)
+            if (field_number(json_array_get(ports, k), "port", 0) == port)
+                return object;
+    }
+    return NULL;
+}
+
+void reach_check_port(const struct reach_view *view, const json_t *workload,
+                      const struct compose_endpoint *endpoint, struct reach *reach)
+{
+    const json_t *publisher = find_publisher(view->objects, workload, endpoint->port);
+    struct buf part = BUF_INIT;
+    if (publisher == NULL)
+        return;
+    buf_printf(&part, " port %u of Service %s/%s,", endpoint->port, view->project->namespace_name,
+               project_name(publisher));
+    const char *address =
+        working_address(view, publisher, "ServicePortInUse", buf_text(&part), &reach->problem);
+    buf_fini(&part);
+    if (address != NULL) {
+        reach->address = address;
+        return;
+    }
+    if (reach->problem.size_bytes == 0)
+        buf_printf(&reach->problem,
+                   "port %u is in use by another Service, by Ingresses or by Shoal",
+                   endpoint->port);
+    buf_append_text(&reach->problem, "; publish another port");
+    reach->state = REACH_TAKEN;
+}
+
+/* ---- Ingresses */
+
+static bool has_route(const json_t *ingress, const struct compose_endpoint *endpoint)
+{
+    const json_t *rules = field_at(ingress, "spec.rules");
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *rule = json_array_get(rules, i);
+        if (strcmp(field_text(rule, "host"), endpoint->host) == 0 &&
+            field_find(field_at(rule, "http.paths"), "path", endpoint->path) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Of the Ingresses of a namespace with the same route, the oldest receives the requests. */
+static const json_t *find_receiver(const struct reach_view *view,
+                                   const struct compose_endpoint *endpoint)
+{
+    const json_t *oldest = NULL;
+    for (size_t i = 0; i < json_array_size(view->ingresses); i++) {
+        const json_t *ingress = json_array_get(view->ingresses, i);
+        if (!has_route(ingress, endpoint) || field_at(ingress, "status.shoal.canary") != NULL)
+            continue;
+        int order = strcmp(field_text(ingress, "metadata.creationTimestamp"),
+                           field_text(oldest, "metadata.creationTimestamp"));
+        /* The timestamps have whole seconds. A tie counts against the project. */
+        if (oldest == NULL || order < 0 ||
+            (order == 0 && strcmp(project_label(oldest, COMPOSE_LABEL_PROJECT),
+                                  view->project->compose->label) == 0))
+            oldest = ingress;
+    }
+    return oldest;
+}
+
+void reach_check_ingress(const struct reach_view *view, const struct compose_endpoint *endpoint,
+                         struct reach *reach)
+{
+    const json_t *ingress = find_receiver(view, endpoint);
+    const char *problem = json_text(json_array_get(field_at(ingress, "status.shoal.problems"), 0));
+    if (ingress == NULL)
+        buf_append_text(&reach->problem, "its Ingress does not exist; run the command again");
+    else if (strcmp(project_label(ingress, COMPOSE_LABEL_PROJECT), view->project->compose->label) !=
+             0)
+        buf_printf(&reach->problem,
+                   "the older Ingress %s has the same route; delete it, or choose another host",
+                   project_name(ingress));
+    else if (!field_true(ingress, "status.shoal.routed"))
+        buf_append_text(&reach->problem, problem);
+    else
+        (void)working_address(view, ingress, "IngressUnavailable", "", &reach->problem);
+    if (reach->problem.size_bytes > 0) {
+        reach->state = REACH_TAKEN;
+    } else if (!field_true(ingress, "status.shoal.certified")) {
+        reach->state = REACH_UNCERTIFIED;
+        buf_printf(&reach->problem, "it has no certificate yet (%s)", problem);
+    }
+}
+
+/* ---- The container */
+
+static bool discard_body(void *context, struct bytes data)
+{
+    (void)context, (void)data;
+    return false;
+}
+
+/* OPTIONS has no side effects. Any response will do, and so will none: the port may not speak HTTP,
+ * or the user may not be allowed to use the proxy. */
+bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t port)
+{
+    bool is_refused = false;
+    struct error error = ERROR_INIT;
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    resource_path(model_kind_info(MODEL_KIND_POD), project->namespace_name, project_name(pod),
+                  &path);
+    buf_printf(&path, ":%u/proxy/", port);
+    const struct client_request request = {.method = "OPTIONS",
+                                           .path = buf_text(&path),
+                                           .on_body = discard_body,
+                                           .idle_timeout_ms = PROBE_TIMEOUT_MS,
+                                           .is_proxied = true};
+    if (client_request(project->client, &request, &response, &error) == 0) {
+        is_refused = client_response_check(&response, &error) < 0 &&
+                     strstr(error.message, "error trying to reach service") != NULL &&
+                     strcasestr(error.message, "connection refused") != NULL;
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return is_refused;
+}

@@ -1,0 +1,37 @@
+/* The checks behind the URLs that `shoal up` prints. Each leaves `reach` unchanged if it passes. */
+#ifndef SHOAL_CLI_PROJECT_UP_REACH_H
+#define SHOAL_CLI_PROJECT_UP_REACH_H
+
+#include "project.h"
+
+/* What the checks read. All are arrays. */
+struct reach_view {
+    const struct project *project;
+    json_t *objects;   /* The project's Services. */
+    json_t *ingresses; /* Of the namespace. */
+    json_t *pods;      /* Of the namespace. */
+    json_t *nodes;     /* NULL if the user may not list them. */
+};
+
+enum reach_state {
+    REACH_OK,
+    REACH_TAKEN,       /* Requests go elsewhere or nowhere. */
+    REACH_UNCERTIFIED, /* The host has no certificate. */
+    REACH_REFUSED,     /* Requests arrive at the pod, but nothing listens there. */
+};
+
+struct reach {
+    enum reach_state state;
+    const char *address; /* Of a published port. Points into the view. */
+    struct buf problem;  /* Not sanitized. */
+};
+
+/* Also sets the address, unless the endpoint is a host port. */
+void reach_check_port(const struct reach_view *view, const json_t *workload,
+                      const struct compose_endpoint *endpoint, struct reach *reach);
+void reach_check_ingress(const struct reach_view *view, const struct compose_endpoint *endpoint,
+                         struct reach *reach);
+/* Sends one HTTP request to the pod, and returns true if the connection is refused. */
+bool reach_is_refused(const struct project *project, const json_t *pod, uint16_t port);
+
+#endif

@@ -1,0 +1,64 @@
+/* An apply removes only the fields that its own manager has set. After `rollout undo`, the fields
+ * that it restored belong to another manager, and would stay in every later template. */
+#include <string.h>
+
+#include "base/ascii.h"
+#include "client/patch.h"
+#include "model/encoding/json_field.h"
+#include "up.h"
+#include "workloads/rollout.h"
+
+static bool is_entry_of(const json_t *entry, const char *operation)
+{
+    return strcmp(field_text(entry, "operation"), operation) == 0 &&
+           field_text(entry, "subresource")[0] == '\0';
+}
+
+/* Moves the entry's fields of the pod template to `own`. Returns false if it has none. `own` is
+ * usually NULL: fields that no entry lists are Shoal's, unless another manager applies too. */
+static bool move_template(json_t *entry, json_t *own)
+{
+    json_t *template = json_deep_copy(field_at(entry, "fieldsV1.f:spec.f:template"));
+    json_t *metadata = json_object_get(template, "f:metadata");
+    /* Removing this one would restart the pods. */
+    (void)json_object_del(field_at(metadata, "f:annotations"), "f:" UP_ANNOTATION_RESTARTED);
+    (void)json_object_del(field_at(metadata, "f:annotations"), ".");
+    if (json_object_size(field_at(metadata, "f:annotations")) == 0)
+        (void)json_object_del(metadata, "f:annotations");
+    if (json_object_size(metadata) == 0)
+        (void)json_object_del(template, "f:metadata");
+    bool has_fields = json_object_size(template) > 0;
+    if (has_fields) {
+        (void)json_object_update_recursive(field_at(own, "fieldsV1.f:spec.f:template"), template);
+        (void)json_object_del(field_at(entry, "fieldsV1.f:spec"), "f:template");
+    }
+    json_decref(template);
+    return has_fields;
+}
+
+int up_reclaim_template(const struct up *up, const json_t *live, struct error *error)
+{
+    /* The managers of an undo by shoal, the dashboard and kubectl. */
+    static const char *const undoers[] = {ROLLOUT_UNDO_MANAGER, UP_MANAGER, "kubectl",
+                                          "kubectl-rollout", NULL};
+    json_t *entries = json_deep_copy(field_at(live, "metadata.managedFields"));
+    json_t *entry = NULL, *own = NULL;
+    size_t index = 0;
+    bool has_moved = false;
+    json_array_foreach(entries, index, entry)
+    {
+        if (is_entry_of(entry, "Apply") && strcmp(field_text(entry, "manager"), UP_MANAGER) == 0)
+            own = entry;
+    }
+    json_array_foreach(entries, index, entry)
+    {
+        if (is_entry_of(entry, "Update") &&
+            (up->is_rollback || string_in_list(field_text(entry, "manager"), undoers)))
+            has_moved |= move_template(entry, own);
+    }
+    json_t *patch = json_pack("{s:{s:o*}}", "metadata", "managedFields", entries);
+    int result =
+        has_moved ? project_write(&up->project, "PATCH", live, PATCH_MERGE, patch, error) : 0;
+    json_decref(patch);
+    return result;
+}
