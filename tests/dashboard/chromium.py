@@ -40,11 +40,11 @@ def check(condition, message):
         sys.exit(message)
 
 
-def await_true(what, condition, limit_s=60):
+def await_true(what, condition, limit_s=60, interval_s=0.1):
     since = time.monotonic()
     while not (result := condition()):
         check(time.monotonic() - since < limit_s, f"not within {limit_s} s: {what}")
-        time.sleep(0.1)
+        time.sleep(interval_s)
     return result
 
 
@@ -74,13 +74,22 @@ def visit(browser, route, word=""):
     await_loaded(browser)
 
 
-def click(browser, title):
-    """Clicks the enabled button or link with this title."""
+def click(browser, title, agrees=True, panel=None):
+    """Clicks the first enabled button or link with this title, in the page or in the panel with that heading."""
     await_true(f"a button {title!r}", lambda: browser.execute_script("""
-        const item = [...document.querySelectorAll('button:enabled, main a')].find((item) => item.innerText.trim() === arguments[0]);
-        window.confirm = () => true;
+        const [title, agrees, panel] = arguments;
+        const item = [...document.querySelectorAll('button:enabled, main a')].find((item) => item.innerText.trim() === title &&
+            (!panel || item.closest('.panel')?.querySelector('h2').innerText.startsWith(panel)));
+        window.question = null;
+        window.confirm = (question) => { window.question = question; return agrees; };
         item?.click();
-        return Boolean(item)""", title))
+        return Boolean(item)""", title, agrees, panel))
+
+
+def click_and_answer(browser, title, agrees, panel=None):
+    """Returns the question that the button asks."""
+    click(browser, title, agrees, panel)
+    return await_true(f"{title!r} asks a question", lambda: browser.execute_script("return window.question"))
 
 
 def shoal(*words, given=None):
@@ -98,8 +107,8 @@ def log_in_as_root(browser, page=PAGE):
     await_text(browser, "Log out")
 
 
-def log_in(browser, token):
-    browser.get(PAGE)
+def log_in(browser, token, page=PAGE):
+    browser.get(page)
     await_text(browser, "Log in")
     browser.find_element("name", "token").send_keys(token.strip(), "\n")
     await_text(browser, "Log out")
@@ -117,6 +126,8 @@ def views(cluster_wide):
         "overview": ("", "gpu-"),
         "workload": ("workload/Deployment/shop/storefront", "+     image: shoal.example/web:2"),
         "pod": (f"pod/shop/{pod}", "Containers"),
+        "projects": ("projects", "2/2 services ready"),
+        "project": ("project/shop/notes", "archive is open"),
         "jobs": ("jobs", "1/1 completed"),
         "pipelines": ("pipelines", "Succeeded"),
         "run": ("run/shop/first", "Step deploy"),
@@ -134,6 +145,8 @@ def views(cluster_wide):
     return namespaced if not cluster_wide else namespaced | {
         "secret": ("object/Secret/shop/database", "The values are hidden"),
         "node": ("node/m2", "of 2 allocated"),
+        "edit": ("edit/Deployment/shop/storefront", "Preview changes"),
+        "alerts": ("alerts", "No receivers"),
         "gossip": ("gossip", "Suspected by"),
         "credentials": ("credentials", "alice"),
         "apply": ("apply", "Apply a manifest"),

@@ -5,7 +5,8 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
 
 from chromium import (PAGE, await_loaded, await_text, await_true, check, click, console_errors, log_in_as_root, open_browser, screenshot,
-                      shoal, text, views, visit)
+                      shoal, text, texts, views, visit)
+from workloads import get, preview_and_save, type_over
 
 MARKUP = "<img src=x onerror=document.title=1>"
 MANIFEST = f"""apiVersion: v1
@@ -55,6 +56,38 @@ def filters_by_namespace(browser):
     await_loaded(browser)
     check("site" in text(browser) and "storefront" not in text(browser), "the filter shows another namespace")
     Select(browser.find_element("tag name", "select")).select_by_value("")
+
+
+def finds_a_project_and_its_objects(browser):
+    visit(browser, "projects")
+    click(browser, "notes")
+    for word in (":8099", "pages", "shoal rollback notes -n shop", "complete"):
+        await_text(browser, word)
+    click(browser, "editor")
+    await_text(browser, "Connections")
+    await_text(browser, ":8099")
+    visit(browser, "search")
+    browser.switch_to.active_element.send_keys("claim ord")
+    await_true("the search", lambda: texts(browser, "td[data-name=Name]") == ["orders"])
+    screenshot(browser, "admin-search", width=390)
+
+
+def edits_every_kind(browser):
+    """Adding a label changes nothing else."""
+    for kind, name in (("Deployment", "storefront"), ("StatefulSet", "database"), ("Service", "storefront"), ("Ingress", "storefront"), ("CronJob", "report"),
+                       ("PersistentVolumeClaim", "orders"), ("Pipeline", "prices"), ("Backup.example.com", "orders"), ("Secret", "database")):
+        before = get("shop", kind.lower(), name)
+        visit(browser, f"edit/{kind}/shop/{name}", f" {name} in shop")
+        if kind == "Secret":
+            click(browser, "Show values")
+        has_labels = "labels" in before["metadata"]
+        type_over(browser, *(("\n  labels:", "\n  labels:\n    team: blue") if has_labels else ("\nmetadata:", "\nmetadata:\n  labels: {team: blue}")))
+        preview_and_save(browser)
+        after = get("shop", kind.lower(), name)
+        check(after["metadata"]["labels"]["team"] == "blue", f"{kind} has no new label")
+        check(before["metadata"].get("annotations") == after["metadata"].get("annotations"), f"the annotations of {kind} have changed")
+        for part in {"spec", "data"} | ({"status"} if "." in kind else set()):
+            check(before.get(part) == after.get(part), f"the {part} of {kind} has changed from {before.get(part)} to {after.get(part)}")
 
 
 def applies_a_manifest_and_opens_a_shell(browser):
@@ -141,8 +174,9 @@ def main():
             visit(browser, route, word)
             screenshot(browser, f"admin-{name}")
             screenshot(browser, f"admin-{name}", dark=True, width=390)
-        for step in (shows_what_the_cli_shows, filters_by_namespace, applies_a_manifest_and_opens_a_shell, changes_workloads_and_nodes,
-                     previews_a_list_as_the_cli_reads_it, reveals_secrets_and_manages_credentials, runs_a_pipeline_by_keyboard):
+        for step in (shows_what_the_cli_shows, filters_by_namespace, finds_a_project_and_its_objects, applies_a_manifest_and_opens_a_shell,
+                     edits_every_kind, changes_workloads_and_nodes, previews_a_list_as_the_cli_reads_it, reveals_secrets_and_manages_credentials,
+                     runs_a_pipeline_by_keyboard):
             step(browser)
         errors = console_errors(browser)
         check(not errors, f"browser errors: {errors}")

@@ -13,7 +13,10 @@ STOREFRONT = "/apis/apps/v1/namespaces/shop/deployments/storefront"
 FORBIDDEN = [
     ("PATCH", STOREFRONT, {"spec": {"replicas": 0}}),
     ("PATCH", STOREFRONT + "/scale", {"spec": {"replicas": 0}}),
+    ("PUT", STOREFRONT, {}),
     ("DELETE", STOREFRONT, None),
+    ("DELETE", "/api/v1/nodes/m1", None),
+    ("POST", SHOP + "/pods/database-0/eviction", {}),
     ("DELETE", SHOP + "/pods/database-0", None),
     ("DELETE", SHOP + "/persistentvolumeclaims/orders", None),
     ("POST", SHOP + "/configmaps", {"metadata": {"name": "x"}}),
@@ -46,13 +49,13 @@ def a_viewer_sees_one_namespace_and_changes_nothing(browser):
         visit(browser, route, word)
         screenshot(browser, f"viewer-{name}")
         check(not re.search(r"\bsite\b|\bdefault\b(?!-)|cluster is healthy", text(browser)), f"{name} shows something outside the namespace")
-        check(not texts(browser, "main button") and not texts(browser, "a[href^='#/node'], .forbidden"), f"{name} offers something that is forbidden")
+        check(not texts(browser, "main button") and not texts(browser, "a[href^='#/node'], a[href^='#/edit'], .forbidden"), f"{name} offers something that is forbidden")
     visit(browser, "images", "shoal.example/web:1")  # Only the namespace's own images include it.
-    check(texts(browser, "option") == ["shop"], "the filter offers other namespaces")
-    check(not {"Gossip", "Credentials", "Apply"} & set(texts(browser, "nav a")), "the menu offers something that is forbidden")
+    check(texts(browser, ".filter option") == ["shop"], "the filter offers other namespaces")
+    check(not {"Alerts", "Gossip", "Credentials", "Apply"} & set(texts(browser, "nav a")), "the menu offers something that is forbidden")
     errors = console_errors(browser)
     check(not errors, f"browser errors: {errors}")
-    for route in ("workload/Deployment/default/site", "node/m1", "credentials", "object/Secret/shop/database"):
+    for route in ("workload/Deployment/default/site", "node/m1", "credentials", "object/Secret/shop/database", "edit/Deployment/default/site"):
         visit(browser, route, "Your role does not allow")
     screenshot(browser, "viewer-forbidden")
     visit(browser, "apply")
@@ -98,7 +101,7 @@ def bindings_decide_the_namespaces(browser):
                             "http://shoal/api/v1/namespaces/default/serviceaccounts/ci/token"], check=True, capture_output=True, text=True).stdout
     log_in(browser, re.search(r'"token": ?"(.*?)"', reply)[1])
     visit(browser, "workload/Deployment/default/site", "Revisions")
-    check(texts(browser, "option") == ["default", "shop"] and not texts(browser, "main button"), "the bindings are not reflected")
+    check(texts(browser, ".filter option") == ["default", "shop"] and not texts(browser, "main button"), "the bindings are not reflected")
     Select(browser.find_element("tag name", "select")).select_by_value("shop")
     visit(browser, "workload/Deployment/shop/storefront", "Restart")
     status = browser.execute_async_script(FETCH, "GET", SHOP + "/services/storefront/proxy/", None)

@@ -1,6 +1,6 @@
 // Buttons that change something, and the message that reports the result.
 import { signal } from '@preact/signals';
-import { request } from './api.js';
+import { harmsOf, request, send, warningsOf } from './api.js';
 import { html } from './known.js';
 import { kindOf, objectPath, resourceOf, resourcePath } from './resources.js';
 import { can } from './session.js';
@@ -9,14 +9,30 @@ import { pollNow } from './store.js';
 const SUCCESS_MS = 4000;
 const latest = signal(null); // { title, tone, text }
 
-// Runs `action` and reports its progress. Resolves to true if it succeeds.
+// A drain or a restore consists of many requests, and stops halfway if the page is closed.
+let runningCount = 0;
+addEventListener('beforeunload', (event) => { if (runningCount > 0) event.preventDefault(); });
+
+const CANCELED = new Error('canceled');
+
+// Runs `action`, which gets a function to report its progress. Resolves to true if it succeeds.
 export async function perform(title, action) {
-  latest.value = { title, tone: 'warn', text: 'In progress' };
-  const result = await action().then(() => ({ title, tone: 'good', text: 'Done' }), ({ message }) => ({ title, tone: 'bad', text: 'Failed', message }));
+  const report = (message) => { latest.value = { title, tone: 'warn', text: 'In progress', message }; };
+  report();
+  runningCount++;
+  const result = await action(report).then(() => ({ title, tone: 'good', text: 'Done' }), (error) => (error === CANCELED ? null : { title, tone: 'bad', text: 'Failed', message: error.message }));
+  runningCount--;
   latest.value = result;
   pollNow();
-  if (result.tone === 'good') setTimeout(() => { if (latest.value === result) latest.value = null; }, SUCCESS_MS);
-  return result.tone === 'good';
+  if (result?.tone !== 'good') return false;
+  setTimeout(() => { if (latest.value === result) latest.value = null; }, SUCCESS_MS);
+  return true;
+}
+
+const promptOf = (warnings, question) => [...warnings.map((warning) => `Warning: ${warning}`), question ?? 'Continue anyway?'].join('\n\n');
+// Cancels the action that is being performed unless the user agrees, or there is nothing to ask.
+export function ask(warnings, question) {
+  if ((warnings.length > 0 || question) && !confirm(promptOf(warnings, question))) throw CANCELED;
 }
 
 export function ActionResult() {
@@ -34,8 +50,13 @@ export const canChange = (verb, object, subresource) => can(verb, [resourceOf(ki
 
 export const FIELD_MANAGER = 'fieldManager=shoal';
 // An array is a JSON patch, and an object is a merge patch.
-export const patch = (object, body, subresource) => request(`${objectPath(object, subresource)}?${FIELD_MANAGER}`,
+export const patch = (object, body, subresource, query = '') => send(`${objectPath(object, subresource)}?${FIELD_MANAGER}${query}`,
   { method: 'PATCH', body, type: `application/${Array.isArray(body) ? 'json' : 'merge'}-patch+json` });
+// Like `patch`, but first asks about the harm that a dry run reports, and `question` if there is one.
+export async function patchAsking(question, object, body, subresource) {
+  ask(harmsOf(warningsOf(await patch(object, body, subresource, '&dryRun=All'))), question);
+  await patch(object, body, subresource);
+}
 export const create = (resource, namespace, body) => request(`${resourcePath(resource, namespace)}?${FIELD_MANAGER}`, { method: 'POST', body });
 
 export const Delete = ({ object, confirmation = `Delete ${object.metadata.name}?`, children = 'Delete' }) => html`<${Action} danger allowed=${canChange('delete', object)}

@@ -19,18 +19,25 @@ function forget(notice) {
 }
 addEventListener('storage', ({ key }) => { if (key === STORAGE_KEY) location.reload(); }); // Another tab has logged in or out.
 
-// Returns the Response if it is successful. Otherwise throws an Error with the HTTP `status`. A string `body` is sent unchanged.
+// Returns the Response if it is successful. Otherwise throws an Error with the HTTP `status` and `causes`. A string `body` is sent unchanged.
 export async function send(path, { method = 'GET', body, type = 'application/json', accept = 'application/json', signal: abort, bearer } = {}) {
   const response = await fetch(path, { method, signal: abort, cache: 'no-store', credentials: 'omit', redirect: 'error',
     body: typeof body === 'object' ? JSON.stringify(body) : body,
     headers: { Authorization: `Bearer ${bearer ?? token.peek()}`, Accept: accept, ...(body === undefined ? {} : { 'Content-Type': type }) } });
   if (response.ok) return response;
   if (response.status === 401 && bearer === undefined) forget('Your session has ended. Log in again.');
-  const { message = `the request failed with status ${response.status}` } = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(message), { status: response.status });
+  const { message = `the request failed with status ${response.status}`, details } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(message), { status: response.status, causes: details?.causes ?? [] });
 }
 
 export const request = async (path, options) => (await send(path, options)).json();
+// A handler for `catch` that returns `value` for status 404.
+export const ifNotFound = (value) => (error) => { if (error.status === 404) return value; throw error; };
+
+// Returns a response's Warning headers as { code, text }. Only a warning about harm has a `code`, and deserves a question.
+export const warningsOf = (response) => [...(response.headers.get('Warning') ?? '').matchAll(/299 - "((?:[^"\\]|\\.)*)"/g)]
+  .map(([, quoted]) => /^(?:(?<code>SecondWriter|StrandedPod|StrandedByVolume|Lockout): )?(?<text>.*)$/s.exec(quoted.replace(/\\(.)/g, '$1')).groups);
+export const harmsOf = (warnings) => warnings.filter(({ code }) => code).map(({ text }) => text);
 
 // Yields the lines of a streaming response in batches. A line that is too long is cut.
 export async function* linesOf(response, charsMax = Infinity) {

@@ -3,15 +3,17 @@ import { render } from 'preact';
 import { effect, signal } from '@preact/signals';
 import { ActionResult } from './actions.js';
 import { logOut, token } from './api.js';
-import { Logo } from './components.js';
+import { Logo, commas } from './components.js';
 import { listableCustomResources } from './discovery.js';
 import { html, orElse } from './known.js';
-import { can, canCall, chooseNamespace, connected, keepSession, scope, session } from './session.js';
+import { can, canCall, chooseNamespace, connected, keepSession, otherServers, scope, session } from './session.js';
 import { all, changeView } from './store.js';
+import { ALERTS_PATH, Alerts } from './views/alerts.js';
 import { Apply, canApply } from './views/apply.js';
 import { Configuration } from './views/configuration.js';
 import { CREDENTIALS_PATH, Credentials } from './views/credentials.js';
 import { Custom } from './views/custom.js';
+import { Edit } from './views/edit.js';
 import { Events } from './views/events.js';
 import { GOSSIP_PATH, Gossip } from './views/gossip.js';
 import { Images } from './views/images.js';
@@ -23,6 +25,8 @@ import { Overview } from './views/overview.js';
 import { PipelineRun } from './views/pipeline_run.js';
 import { Pipelines } from './views/pipelines.js';
 import { Pod } from './views/pod.js';
+import { Project, Projects } from './views/projects.js';
+import { ObjectSearch } from './views/search.js';
 import { Services } from './views/services.js';
 import { Volume, Volumes } from './views/volumes.js';
 import { Workload } from './views/workload.js';
@@ -33,6 +37,8 @@ const lists = (...resources) => () => resources.some((resource) => can('list', r
 // A view with a `title` is in the menu if `shown` returns true.
 const VIEWS = new Map(Object.entries({
   '': { view: Overview, title: 'Overview', shown: () => true },
+  search: { view: ObjectSearch, title: 'Search', shown: () => true },
+  projects: { view: Projects, title: 'Projects', shown: lists('deployments') },
   jobs: { view: Jobs, title: 'Jobs', shown: lists('jobs', 'cronjobs') },
   pipelines: { view: Pipelines, title: 'Pipelines', shown: lists('pipelineruns') },
   services: { view: Services, title: 'Services', shown: lists('services', 'ingresses') },
@@ -41,11 +47,14 @@ const VIEWS = new Map(Object.entries({
   configuration: { view: Configuration, title: 'Configuration', shown: lists('configmaps', 'secrets') },
   custom: { view: Custom, parameters: ['name'], title: 'Custom resources', shown: () => orElse(listableCustomResources, []).length > 0 },
   events: { view: Events, title: 'Events', shown: lists('events') },
+  alerts: { view: Alerts, title: 'Alerts', shown: () => canCall('get', ALERTS_PATH) },
   gossip: { view: Gossip, title: 'Gossip', shown: () => canCall('get', GOSSIP_PATH) },
   credentials: { view: Credentials, title: 'Credentials', shown: () => canCall('get', CREDENTIALS_PATH) },
   apply: { view: Apply, title: 'Apply', shown: canApply },
   workload: { view: Workload, parameters: ['kind', 'namespace', 'name'] },
   object: { view: ObjectDetails, parameters: ['kind', 'namespace', 'name'] },
+  edit: { view: Edit, parameters: ['kind', 'namespace', 'name'] },
+  project: { view: Project, parameters: ['namespace', 'name'] },
   pod: { view: Pod, parameters: ['namespace', 'name'] },
   volume: { view: Volume, parameters: ['namespace', 'name'] },
   run: { view: PipelineRun, parameters: ['namespace', 'name', 'selected'] },
@@ -86,9 +95,18 @@ function View({ name, segments }) {
   return html`<${view} ...${Object.fromEntries(parameters.map((parameter, index) => [parameter, decodeURIComponent(segments[index] ?? '')]))} />`;
 }
 
+const SERVERS_SHOWN = 8;
+
+// The links open the same view. They carry no token, so the other address may ask the user to log in.
+function Disconnected() {
+  const links = otherServers.value.slice(0, SERVERS_SHOWN).map(({ name, address }) => html`<a href=${`https://${address}/dashboard/${route.value}`}>${name}</a>`);
+  return html`<p class="notice" role="alert">${session.value ? `Node ${session.value.node}` : 'The node'} is not responding. Reconnecting…
+    ${links.length > 0 && html` You can continue on ${commas(links)}.`}</p>`;
+}
+
 function App() {
   if (!token.value) return html`<${Login} />`;
-  const notice = !connected.value && html`<p class="notice" role="alert">The node is not responding. Reconnecting…</p>`;
+  const notice = !connected.value && html`<${Disconnected} />`;
   if (!session.value) return notice || html`<main><span class="unknown loading"><span>Loading…</span></span></main>`;
   const [name, ...segments] = route.value.replace(/^#\//, '').split('/');
   return html`<div class="frame"><aside class="sidebar"><a class="brand" href="#/"><${Logo} />Shoal</a><${NamespaceFilter} /><${Menu} current=${name} /><${User} /></aside>

@@ -2,8 +2,8 @@
 import { signal } from '@preact/signals';
 import { customResources } from './discovery.js';
 import { html, known, orElse } from './known.js';
-import { duration } from './model.js';
-import { kindOf, linkTo, resourceOf, yamlLink } from './resources.js';
+import { duration, projectOf, shortImage } from './model.js';
+import { editLink, kindOf, linkTo, resourceOf, route, yamlLink } from './resources.js';
 import { can } from './session.js';
 
 // The current time. Components that read it update every second.
@@ -33,10 +33,21 @@ export const nodeLink = (name) => name && html`<${Link} kind="Node" name=${name}
 const Owners = ({ metadata: { namespace, ownerReferences = [] } }) => ownerReferences.length > 0 &&
   html`, owned by ${commas(ownerReferences.map((owner) => html`<${Link} ...${owner} namespace=${namespace} />`))}`;
 
+export const Images = ({ names }) => html`<code title=${names.join(', ')}>${names.map(shortImage).join(', ')}</code>`;
+
+export const projectLink = (namespace, name) => html`<a href=${route('project', namespace, name)}>${name}</a>`;
+
+// A built-in controller would undo a change to an object that it owns.
+const isGenerated = ({ kind, metadata }) => kind === 'Event' || metadata.ownerReferences?.some((owner) => owner.controller && kindOf(owner) === owner.kind);
+const canEdit = (object) => Boolean(resourceOf(kindOf(object))) && !isGenerated(object) &&
+  ['get', 'update'].every((verb) => can(verb, resourceOf(kindOf(object)), object.metadata.namespace));
+export const EditLink = ({ object, children = 'Edit' }) => canEdit(object) && html`<a class="button" href=${editLink(object)}>${children}</a>`;
+
 // The heading of an object's page.
 export const Title = ({ object, about, actions, children }) => html`<header class="title"><div><h1>${object.metadata.name}</h1>
-    <small>${object.kind}${object.metadata.namespace && ` in ${object.metadata.namespace}`}<${Owners} metadata=${object.metadata} />${about}</small></div>${children}
-  <div class="actions">${actions}${location.hash !== yamlLink(object) && can('get', resourceOf(kindOf(object)), object.metadata.namespace) &&
+    <small>${object.kind}${object.metadata.namespace && ` in ${object.metadata.namespace}`}<${Owners} metadata=${object.metadata} />${projectOf(object) &&
+      html`, project ${projectLink(object.metadata.namespace, projectOf(object))}`}${about}</small></div>${children}
+  <div class="actions">${actions}<${EditLink} object=${object} />${location.hash !== yamlLink(object) && can('get', resourceOf(kindOf(object)), object.metadata.namespace) &&
     html`<a class="button" href=${yamlLink(object)}>YAML</a>`}</div></header>`;
 
 // A meter. `read` returns { used, capacity }, and `requested` is an optional fraction that is drawn behind it. If

@@ -1,8 +1,9 @@
 // The problems that the user may see. The API finds them, so the dashboard, `shoal status` and alerts report the same ones.
 import { useState } from 'preact/hooks';
-import { Link, commas } from './components.js';
+import { EditLink, Link, commas } from './components.js';
 import { html, known, orElse, unavailable } from './known.js';
 import { counted } from './model.js';
+import { linkTo } from './resources.js';
 import { can, scope } from './session.js';
 import { poll } from './store.js';
 
@@ -11,16 +12,26 @@ const SHOWN_AT_FIRST = 5;
 const TONES = { error: 'bad', warning: 'warn', note: 'dim' };
 
 const problems = () => (poll(`/shoal/v1/problems?${new URLSearchParams({ namespace: scope.value })}`, POLL_MS) ?? unavailable('This node does not report problems.')).items;
-const withSeverity = (wanted) => problems().filter(({ severity }) => severity === wanted);
+// A state that healthy clusters pass through, such as a pod that is starting, is not shown as an error.
+const severityOf = ({ severity, routine }) => (routine && severity === 'error' ? 'warning' : severity);
+const withSeverity = (wanted) => problems().filter((problem) => severityOf(problem) === wanted).map((problem) => ({ ...problem, severity: wanted }));
 
 // Hints mark commands with backticks.
 const withCode = (text) => text.split('`').map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
 
-const Detail = ({ message, count, objects }) => html`<p>${commas(objects.map((object) => html`<${Link} ...${object}>${object.label}<//>`))}
-  ${count > objects.length && ` and ${count - objects.length} more`}${objects.length > 0 && ': '}${withCode(message)}</p>`;
+const Detail = ({ message, count, objects, hint }) => html`<p>${commas(objects.map((object) => html`<${Link} ...${object}>${object.label}<//>`))}
+  ${count > objects.length && ` and ${count - objects.length} more`}${objects.length > 0 && ': '}${withCode(message)}</p>${hint && html`<p class="message">${withCode(hint)}</p>`}`;
 
-const Problem = ({ severity, reason, namespace, hint, details }) => html`<li><span class=${`status ${TONES[severity]}`}>${reason}</span>
-  <div>${details.map((detail) => html`<${Detail} ...${detail} />`)}${hint && html`<p class="message">${withCode(hint)}</p>`}</div><small>${scope.value === '' && namespace}</small></li>`;
+// Links to where the problem can be repaired. The object's page has its logs and its buttons.
+function Repair({ kind, name, namespace }) {
+  const object = { kind, metadata: { namespace, name } };
+  return linkTo(object) && html`<p class="repair"><a class="button" href=${linkTo(object)}>Open ${name}</a>${kind !== 'Node' && html`<${EditLink} object=${object}>Edit ${name}<//>`}</p>`;
+}
+
+// Consecutive details with the same hint share it.
+const Problem = ({ severity, reason, namespace, object, details }) => html`<li><span class=${`status ${TONES[severity]}`}>${reason}</span>
+  <div>${details.map((detail, index) => html`<${Detail} ...${detail} hint=${detail.hint !== details[index + 1]?.hint && detail.hint} />`)}
+    ${object && html`<${Repair} ...${object} namespace=${namespace} />`}</div><small>${scope.value === '' && namespace}</small></li>`;
 
 // A user who cannot see the nodes cannot know that the whole cluster is healthy.
 function headline() {

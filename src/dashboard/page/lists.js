@@ -1,10 +1,10 @@
-// The lists of pods and events that several pages show.
+// The pods, workloads and events that several pages show.
 import { Age, Link, Status, link, nodeLink, now } from './components.js';
-import { html, known } from './known.js';
-import { bytes, cores, duration, podMessage, podState } from './model.js';
+import { html, known, orElse } from './known.js';
+import { bytes, cores, duration, podMessage, podState, workloadState, workloadTone } from './model.js';
 import { kindOf } from './resources.js';
 import { can } from './session.js';
-import { around } from './store.js';
+import { around, podsOf } from './store.js';
 import { List, ageColumn } from './table.js';
 import { latestOf } from './usage.js';
 
@@ -22,6 +22,20 @@ export const Pods = ({ title, read, place = ['Node', 1.2, (pod) => nodeLink(pod.
     ['Status', 3.5, (pod) => html`${podStatus(pod)} <span class="message" title=${podMessage(pod)}>${podMessage(pod)}</span>`], place,
     ['>Ready', 0.9, (pod) => podState(pod).ready], ['>Restarts', 1.1, (pod) => podState(pod).restarts],
     ['>CPU', 0.9, usageCell(1, cores)], ['>Memory', 1.2, usageCell(2, bytes)], ageColumn]}>${children}<//>`;
+
+// ---- workloads
+
+// Only a workload that lacks pods depends on its pods and the time.
+export function workloadToneNow(workload) {
+  const { tone } = workloadState(workload);
+  return tone === 'warn' ? orElse(() => workloadTone(workload, podsOf(workload), now.value), tone) : tone;
+}
+
+function WorkloadStatus({ workload }) {
+  const { ready, desired } = workloadState(workload);
+  return html`<${Status} tone=${workloadToneNow(workload)}>${ready}/${desired} ${workload.kind === 'Job' ? 'completed' : 'ready'}<//>`;
+}
+export const workloadStatus = (workload) => html`<${WorkloadStatus} workload=${workload} />`;
 
 // ---- events
 

@@ -28,6 +28,21 @@ export const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's
 export const byName = (list) => [...list].sort((a, b) => (`${a.metadata.namespace} ${a.metadata.name}` < `${b.metadata.namespace} ${b.metadata.name}` ? -1 : 1));
 export const newestFirst = (list) => [...list].sort((a, b) => (a.metadata.creationTimestamp < b.metadata.creationTimestamp ? 1 : -1));
 
+// Decodes a value of a Secret. Returns null if it is not UTF-8.
+export function decodeText(base64) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+  } catch {
+    return null;
+  }
+}
+
+export const PROJECT_LABEL = 'shoal.dev/compose-project';
+export const projectOf = ({ metadata }) => metadata.labels?.[PROJECT_LABEL];
+
+// Shortens a digest to 12 digits, as Docker does.
+export const shortImage = (image) => image.replace(/([0-9a-f]{12})[0-9a-f]{52}/g, '$1…');
+
 const conditionOf = (object, type) => object.status?.conditions?.find((condition) => condition.type === type);
 
 // ---- nodes
@@ -52,9 +67,13 @@ export function podState(pod) {
   const { Status: status, Ready: ready, Restarts: restarts } = pod.cells;
   const [readyCount, containersCount] = ready.split('/');
   const running = status === 'Running' && readyCount === containersCount;
-  const tone = pod.metadata.deletionTimestamp || pod.status?.phase === 'Succeeded' ? 'dim' : running ? 'good' : STARTING.test(status) ? 'warn' : 'bad';
+  const unschedulable = conditionOf(pod, 'PodScheduled')?.reason === 'Unschedulable';
+  const tone = pod.metadata.deletionTimestamp || pod.status?.phase === 'Succeeded' ? 'dim' : running ? 'good' : STARTING.test(status) && !unschedulable ? 'warn' : 'bad';
   return { status, ready, restarts: parseInt(restarts, 10), running, tone, done: ['Succeeded', 'Failed'].includes(pod.status?.phase) };
 }
+
+// Returns the names of the PVCs that a pod's spec mounts.
+export const claimNames = (spec) => (spec?.volumes ?? []).map((volume) => volume.persistentVolumeClaim?.claimName).filter(Boolean);
 
 // Explains why a pod is not healthy.
 export const podMessage = (pod) => (['good', 'dim'].includes(podState(pod).tone) ? ''
@@ -87,6 +106,16 @@ export function workloadState(workload) {
   const rolling = !finished && (workload.status?.replicas ?? workload.status?.currentNumberScheduled ?? 0) > updated;
   return { ready, desired, finished, failed, rolling, updated,
     tone: failed ? 'bad' : finished ? 'dim' : ready >= desired ? 'good' : 'warn' };
+}
+
+// How long a new pod may take to become Ready, as in the API's problems.
+const STARTUP_MS = 300000;
+const isStarting = (pod, nowMs) => podState(pod).tone === 'warn' && podState(pod).restarts === 0 && nowMs < Date.parse(pod.metadata.creationTimestamp) + STARTUP_MS;
+
+// A workload without a Ready pod is down, unless its pods are only starting.
+export function workloadTone(workload, pods, nowMs) {
+  const { tone, ready } = workloadState(workload);
+  return tone === 'warn' && ready === 0 && workload.kind !== 'Job' && !pods.some((pod) => isStarting(pod, nowMs) || podState(pod).running) ? 'bad' : tone;
 }
 
 // The hash of the template of a pod or ReplicaSet, or "" for kinds without revisions.

@@ -47,6 +47,7 @@ export const objectPath = (object, subresource) => resourcePath(resourceOf(kindO
 
 export const route = (...segments) => `#/${segments.map((segment = '') => encodeURIComponent(segment)).join('/')}`;
 export const yamlLink = (object) => route('object', kindOf(object), object.metadata.namespace, object.metadata.name);
+export const editLink = (object) => route('edit', kindOf(object), object.metadata.namespace, object.metadata.name);
 
 const WORKLOAD_KINDS = ['Deployment', 'DaemonSet', 'StatefulSet', 'ReplicaSet', 'Job'];
 const PAGES = new Map([['Pod', 'pod'], ['PipelineRun', 'run'], ['PersistentVolumeClaim', 'volume']]);

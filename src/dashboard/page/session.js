@@ -7,11 +7,27 @@ import { RESOURCES } from './resources.js';
 
 const HEARTBEAT_MS = 3000;
 const TIMEOUT_MS = 8000;
+const SERVERS_PATH = '/shoal/v1/servers';
+const SERVERS_MS = 30000;
 const REVIEW_MS = 60000; // How long the result of an access review is reused.
 
 // { user, role, namespace, namespaces, node, expires, builtInGroups, clusterWide }, or null until the first response.
 export const session = signal(null);
 export const connected = signal(true);
+// The other addresses of the dashboard as { name, address }. They are fetched in advance, for when this node stops responding.
+export const otherServers = signal([]);
+
+// An address becomes the host of a link, so it may contain nothing else.
+const ADDRESS = /^([\d.]+|\[[\da-f:.]+\]):\d+$/;
+let serversDue = 0;
+async function refreshServers() {
+  if (Date.now() < serversDue) return;
+  const allowed = await review({ nonResourceAttributes: { verb: 'get', path: SERVERS_PATH } });
+  const { items = [], floating = [] } = allowed ? await request(SERVERS_PATH) : {};
+  serversDue = Date.now() + SERVERS_MS;
+  otherServers.value = [...floating.map((address) => ({ name: address, address })), ...items.filter(({ self }) => !self).sort((a, b) => (a.name < b.name ? -1 : 1))]
+    .filter(({ address }) => ADDRESS.test(address) && address !== location.host);
+}
 
 const review = async (spec) => (await request('/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', { method: 'POST', body: { spec } })).status.allowed;
 
@@ -25,6 +41,7 @@ export async function keepSession() {
         if (JSON.stringify({ ...current, clusterWide }) !== JSON.stringify(session.peek())) session.value = { ...current, clusterWide };
         connected.value = true;
       });
+      refreshServers().catch(() => {}); // The next heartbeat retries.
     } catch {
       connected.value = false;
     }

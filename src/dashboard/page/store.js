@@ -1,7 +1,7 @@
 // Cluster data. Reading starts a watch or a poll, which stops when no view uses it any more. Every read returns current data or
 // throws an `Unknown` (known.js), and components that read render again when the result changes.
 import { effect, signal } from '@preact/signals';
-import { linesOf, request, send, sleep } from './api.js';
+import { ifNotFound, linesOf, request, send, sleep } from './api.js';
 import { LOADING, Unknown, together } from './known.js';
 import { RESOURCES, resourcePath } from './resources.js';
 import { connected, scope } from './session.js';
@@ -70,7 +70,7 @@ function read(key, run, isPoll) {
 // Returns the response to a GET request, or null for 404. `reduce` may combine it with the previous result. With `post`, the request
 // is a POST with that body.
 export const poll = (path, intervalMs, { reduce = (body) => body, accept, post } = {}) => read(JSON.stringify([path, post]), async (state, abort) => {
-  const body = await request(path, { signal: abort, accept, method: post && 'POST', body: post }).catch((error) => { if (error.status === 404) return null; throw error; });
+  const body = await request(path, { signal: abort, accept, method: post && 'POST', body: post }).catch(ifNotFound(null));
   state.value = reduce(body, state.peek() instanceof Unknown ? undefined : state.peek());
   await sleep(intervalMs, abort);
 }, true);
@@ -139,13 +139,14 @@ export const keyOf = ({ metadata }) => `${metadata.namespace ?? ''}/${metadata.n
 
 // Returns the objects of a resource as a read-only array. `namespace` is '' for all namespaces.
 export function all(resource, namespace = scope.value) {
-  const within = RESOURCES.get(resource).namespaced ? namespace : '';
-  return read(`${resource} ${within}`, (state, abort) => watch(resource, within, state, abort));
+  const watched = RESOURCES.get(resource).namespaced ? namespace : '';
+  return read(`${resource} ${watched}`, (state, abort) => watch(resource, watched, state, abort));
 }
 export const allOf = (resources, namespace) => together(...resources.map((resource) => () => all(resource, namespace)));
 
 // Returns a superset of the objects in a namespace. It reuses the watch of the namespace filter if possible.
 export const around = (resource, namespace) => all(resource, scope.value === '' ? '' : namespace);
+export const within = (resource, namespace) => around(resource, namespace).filter(({ metadata }) => metadata.namespace === namespace);
 
 // ---- indexes
 

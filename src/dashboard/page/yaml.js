@@ -1,12 +1,12 @@
 // Objects as YAML, and the differences between their revisions.
-import { dump } from 'js-yaml';
+import { FAILSAFE_SCHEMA, Type, dump, types } from 'js-yaml';
 import { useMemo, useState } from 'preact/hooks';
 import { Age, Empty, Panel } from './components.js';
 import { diff } from './diff.js';
 import { html, known } from './known.js';
 import { Table } from './table.js';
 
-const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
+export const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
 const without = (object, ...keys) => Object.fromEntries(Object.entries(object ?? {}).filter(([key]) => !keys.includes(key)));
 
@@ -19,17 +19,22 @@ export function tidy(object, ...metadataKeys) {
 // Keeps only what a manifest would contain.
 export const manifestOf = (object) => without(tidy(object, 'creationTimestamp', 'generation', 'resourceVersion', 'uid'), 'status');
 
-const toYaml = (value) => (value ? dump(value, { lineWidth: -1, noRefs: true, noArrayIndent: true, skipInvalid: true }) : '');
+// Keeps unquoted words such as 0400, yes and 2026-01-31 as they are written, because js-yaml and the API interpret them differently.
+class Word extends String {}
+export const VERBATIM = { noRefs: true, schema: FAILSAFE_SCHEMA.extend({ implicit: [types.merge, new Type('!word', { kind: 'scalar', instanceOf: Word,
+  resolve: (text) => /^(~|[-+.]*\w[-+.\w]*)$/.test(text), construct: (text) => new Word(text), represent: String }), types.null] }) };
+
+export const toYaml = (value) => (value ? dump(value, { lineWidth: -1, noRefs: true, noArrayIndent: true, skipInvalid: true }) : '');
 
 export const Yaml = ({ value }) => html`<pre class="code" tabindex="0">${toYaml(value)}</pre>`;
 
 const CLASSES = { '+': 'added', '-': 'removed', '…': 'message' };
-export function Diff({ before, after }) {
-  const texts = [toYaml(before), toYaml(after)];
+export function TextDiff({ texts }) {
   const lines = useMemo(() => diff(...texts), texts);
   return texts[0] === texts[1] ? html`<${Empty}>No differences.<//>`
     : html`<pre class="code diff" tabindex="0">${lines.map(({ mark, text }) => html`<div class=${CLASSES[mark]}>${mark} ${text}</div>`)}</pre>`;
 }
+export const Diff = ({ before, after }) => html`<${TextDiff} texts=${[toYaml(before), toYaml(after)]} />`;
 
 // Lists revisions and compares any two. `read` returns { id, name, time, value }, newest first.
 export function Revisions({ title, description, read, columns }) {

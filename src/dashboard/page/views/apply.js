@@ -1,15 +1,16 @@
 // Previews the changes that a manifest would make, and then applies it.
 import { signal } from '@preact/signals';
-import { FAILSAFE_SCHEMA, Type, dump, load, types } from 'js-yaml';
+import { dump, load } from 'js-yaml';
 import { useEffect, useState } from 'preact/hooks';
-import { FIELD_MANAGER, perform } from '../actions.js';
-import { request, send } from '../api.js';
+import { FIELD_MANAGER, ask, perform } from '../actions.js';
+import { harmsOf, ifNotFound, request, send } from '../api.js';
 import { Panel } from '../components.js';
 import { html } from '../known.js';
 import { counted } from '../model.js';
+import { Change, outcomeOf } from '../preview.js';
 import { apiPath } from '../resources.js';
 import { can, scope } from '../session.js';
-import { Diff, manifestOf } from '../yaml.js';
+import { VERBATIM } from '../yaml.js';
 
 const EXAMPLE = `apiVersion: apps/v1
 kind: Deployment
@@ -51,10 +52,6 @@ addEventListener('drop', (event) => {
 const defaultNamespace = () => scope.value || 'default';
 export const canApply = () => can('patch', 'deployments', defaultNamespace());
 
-// Keeps unquoted words such as 0400, yes and 2026-01-31 as they are written, because js-yaml and the API interpret them differently.
-class Word extends String {}
-const VERBATIM = { noRefs: true, schema: FAILSAFE_SCHEMA.extend({ implicit: [types.merge, new Type('!word', { kind: 'scalar', instanceOf: Word,
-  resolve: (text) => /^(~|[-+.]*\w[-+.\w]*)$/.test(text), construct: (text) => new Word(text), represent: String }), types.null] }) };
 const itemsOf = (list) => load(list, VERBATIM).items.map((item) => dump(item, VERBATIM));
 
 // Returns { body, object } for each object. The API gets the original text, so that it interprets the YAML as it does for the CLI.
@@ -72,8 +69,6 @@ async function locate({ apiVersion, kind, metadata }) {
 }
 
 const write = ({ path, body }, query = '') => send(`${path}?${FIELD_MANAGER}&fieldValidation=Strict&force=true${query}`, { method: 'PATCH', body, type: 'application/apply-patch+yaml' });
-const ifNotFound = (value) => (error) => { if (error.status === 404) return value; throw error; };
-const warningsOf = (response) => [...(response.headers.get('Warning') ?? '').matchAll(/299 - "((?:[^"\\]|\\.)*)"/g)].map(([, text]) => text.replace(/\\(.)/g, '$1'));
 
 // Returns each object with its current state, the result of a dry run, and what would happen to its pods.
 async function preview(text) {
@@ -85,27 +80,16 @@ async function preview(text) {
     change.before = await request(change.path).catch(ifNotFound(null));
     if (object.kind === 'Namespace' && !change.before) namespaces.add(object.metadata.name);
     const response = await write(change, '&dryRun=All').catch(({ message }) => { throw new Error(`${change.title}: ${message}`); });
-    Object.assign(change, { after: await response.json(), warnings: warningsOf(response) });
-    if (object.kind === 'Pod' || change.after.spec?.template) change.pods = (await request(`${change.path}/plan`, { method: 'POST', body: change.after }).catch(() => ({}))).pods;
+    Object.assign(change, await outcomeOf(change.path, response));
   }
   return changes;
 }
 
 async function apply(changes) {
+  ask(harmsOf(changes.flatMap(({ warnings }) => warnings)));
   for (const [index, change] of changes.entries())
     await write(change).catch(({ message }) => { throw new Error(`${change.title}: ${message} (${counted(index, 'earlier object')} applied)`); });
 }
-
-// The plural forms of the actions in a plan.
-const ACTIONS = { starts: 'start', 'is replaced': 'are replaced', stops: 'stop', stays: 'stay', waits: 'wait', 'is not due': 'are not due' };
-const planOf = (pods) => Object.entries(ACTIONS).map(([action, plural]) => {
-  const affected = pods.filter((pod) => pod.action === action), reason = affected.at(-1)?.reason;
-  return affected.length > 0 && html`<p>${counted(affected.length, 'pod')} ${affected.length === 1 ? action : plural}${reason ? `: ${reason}` : ` on ${[...new Set(affected.map(({ node }) => node))].join(', ')}`}</p>`;
-});
-
-const Change = ({ title, before, after, warnings, pods = [] }) => html`<${Panel} title=${title} count=${() => (before ? 'exists' : 'will be created')}>
-  ${warnings.map((warning) => html`<p class="warn">Warning: ${warning}</p>`)}${planOf(pods)}
-  ${after.kind === 'Secret' ? html`<p class="description">The values of a Secret are not compared.</p>` : html`<${Diff} before=${before && manifestOf(before)} after=${manifestOf(after)} />`}<//>`;
 
 export function Apply() {
   const [text, setText] = useState('');

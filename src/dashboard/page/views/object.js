@@ -5,6 +5,7 @@ import { Empty, NotFound, Panel, Title } from '../components.js';
 import { customResources } from '../discovery.js';
 import { html, unavailable } from '../known.js';
 import { RelatedEvents } from '../lists.js';
+import { decodeText } from '../model.js';
 import { objectPath, resourceOf } from '../resources.js';
 import { can } from '../session.js';
 import { find, poll } from '../store.js';
@@ -16,17 +17,8 @@ const WITHOUT_HISTORY = ['Node', 'Pod', 'Secret', 'Event'];
 // Deleting the other kinds has consequences that their own page, or the CLI, explains.
 const DELETABLE = ['ConfigMap', 'Secret', 'Service', 'Ingress', 'CronJob', 'Pipeline'];
 
-function decode(value) {
-  const data = Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(data);
-  } catch {
-    return `(${data.length} bytes of binary data)`;
-  }
-}
-
 const SecretValues = ({ secret }) => Object.entries(poll(objectPath(secret), POLL_MS)?.data ?? {}).map(([key, value]) =>
-  html`<h3>${key}</h3><pre class="code">${decode(value)}</pre>`);
+  html`<h3>${key}</h3><pre class="code">${decodeText(value) ?? `(${atob(value).length} bytes of binary data)`}</pre>`);
 
 // The values are not even requested until the user asks for them.
 function Secret({ namespace, name }) {

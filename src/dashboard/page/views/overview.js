@@ -1,8 +1,8 @@
 // The overview: health, totals, nodes, workloads and GPUs.
-import { Panel, Status, link, nodeLink } from '../components.js';
+import { Images, Panel, link, nodeLink } from '../components.js';
 import { Health } from '../health.js';
 import { html, known, orElse, together, unavailable } from '../known.js';
-import { podStatus } from '../lists.js';
+import { podStatus, workloadStatus } from '../lists.js';
 import { byName, bytes, cores, counted, devicesOf, images, nodeState, podState, workloadState } from '../model.js';
 import { RESOURCES, kindOf, linkTo } from '../resources.js';
 import { allows, can, scope, session } from '../session.js';
@@ -71,16 +71,16 @@ function placement(workload) {
 
 function readiness(workload) {
   if (workload.kind === 'Pod') return podStatus(workload);
-  const { tone, ready, desired, rolling } = workloadState(workload);
-  return html`<${Status} tone=${tone}>${ready}/${desired} ready<//>${rolling && html` <small>updating</small>`}`;
+  return html`${workloadStatus(workload)}${workloadState(workload).rolling && html` <small>updating</small>`}`;
 }
+
+export const workloadColumns = () => [['Name', 3.4, (item) => html`${link(item)} <small>${item.kind}</small>`], namespaceColumn(), ['Status', 2.8, readiness], ['Nodes', 2, placement],
+  ['Image', 3.4, (item) => html`<${Images} names=${images(item.kind === 'Pod' ? { spec: { template: item } } : item)} />`], ageColumn];
 
 function Workloads() {
   const hidden = orElse(forbidden, []).map((resource) => `${RESOURCES.get(resource).kind}s`);
   return html`<${List} title="Workloads" read=${workloads} empty="No workloads." description=${hidden.length > 0 && `Your role cannot list ${hidden.join(', ')}.`}
-    actions=${canApply() && html`<a class="button" href="#/apply">Apply a manifest</a>`} columns=${[['Name', 3.4, (item) => html`${link(item)} <small>${item.kind}</small>`],
-      namespaceColumn(), ['Status', 2.8, readiness], ['Nodes', 2, placement],
-      ['Image', 3.4, (item) => html`<code>${images(item.kind === 'Pod' ? { spec: { template: item } } : item).join(', ')}</code>`], ageColumn]} />`;
+    actions=${canApply() && html`<a class="button" href="#/apply">Apply a manifest</a>`} columns=${workloadColumns()} />`;
 }
 
 // ---- GPUs and other devices

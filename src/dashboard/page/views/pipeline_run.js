@@ -63,7 +63,7 @@ function StepDetails({ run, step }) {
       ['Condition', step.when && html`<code>${step.when}</code>`], ['Outputs', step.outputs.length && html`<${Values} values=${step.outputs} />`],
       ['Image', html`<code>${step.images.join(', ')}</code>`]]} /><//>
     ${step.results.length > 0 && html`<${Results} ...${step} />`}
-    ${step.job && html`<${Pods} read=${pods} /><${Logs} key=${step.job} namespace=${namespace} read=${pods} />`}`;
+    ${step.job && html`<${Pods} read=${pods} /><${Logs} key=${step.job} namespace=${namespace} subject=${{ owner: `jobs.batch/${namespace}/${step.job}` }} read=${pods} />`}`;
 }
 
 export function PipelineRun({ namespace, name, selected }) {

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { Delete, canChange } from '../actions.js';
 import { Usage } from '../chart.js';
-import { NotFound, Panel, Status, Title, nodeLink } from '../components.js';
+import { Images, NotFound, Panel, Status, Title, nodeLink } from '../components.js';
 import { html } from '../known.js';
 import { RelatedEvents, podStatus } from '../lists.js';
 import { Logs } from '../logs.js';
@@ -10,14 +10,16 @@ import { containerStatuses, devicesOf, podMessage } from '../model.js';
 import { find } from '../store.js';
 import { List } from '../table.js';
 
+const STARTING = [undefined, 'ContainerCreating', 'PodInitializing'];
+
 function containerState({ ready, state }) {
   const [name, details] = Object.entries(state ?? {})[0] ?? ['waiting', {}];
-  const tone = name === 'running' ? (ready ? 'good' : 'warn') : details.exitCode === 0 ? 'dim' : 'bad';
+  const tone = name === 'running' ? (ready ? 'good' : 'warn') : details.exitCode === 0 ? 'dim' : STARTING.includes(details.reason) ? 'warn' : 'bad';
   return html`<${Status} tone=${tone}>${details.reason || name}<//> <span class="message">${details.message}</span>`;
 }
 
 const Containers = ({ pod, onShell }) => html`<${List} title="Containers" read=${() => containerStatuses(pod)} identify=${({ name }) => name} textOf=${({ name }) => name}
-  empty="No container has been created yet." columns=${[['Container', 2, ({ name }) => name], ['Image', 4, ({ image }) => html`<code>${image}</code>`], ['State', 4, containerState],
+  empty="No container has been created yet." columns=${[['Container', 2, ({ name }) => name], ['Image', 4, ({ image }) => html`<${Images} names=${[image]} />`], ['State', 4, containerState],
     devicesOf(pod).length > 0 && ['Devices', 2, (status) => devicesOf({ status: { containerStatuses: [status] } }).map(({ id }) => id).join(', ')],
     ['>Restarts', 1.2, ({ restartCount }) => restartCount],
     canChange('create', pod, 'exec') && ['>', 1.2, ({ name, state }) => state?.running && html`<button type="button" class="action" onClick=${() => onShell(name)}>Shell</button>`]]} />`;
@@ -25,7 +27,7 @@ const Containers = ({ pod, onShell }) => html`<${List} title="Containers" read=$
 export function Pod({ namespace, name }) {
   const [shell, setShell] = useState(null);
   const pod = find('pods', namespace, name);
-  if (!pod) return html`<${NotFound} subject=${`Pod ${name}`} />`;
+  if (!pod) return html`<${NotFound} subject=${`Pod ${name}`} /><${Logs} namespace=${namespace} subject=${{ pod: name }} />`;
   const openShell = async (container) => setShell({ container, Shell: (await import('../shell.js')).Shell });
   const owner = pod.metadata.ownerReferences?.[0];
   const about = html`${pod.spec?.nodeName && html`, on ${nodeLink(pod.spec.nodeName)}`}${pod.status?.podIP && `, ${pod.status.podIP}`}`;
@@ -35,6 +37,6 @@ export function Pod({ namespace, name }) {
     ${shell && html`<${Panel} title=${`Shell in ${shell.container}`} actions=${html`<button type="button" onClick=${() => setShell(null)}>Close</button>`}>
       <${shell.Shell} key=${shell.container} namespace=${namespace} name=${name} container=${shell.container} /><//>`}
     ${pod.status?.phase === 'Running' && html`<${Usage} read=${() => [pod]} />`}
-    <${Logs} namespace=${namespace} read=${() => [pod]} />
+    <${Logs} namespace=${namespace} subject=${{ pod: name }} read=${() => [pod]} />
     <${RelatedEvents} object=${pod} />`;
 }

@@ -4,7 +4,7 @@ import { html, unavailable } from '../known.js';
 import { byName } from '../model.js';
 import { resourcePath } from '../resources.js';
 import { can, scope } from '../session.js';
-import { all, poll } from '../store.js';
+import { all, poll, within } from '../store.js';
 import { List, ageColumn, nameColumn, namespaceColumn } from '../table.js';
 
 const POLL_MS = 5000;
@@ -49,11 +49,23 @@ function external(service) {
   return type === 'LoadBalancer' && publishedHost(service) ? lines(list.map(({ port }) => `${publishedHost(service)}:${port}`)) : externalName;
 }
 
-function endpoints({ metadata: { namespace, name } }) {
+function endpoints({ metadata: { namespace, name }, spec }) {
+  if (namespace === 'kube-system' && name === 'kube-dns') return html`<${Status} tone="good">Every node<//>`; // It has no pods.
   const found = all('endpointslices').filter(({ metadata }) => metadata.namespace === namespace && metadata.labels?.['kubernetes.io/service-name'] === name)
     .flatMap((slice) => slice.endpoints ?? []);
+  if (found.length === 0) return html`<${Status} tone=${spec.selector ? 'warn' : 'dim'}>None<//>`; // Its workload may be scaled to zero.
   const ready = found.filter(({ conditions }) => conditions?.ready !== false).length;
-  return html`<${Status} tone=${ready === 0 ? 'bad' : ready < found.length ? 'warn' : 'good'}>${found.length ? `${ready}/${found.length} ready` : 'None'}<//>`;
+  return html`<${Status} tone=${ready === 0 ? 'bad' : ready < found.length ? 'warn' : 'good'}>${ready}/${found.length} ready<//>`;
+}
+
+// ---- the addresses of some Services
+
+// Returns the URLs of the Ingresses that route to the Services, and the external ports of the Services.
+export function addressesOf(namespace, services) {
+  const names = services.map(({ metadata }) => metadata.name);
+  const ingresses = can('list', 'ingresses', namespace) ? within('ingresses', namespace) : [];
+  return [...ingresses.flatMap(routesOf).filter(({ service }) => names.includes(service?.name)).map((target) => html`<div>${address(target)}</div>`),
+    ...services.map(external).filter(Boolean)];
 }
 
 export const Services = () => html`<${List} title="Ingresses" description="An Ingress routes HTTP requests from outside the cluster to Services." empty="No Ingresses."

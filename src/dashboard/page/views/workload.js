@@ -1,16 +1,17 @@
 // Details of a Deployment, StatefulSet, DaemonSet, ReplicaSet or Job: pods by node, usage, revisions, logs and events.
-import { Action, Delete, canChange, patch } from '../actions.js';
+import { Action, Delete, canChange, patchAsking } from '../actions.js';
 import { Requests, Usage } from '../chart.js';
-import { NotFound, Status, Title, nodeLink } from '../components.js';
+import { Facts, Images, Link, NotFound, Panel, Title, commas, link, nodeLink } from '../components.js';
 import { html, orElse } from '../known.js';
-import { Pods, RelatedEvents } from '../lists.js';
+import { Pods, RelatedEvents, workloadStatus } from '../lists.js';
 import { Logs } from '../logs.js';
-import { images, podState, revisionHash, revisionNumber, revisionTemplate, workloadState } from '../model.js';
-import { linkTo, resourceOf } from '../resources.js';
+import { claimNames, images, podState, revisionHash, revisionNumber, revisionTemplate, workloadState } from '../model.js';
+import { RESOURCES, linkTo, resourceOf } from '../resources.js';
 import { can, canCall } from '../session.js';
-import { around, find, ownedBy, podsOf } from '../store.js';
+import { find, ownedBy, podsOf, within } from '../store.js';
 import { REQUESTS_PATH } from '../usage.js';
 import { Revisions } from '../yaml.js';
+import { addressesOf } from './services.js';
 
 const COMPACT_ABOVE = 200; // With more pods, the tiles are smaller.
 // The resource that holds the revisions of each kind that has rollouts.
@@ -36,35 +37,56 @@ function Rollouts({ workload }) {
   const read = () => revisionsOf(workload).map((revision, index) => ({ id: revision.metadata.uid, name: String(revisionNumber(revision)), current: index === 0,
     time: revision.metadata.creationTimestamp, value: revisionTemplate(revision) }));
   const rollBack = ({ name, current, value }) => (current ? html`<small>Current</small>` : html`<${Action} allowed=${canChange('patch', workload)} title=${`Roll back to revision ${name}`}
-    confirmation=${`Roll back to revision ${name}?`} run=${() => patch(workload, [{ op: 'replace', path: '/spec/template', value }])}>Roll back<//>`);
+    run=${() => patchAsking(`Roll back to revision ${name}?`, workload, [{ op: 'replace', path: '/spec/template', value }])}>Roll back<//>`);
   return html`<${Revisions} title="Revisions" read=${read}
-    columns=${[['Image', 5, ({ value }) => html`<code>${images({ spec: { template: value } }).join(', ')}</code>`], ['>', 1.5, rollBack]]} />`;
+    columns=${[['Image', 5, ({ value }) => html`<${Images} names=${images({ spec: { template: value } })} />`], ['>', 1.5, rollBack]]} />`;
 }
 
 function Actions({ workload, desired }) {
   const { kind, metadata: { name } } = workload;
-  const scale = (replicas, sign) => html`<${Action} allowed title=${`Scale ${name} to ${replicas}`} run=${() => patch(workload, { spec: { replicas } }, 'scale')}>${sign}<//>`;
-  const restart = () => patch(workload, { spec: { template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() } } } } });
+  const scale = (replicas, sign) => html`<${Action} allowed title=${`Scale ${name} to ${replicas}`} run=${() => patchAsking(undefined, workload, { spec: { replicas } }, 'scale')}>${sign}<//>`;
+  const restart = () => patchAsking(`Start a rolling restart of ${name}?`, workload,
+    { spec: { template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() } } } } });
   return html`${['Deployment', 'StatefulSet', 'ReplicaSet'].includes(kind) && canChange('patch', workload, 'scale') && html`<span class="scale" role="group" aria-label="Replicas">
       ${scale(Math.max(0, desired - 1), '−')}<span class="count">${desired}</span>${scale(desired + 1, '+')}</span>`}
-    <${Action} allowed=${kind in REVISIONS && canChange('patch', workload)} title=${`Restart ${name}`} confirmation=${`Start a rolling restart of ${name}?`} run=${restart}>Restart<//>
+    <${Action} allowed=${kind in REVISIONS && canChange('patch', workload)} title=${`Restart ${name}`} run=${restart}>Restart<//>
     <${Delete} object=${workload} confirmation=${`Delete ${name} and its pods?`} />`;
 }
 
-const servicesOf = ({ metadata, spec }) => around('services', metadata.namespace).filter((service) => service.metadata.namespace === metadata.namespace &&
+const servicesOf = ({ metadata, spec }) => within('services', metadata.namespace).filter((service) =>
   service.spec.selector && Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
+
+// The Services, addresses and volumes of a workload, as far as the user may list them.
+function Connections({ workload }) {
+  const { namespace } = workload.metadata;
+  const services = can('list', 'services', namespace) ? orElse(() => servicesOf(workload), []) : [];
+  const claims = [...new Set([workload.spec.template, ...orElse(() => podsOf(workload), [])].flatMap((pod) => claimNames(pod?.spec)))];
+  const addresses = orElse(() => addressesOf(namespace, services), []);
+  return services.length + claims.length > 0 && html`<${Panel} title="Connections"><${Facts} facts=${[['Addresses', addresses.length && addresses],
+    ['Services', services.length && commas(services.map(link))],
+    ['Volumes', claims.length && commas(claims.map((name) => html`<${Link} kind="PersistentVolumeClaim" namespace=${namespace} name=${name} />`))]]} /><//>`;
+}
+
+// Nodes record the workload of each log. That of a ReplicaSet's pod may be its Deployment, so a ReplicaSet uses its labels.
+function logSubject(kind, namespace, name, workload) {
+  const { plural, group } = RESOURCES.get(resourceOf(kind));
+  const labels = kind === 'ReplicaSet' && workload?.spec.selector?.matchLabels;
+  return labels ? { labelSelector: Object.entries(labels).map((pair) => pair.join('=')).join() } : { owner: `${plural}.${group}/${namespace}/${name}` };
+}
 
 export function Workload({ kind, namespace, name }) {
   const workload = find(resourceOf(kind), namespace, name);
-  if (!workload) return html`<${NotFound} subject=${`${kind} ${name}`} />`;
+  const subject = logSubject(kind, namespace, name, workload);
+  if (!workload) return html`<${NotFound} subject=${`${kind} ${name}`} /><${Logs} namespace=${namespace} subject=${subject} />`;
   const state = workloadState(workload);
   const pods = () => podsOf(workload);
   return html`<${Title} object=${workload} actions=${html`<${Actions} workload=${workload} desired=${state.desired} />`}>
-      <${Status} tone=${state.tone}>${state.ready}/${state.desired} ${kind === 'Job' ? 'completed' : 'ready'}<//>
+      ${workloadStatus(workload)}
       ${state.rolling && html`<span><progress value=${state.updated} max=${state.desired} aria-label="Rollout progress"></progress> ${state.updated} of ${state.desired} updated</span>`}<//>
     <${Pods} read=${pods}><div class="quiet"><${Tiles} workload=${workload} /></div><//>
+    <${Connections} workload=${workload} />
     ${!state.finished && state.desired > 0 && html`<${Usage} read=${pods}>${canCall('get', REQUESTS_PATH) && html`<${Requests} services=${orElse(() => servicesOf(workload), [])} />`}<//>`}
     ${kind in REVISIONS && can('list', REVISIONS[kind], namespace) && html`<${Rollouts} workload=${workload} />`}
-    <${Logs} namespace=${namespace} read=${pods} />
+    <${Logs} namespace=${namespace} subject=${subject} read=${pods} />
     <${RelatedEvents} object=${workload} />`;
 }

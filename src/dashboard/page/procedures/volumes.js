@@ -1,0 +1,109 @@
+// Replaces the data of a PVC, as `shoal volume restore --replace` and `shoal volume failover` do.
+import { ask, create } from '../actions.js';
+import { ifNotFound, request } from '../api.js';
+import { counted, duration } from '../model.js';
+import { objectPath } from '../resources.js';
+import { DISKS_PATH } from '../usage.js';
+import { list, postForLines, usersOf, volumesPath, waitFor } from './steps.js';
+
+export const BACKUPS_PATH = '/shoal/v1/backups';
+const RESTORE_OF = 'shoal.dev/restore-of'; // The label of a temporary PVC, with the UID of the PVC that is restored.
+const GOSSIP_TIMEOUT_MS = 10000;
+const COPY_TIMEOUT_MS = 6 * 3600000; // The pods keep running while a snapshot is copied, however large it is.
+
+const claimKey = ({ metadata: { namespace, name } }) => `persistentvolumeclaims/${namespace}/${name}`;
+
+// Runs an operation on the backup storage, and returns its output.
+async function operate(name, query, body) {
+  const lines = await postForLines(`${BACKUPS_PATH}/operations/${name}?${new URLSearchParams(query)}`, body);
+  const { done, error = "the agent's response is incomplete" } = lines.pop() ?? {};
+  if (!done) throw new Error(error);
+  return lines;
+}
+
+export const listBackups = (claim) => operate('list', {}, { claim: claimKey(claim) });
+
+const adopt = (claim, query) => request(volumesPath('adopt', claim, { ...query, discard: true }), { method: 'POST' });
+
+// Creates the PVC that receives the data.
+const createTemporary = ({ metadata: { namespace, name, uid }, spec: { accessModes, resources } }, annotations, dataSource) => create('persistentvolumeclaims', namespace, {
+  metadata: { generateName: `${name.slice(0, 40)}-restore-`, labels: { [RESTORE_OF]: uid }, annotations: { 'shoal.dev/backup': 'false', ...annotations } },
+  spec: { storageClassName: 'discard.shoal.dev', accessModes, resources, dataSource } });
+
+const deleteClaim = ({ metadata }) => request(objectPath({ kind: 'PersistentVolumeClaim', metadata }), { method: 'DELETE' }).catch(ifNotFound());
+
+async function download(report, claim, temporary, backup) {
+  const { node } = claim.status.shoal;
+  let volume;
+  report(`Downloading the backup to ${node}`);
+  await waitFor(report, async () => {
+    [{ volume }] = await operate('volume', { node }, { claim: claimKey(temporary), source: claimKey(claim), cluster: backup.cluster, snapshot: backup.id }).catch(ifNotFound([{}]));
+    return !volume && `node ${node} to learn of ${temporary.metadata.name}`;
+  }, GOSSIP_TIMEOUT_MS);
+  await adopt(temporary, { node, volume });
+}
+
+async function checkCopy({ metadata: { namespace, name, uid } }) {
+  const events = await list('events', namespace, { fieldSelector: `involvedObject.name=${name},reason=ProvisioningFailed` });
+  const failure = events.find(({ involvedObject }) => involvedObject.uid === uid);
+  if (failure) throw new Error(failure.message);
+}
+
+// Returns the node and the name of the temporary PVC's volume, once it has the data and would go to the trash with its PVC.
+async function awaitData(report, temporary) {
+  let found;
+  await waitFor(report, async () => {
+    const { spec, status } = await request(objectPath(temporary));
+    if (status?.phase !== 'Bound') return checkCopy(temporary).then(() => `the data to be copied to ${temporary.metadata.name}`);
+    found = { node: status.shoal?.node, volume: spec.volumeName };
+    const volume = (await request(DISKS_PATH)).items.find(({ node }) => node === found.node)?.volumes.find(({ name }) => name === found.volume);
+    return !(volume?.state === 'Bound' && volume.reclaimPolicy === 'Delete') && `node ${found.node}`;
+  }, COPY_TIMEOUT_MS);
+  return found;
+}
+
+const keepsRunning = (pod) => !pod.metadata.deletionTimestamp && pod.spec.restartPolicy === 'Always';
+const isReady = (pod) => pod.status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+// A Pod without a controller keeps its UID when it starts again.
+const runOf = (pod) => JSON.stringify([pod.metadata.uid, pod.status.containerStatuses?.[0]?.state?.running]);
+
+const awaitRestart = (report, claim, before) => waitFor(report, async () => {
+  const restarted = (await usersOf([claim])).filter((pod) => keepsRunning(pod) && isReady(pod) && !before.map(runOf).includes(runOf(pod)));
+  return restarted.length < before.length && `${counted(before.length - restarted.length, 'pod')} to become ready with the restored data`;
+});
+
+// A temporary PVC gets the data while the pods run. The node then stops them and exchanges the data of the two PVCs.
+// `source` is { time, snapshot } with the ID of a scheduled snapshot, or { time, backup } with an item of `listBackups`.
+export async function restore(report, claim, { time, snapshot, backup }) {
+  const { namespace, name, uid } = claim.metadata;
+  ask([], `Replace the data of ${name} with that of ${new Date(time).toLocaleString()}? Its pods are restarted, and its current data goes to the trash.`);
+  await Promise.all((await list('persistentvolumeclaims', namespace, { labelSelector: `${RESTORE_OF}=${uid}` })).map(deleteClaim)); // Those of interrupted restores.
+  const temporary = await (backup ? createTemporary(claim, { 'shoal.dev/adopting': 'true' })
+    : createTemporary(claim, { 'shoal.dev/restore-snapshot': snapshot }, { kind: 'PersistentVolumeClaim', name }));
+  let pods, outcome = 'The data is unchanged';
+  try {
+    if (backup) await download(report, claim, temporary, backup);
+    const data = await awaitData(report, temporary);
+    pods = (await usersOf([claim])).filter(keepsRunning);
+    report('Stopping the pods and replacing the data');
+    outcome = 'The volume may have either the old or the new data, so restore it again';
+    await adopt(claim, { ...data, replace: true, exchange: true }); // This is never retried, because that would undo it.
+  } catch ({ message }) {
+    await deleteClaim(temporary).catch(() => {}); // The next restore deletes it otherwise.
+    throw new Error(`${outcome}: ${message}`);
+  }
+  await deleteClaim(temporary);
+  await awaitRestart(report, claim, pods);
+}
+
+export async function failOver(report, claim) {
+  const plan = await request(volumesPath('failover', claim));
+  const unfenced = plan.claims.find(({ fenced }) => !fenced);
+  ask([...plan.claims.map(({ name, instantMs }) => `the writes to ${name} of the last ${duration(plan.nowMs - instantMs)} may be lost`),
+    plan.unfit && `the pod cannot run on ${plan.nodeName}: ${plan.unfit}`,
+    unfenced && `the pod may still be running on ${unfenced.from}. Continue only if that node is powered off`].filter(Boolean), `Fail over to the replica on ${plan.nodeName}?`);
+  await waitFor(report, async () => {
+    const { done, waitsFor } = await request(volumesPath('failover', claim, { nodeIsOff: Boolean(unfenced) }), { method: 'POST', body: plan });
+    return !done && `the failover: ${waitsFor}`;
+  });
+}
