@@ -16,9 +16,6 @@
 /* Allows for the time that an update takes to spread, and for small differences between clocks. */
 #define SLACK_MS 2000
 
-/* Marks the temporary PVC of `shoal volume restore` with the UID of the PVC that it replaces. */
-#define LABEL_RESTORE_OF "shoal.dev/restore-of"
-
 static const struct problem_type replication_failing = {
     "ReplicationFailing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, HINT_REPLICA_FAILING};
 static const struct problem_type not_replicated = {"NotReplicated", PROBLEM_SEVERITY_WARNING,
@@ -162,10 +159,11 @@ static bool find_restored(void *context, const struct core_object *object)
 static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struct finding finding)
 {
     const json_t *labels = field_at(pvc, "metadata.labels");
-    struct restore_search search = {.uid = json_text(json_object_get(labels, LABEL_RESTORE_OF))};
+    struct restore_search search = {.uid =
+                                        json_text(json_object_get(labels, MODEL_LABEL_RESTORE_OF))};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], age[TIMESTAMP_TEXT_BYTES_MAX];
     struct buf message = BUF_INIT;
-    if (json_object_get(labels, LABEL_RESTORE_OF) != NULL)
+    if (json_object_get(labels, MODEL_LABEL_RESTORE_OF) != NULL)
         core_each_object(scan->api->host.core,
                          model_key_prefix(finding.kind, finding.namespace_name, prefix),
                          find_restored, &search);

@@ -19,8 +19,6 @@
 #define POLL_MS      250
 /* How often to repeat a request to a node that has not heard of the temporary PVC yet. */
 #define RETRIES_MAX 40
-/* The label of a temporary PVC. Its value is the UID of the PVC that is restored. */
-#define LABEL_RESTORE_OF "shoal.dev/restore-of"
 
 struct replacement {
     struct offsite offsite;
@@ -159,7 +157,7 @@ static int delete_leftovers(const struct replacement *replacement, struct error 
     struct buf selector = BUF_INIT;
     json_t *claims = NULL;
     buf_append_text(&selector, "labelSelector=");
-    resource_escape(&selector, LABEL_RESTORE_OF "=");
+    resource_escape(&selector, MODEL_LABEL_RESTORE_OF "=");
     buf_printf(&selector, "%s&", field_text(replacement->claim, "metadata.uid"));
     int result = resource_select(replacement->client, &model_kind_persistentvolumeclaim,
                                  replacement->namespace_name, buf_text(&selector), &claims, error);
@@ -178,16 +176,16 @@ static int create_temporary(struct replacement *replacement, struct error *error
     json_t *source = is_copy ? json_pack("{s:s, s:s}", "kind", "PersistentVolumeClaim", "name",
                                          from != NULL ? without_kind(from) : replacement->name)
                              : NULL;
-    json_t *claim =
-        json_pack("{s:s, s:s, s:{s:o, s:{s:O}, s:{s:s, s:s*, s:s*}}, s:{s:O, s:O, s:s, s:o*}}",
-                  "apiVersion", "v1", "kind", "PersistentVolumeClaim", "metadata", "generateName",
-                  json_sprintf("%.40s-restore-", replacement->name), "labels", LABEL_RESTORE_OF,
-                  field_at(replacement->claim, "metadata.uid"), "annotations", "shoal.dev/backup",
-                  "false", MODEL_ANNOTATION_RESTORE, option(replacement, "snapshot"),
-                  MODEL_ANNOTATION_ADOPTING, is_copy ? NULL : "true", "spec", "accessModes",
-                  field_at(replacement->claim, "spec.accessModes"), "resources",
-                  field_at(replacement->claim, "spec.resources"), "storageClassName",
-                  VOLUME_DISCARD_CLASS, "dataSource", source);
+    json_t *claim = json_pack(
+        "{s:s, s:s, s:{s:o, s:{s:O}, s:{s:s, s:s*, s:s*}}, s:{s:O, s:O, s:s, s:o*}}", "apiVersion",
+        "v1", "kind", "PersistentVolumeClaim", "metadata", "generateName",
+        json_sprintf("%.40s-restore-", replacement->name), "labels", MODEL_LABEL_RESTORE_OF,
+        field_at(replacement->claim, "metadata.uid"), "annotations", "shoal.dev/backup", "false",
+        MODEL_ANNOTATION_RESTORE, option(replacement, "snapshot"), MODEL_ANNOTATION_ADOPTING,
+        is_copy ? NULL : "true", "spec", "accessModes",
+        field_at(replacement->claim, "spec.accessModes"), "resources",
+        field_at(replacement->claim, "spec.resources"), "storageClassName", VOLUME_DISCARD_CLASS,
+        "dataSource", source);
     resource_path(&model_kind_persistentvolumeclaim, replacement->namespace_name, NULL, &path);
     int result = access_request(replacement->client, "POST", buf_text(&path), claim,
                                 &replacement->temporary, error);

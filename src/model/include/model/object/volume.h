@@ -27,6 +27,9 @@
 /* A PVC with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
 #define MODEL_ANNOTATION_ADOPTING "shoal.dev/adopting"
 
+/* Marks the temporary PVC of `shoal volume restore` with the UID of the PVC that it restores. */
+#define MODEL_LABEL_RESTORE_OF "shoal.dev/restore-of"
+
 struct model_binding {
     uint8_t claim_uid[16];
     /* The PVC's creation time. If two PVCs have the same name, the newer one wins. */
