@@ -21,6 +21,7 @@ static const struct cli_option options[] = {
     {.name = "wait", .help = "Wait until all services are ready (default: true)"},
     {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: 10m)"},
     {.name = "dry-run", .help = "Show what would change"},
+    CLI_OPTION_YES,
     {.name = NULL},
 };
 
