@@ -197,6 +197,44 @@ START_TEST(merging_leaves_other_clusters_alone)
 }
 END_TEST
 
+#define CLUSTER_CONFIG(authority, id, extensions)                                                  \
+    "clusters:\n"                                                                                  \
+    "- name: shoal\n"                                                                              \
+    "  cluster: {server: 'https://m1', certificate-authority-data: " authority ", extensions:\n"   \
+    "    [{name: shoal.dev/cluster, extension: {id: " id "}}" extensions "]}\n"                    \
+    "contexts: [{name: shoal, context: {cluster: shoal, user: shoal}}]\n"                          \
+    "users: [{name: shoal, user: {token: t0ken}}]\n"                                               \
+    "current-context: shoal\n"
+
+static bool file_has(const char *path, const char *part)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    ck_assert_int_eq(file_read_optional(path, 65536, &text, &error), 0);
+    bool has = strstr(buf_text(&text), part) != NULL;
+    buf_fini(&text);
+    return has;
+}
+
+START_TEST(ssh_destinations_outlast_a_new_authority_but_not_the_cluster)
+{
+    const char *file = fake_kubeconfig_variable = fake_file(
+        "config", CLUSTER_CONFIG("QQ==", "one", ", {name: shoal.dev/ssh, extension: {a: me@m1}}"));
+    const char *const rotations[] = {CLUSTER_CONFIG("Qg==", "one", ""),
+                                     CLUSTER_CONFIG("Qw==", "one", "")};
+    for (size_t i = 0; i < 2; i++) {
+        fake_input = rotations[i];
+        expect_failure(FAKE_RUN_ALONE("kubeconfig", "merge", "-"), "new certificate authority");
+        expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--replace"));
+        ck_assert(file_has(file, "me@m1"));
+    }
+    fake_input = CLUSTER_CONFIG("RA==", "two", "");
+    expect_failure(FAKE_RUN_ALONE("kubeconfig", "merge", "-"), "belongs to another cluster");
+    expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--replace"));
+    ck_assert(!file_has(file, "me@m1"));
+}
+END_TEST
+
 START_TEST(merging_keeps_the_owner_and_replaces_only_files)
 {
     struct stat before, after;
@@ -229,6 +267,7 @@ int main(void)
     tcase_add_test(tcase, the_namespace_of_the_context_is_the_default);
     tcase_add_test(tcase, only_a_read_is_repeated_at_another_node);
     tcase_add_test(tcase, a_node_is_never_chosen_implicitly_to_leave);
+    tcase_add_test(tcase, ssh_destinations_outlast_a_new_authority_but_not_the_cluster);
     tcase_add_test(tcase, merging_keeps_other_entries_and_can_be_repeated);
     tcase_add_test(tcase, merging_respects_a_lock_and_a_damaged_file);
     tcase_add_test(tcase, a_token_is_not_sent_to_a_cluster_that_shares_the_authority);

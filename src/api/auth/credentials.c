@@ -343,10 +343,10 @@ void servers_handle(struct api_connection *connection)
         json_decref(servers);
     } else {
         respond_json(connection, 200,
-                     json_pack("{s:s, s:s, s:s, s:o, s:o}", "kind", "ServerList",
-                               "certificateAuthorityData", buf_text(&authority), "commonName",
-                               API_COMMON_NAME, "items", servers, "floating",
-                               floating_list_api(api)));
+                     json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "kind", "ServerList", "clusterId",
+                               api->host.cluster_id, "certificateAuthorityData",
+                               buf_text(&authority), "commonName", API_COMMON_NAME, "items",
+                               servers, "floating", floating_list_api(api)));
     }
     buf_fini(&authority);
 }

@@ -16,6 +16,7 @@
 #define PEM_BEGIN     "-----BEGIN CERTIFICATE-----\n"
 #define PEM_END       "-----END CERTIFICATE-----\n"
 #define SSH_EXTENSION "shoal.dev/ssh"
+#define ID_EXTENSION  "shoal.dev/cluster"
 
 static const char *const lists[] = {"clusters", "contexts", "users"};
 #define LISTS_COUNT (sizeof(lists) / sizeof(lists[0]))
@@ -361,10 +362,52 @@ json_t *kubeconfig_ssh_hosts(const json_t *config, const char *name)
                 "extension");
 }
 
+/* Takes ownership of `value`. */
+static void set_extension(json_t *cluster, const char *name, json_t *value)
+{
+    if (!json_is_array(json_object_get(cluster, "extensions")))
+        (void)json_object_set_new(cluster, "extensions", json_array());
+    remove_entry(cluster, "extensions", name);
+    (void)json_array_append_new(json_object_get(cluster, "extensions"),
+                                json_pack("{s:s, s:o}", "name", name, "extension", value));
+}
+
 void kubeconfig_set_ssh_hosts(json_t *config, const char *name, json_t *hosts)
 {
-    (void)json_object_set_new(find(config, "clusters", name, "cluster"), "extensions",
-                              json_pack("[{s:s, s:O}]", "name", SSH_EXTENSION, "extension", hosts));
+    set_extension(find(config, "clusters", name, "cluster"), SSH_EXTENSION, json_incref(hosts));
+}
+
+void kubeconfig_set_cluster_id(json_t *cluster, const char *id)
+{
+    if (id[0] != '\0')
+        set_extension(cluster, ID_EXTENSION, json_pack("{s:s}", "id", id));
+}
+
+static const char *recorded_id(const json_t *cluster)
+{
+    return field_text(find(cluster, "extensions", ID_EXTENSION, "extension"), "id");
+}
+
+/* Anyone can write an ID into a file, so a new CA needs `replace` even if the ID is the same. */
+static int check_replacement(const json_t *config, const char *name, const json_t *cluster,
+                             bool replace, bool *ret_is_same_cluster, struct error *error)
+{
+    const char *id = recorded_id(find(config, "clusters", name, "cluster"));
+    const bool has_same_id = id[0] != '\0' && strcmp(id, recorded_id(cluster)) == 0;
+    const bool is_new = is_taken(config, name, cluster);
+    if (is_new && !replace && has_same_id)
+        return error_set(error, ERROR_CONFLICT,
+                         "the cluster \"%s\" has a new certificate authority; if its keys were "
+                         "rotated, run `ssh HOST sudo shoal kubeconfig | shoal kubeconfig merge - "
+                         "--name %s --replace`",
+                         name, name);
+    if (is_new && !replace)
+        return error_set(error, ERROR_EXISTS,
+                         "the name \"%s\" belongs to another cluster; choose another with --name, "
+                         "or use --replace",
+                         name);
+    *ret_is_same_cluster = !is_new || has_same_id;
+    return 0;
 }
 
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
@@ -378,20 +421,18 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
     size_t index = 0;
     if (optional_text(cluster, CA_DATA) == NULL || optional_text(user, "token") == NULL)
         return error_set(error, ERROR_INVALID, "the input is not the output of `shoal kubeconfig`");
-    if (!replace && is_taken(config, name, cluster))
-        return error_set(error, ERROR_EXISTS,
-                         "the name \"%s\" belongs to another cluster; choose another with --name, "
-                         "or use --replace",
-                         name);
+    bool is_same_cluster = false;
+    if (check_replacement(config, name, cluster, replace, &is_same_cluster, error) < 0)
+        return -1;
     /* A namespace that the user chose survives a new token. */
     json_t *previous = json_incref(find(config, "contexts", name, "context"));
     const char *namespace_name = optional_text(context, "namespace");
-    if (namespace_name == NULL && !replace)
+    if (namespace_name == NULL && is_same_cluster)
         namespace_name = optional_text(previous, "namespace");
-    json_t *hosts =
-        is_taken(config, name, cluster) ? NULL : json_incref(kubeconfig_ssh_hosts(config, name));
+    json_t *hosts = is_same_cluster ? json_incref(kubeconfig_ssh_hosts(config, name)) : NULL;
     remove_merged(config, name);
     add_context(config, json_string(name), cluster, name, namespace_name);
+    kubeconfig_set_cluster_id(find(config, "clusters", name, "cluster"), recorded_id(cluster));
     if (hosts != NULL)
         kubeconfig_set_ssh_hosts(config, name, hosts);
     json_decref(hosts);

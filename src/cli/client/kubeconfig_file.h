@@ -38,10 +38,14 @@ int kubeconfig_select(const json_t *config, const char *name,
                       struct kubeconfig_context *ret_context, struct error *error);
 void kubeconfig_context_fini(struct kubeconfig_context *context);
 
+/* Records the ID in a `cluster` object. Unlike the CA, it outlasts a key rotation. An empty ID is
+ * not recorded. */
+void kubeconfig_set_cluster_id(json_t *cluster, const char *id);
+
 /* Adds the output of `shoal kubeconfig` to `config`, as the context `name` and one context
  * "NAME/NODE" per node, and makes `name` the current context. Earlier entries with these names are
- * removed. Fails with ERROR_EXISTS, changing nothing, if they describe another cluster and
- * `replace` is false. */
+ * removed. Unless `replace` is set, fails and changes nothing if they describe another cluster
+ * (ERROR_EXISTS), or this one with another CA (ERROR_CONFLICT). */
 int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
                      struct error *error);
 

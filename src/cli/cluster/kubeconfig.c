@@ -56,7 +56,7 @@ static int get_token(struct client *client, const char *name, json_t **ret_acces
 
 struct file {
     json_t *clusters, *contexts;
-    const char *authority, *user, *namespace_name;
+    const char *authority, *cluster_id, *user, *namespace_name;
 };
 
 /* Adds a server to the kubeconfig. Takes ownership of `server`. */
@@ -65,6 +65,7 @@ static void add_server(struct file *file, const char *name, json_t *server, cons
     json_t *cluster =
         json_pack("{s:o, s:s}", "server", server, "certificate-authority-data", file->authority);
     json_t *context = json_pack("{s:s, s:s}", "cluster", name, "user", file->user);
+    kubeconfig_set_cluster_id(cluster, file->cluster_id);
     if (tls_name != NULL)
         (void)json_object_set_new(cluster, "tls-server-name", json_string(tls_name));
     if (file->namespace_name[0] != '\0')
@@ -84,6 +85,7 @@ static json_t *compose(const json_t *access, const json_t *servers, const char *
     struct file file = {.clusters = json_array(),
                         .contexts = json_array(),
                         .authority = field_text(servers, "certificateAuthorityData"),
+                        .cluster_id = field_text(servers, "clusterId"),
                         .user = field_text(access, "name"),
                         .namespace_name = field_text(access, "namespace")};
     size_t index = 0;
@@ -303,7 +305,8 @@ static const struct cli_option merge_options[] = {
     {.name = "into",
      .value = "FILE",
      .help = "File to change (default: the first of $KUBECONFIG, or ~/.kube/config)"},
-    {.name = "replace", .help = "Replace another cluster that has the same name"},
+    {.name = "replace",
+     .help = "Accept a new certificate authority, or replace another cluster of that name"},
     OPTION_ACCESS,
     OPTION_DNS_NAME,
     {.name = NULL},
