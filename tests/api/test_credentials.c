@@ -521,6 +521,33 @@ START_TEST(a_forwarding_peer_identifies_the_user)
 }
 END_TEST
 
+START_TEST(as_editor_of_only_lowers_a_role)
+{
+    static const struct {
+        const char *user, *path;
+        int status;
+    } table[] = {
+        {"admin * x", "/api/v1/namespaces/default/secrets?asEditorOf=default", 200},
+        {"admin * x", "/api/v1/namespaces/default/secrets?asEditorOf=shop", 403},
+        {"admin * x", "/api/v1/namespaces/default/secrets?asEditorOf=", 401},
+        {"admin * x", "/shoal/v1/set-aside?asEditorOf=default", 403},
+        {"view * x", "/api/v1/namespaces/default/secrets?asEditorOf=default", 403},
+        {"admin shop x", "/api/v1/namespaces/default/secrets?asEditorOf=default", 403},
+    };
+    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
+        struct rig_connection connection;
+        char header[64];
+        (void)snprintf(header, sizeof(header), "Shoal-User: %s\r\n", table[i].user);
+        rig_connect_as(&rig, &connection, RIG_PEER);
+        put_request(&connection, "GET", table[i].path, header, "");
+        response_free(&response);
+        take_response(&connection, &response);
+        ck_assert_msg(response.status == table[i].status, "row %zu: %d", i, response.status);
+        rig_hang_up(&connection);
+    }
+}
+END_TEST
+
 START_TEST(self_subject_access_review)
 {
     static const struct {
@@ -587,6 +614,7 @@ int main(void)
     tcase_add_test(tcase, a_role_does_not_reach_beyond_its_namespace);
     tcase_add_test(tcase, a_namespace_admin_grants_access_only_to_that_namespace);
     tcase_add_test(tcase, a_forwarding_peer_identifies_the_user);
+    tcase_add_test(tcase, as_editor_of_only_lowers_a_role);
     tcase_add_test(tcase, self_subject_access_review);
     tcase_add_test(tcase, writes_are_logged_with_their_user);
     suite_add_tcase(suite, tcase);

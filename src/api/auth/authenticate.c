@@ -19,6 +19,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "model/validation/name.h"
 #include "rbac.h"
 #include "seal/digest.h"
 #include "server/route.h"
@@ -402,6 +403,21 @@ static void impersonate(struct api_connection *connection)
         user->role = ACCESS_ADMIN;
 }
 
+/* Implements ?asEditorOf=NAMESPACE, which lowers a cluster-wide role to that of a tenant. A client
+ * can then try out a manifest that any editor of the namespace could have written. */
+static void lower_to_editor(const struct request *request, struct access_user *user)
+{
+    const char *namespace_name = request_query(request, "asEditorOf");
+    if (namespace_name == NULL || user->role < ACCESS_EDIT || user->namespace_name[0] != '\0')
+        return;
+    if (!model_is_namespace_name(namespace_name)) {
+        *user = (struct access_user){.role = ACCESS_NOBODY};
+        return;
+    }
+    user->role = ACCESS_EDIT;
+    (void)snprintf(user->namespace_name, sizeof(user->namespace_name), "%s", namespace_name);
+}
+
 /* Authenticates a forwarded request as the user that the peer names. The tunnel closes after this
  * request, so later input cannot name another user. */
 static void authenticate_peer(struct api_connection *connection)
@@ -429,6 +445,7 @@ void access_authenticate(struct api_connection *connection)
     access_promote(connection->api, user);
     if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
         impersonate(connection);
+    lower_to_editor(request, user);
 }
 
 /* ---- Credentials that are revoked or expire during a request */

@@ -1,10 +1,14 @@
 /* Saves a converted project as JSON, and restores it. The entry of a workload also describes its
  * service. Dependencies are named, because their indexes differ between snapshots. */
+#include <string.h>
+
 #include "base/memory.h"
 #include "model/kind.h"
 #include "source.h"
 
 #define SNAPSHOT_SERVICES_MAX 1000 /* Ordering the services takes quadratic time. */
+/* A snapshot may be forged, and the names of its services are printed. */
+#define SERVICE_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static const struct model_kind_info *snapshot_kind(const json_t *object)
 {
@@ -126,9 +130,10 @@ static bool restore_object(struct compose_project *project, json_t *entry, json_
     push(project->objects, json_incref(object));
     if (!model_kind_is_workload(kind))
         return true;
-    bool is_new = !has_key(services, field_text(entry, "service"));
-    put(services, field_text(entry, "service"), json_incref(entry));
-    return is_new;
+    const char *name = field_text(entry, "service");
+    bool is_valid = !has_key(services, name) && name[strspn(name, SERVICE_NAME_CHARS)] == '\0';
+    put(services, name, json_incref(entry));
+    return is_valid;
 }
 
 struct compose_project *compose_project_restore(const char *label, const json_t *snapshot)

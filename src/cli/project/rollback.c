@@ -68,17 +68,6 @@ static const json_t *find_target(const struct project *project, const json_t *re
 
 /* ---- Privileges */
 
-static bool is_privileged(const json_t *workload)
-{
-    const json_t *pod = field_at(workload, "spec.template.spec");
-    const json_t *containers = field_at(pod, "containers");
-    const json_t *ports = field_at(json_array_get(containers, 0), "ports");
-    /* The converter sets a container's ports only for host ports, and none of the others. */
-    return up_needs_administrator(workload) || json_array_size(ports) > 0 ||
-           json_array_size(containers) != 1 || field_at(pod, "initContainers") != NULL ||
-           field_text(pod, "serviceAccountName")[0] != '\0';
-}
-
 static json_t *annotations_without_restart(const json_t *template)
 {
     json_t *annotations = json_object();
@@ -98,13 +87,26 @@ static bool runs_the_same(const json_t *template, const json_t *other)
     return is_same;
 }
 
-int rollback_check_privileges(const struct project *project, const json_t *live,
-                              const json_t *proposed, struct error *error)
+static bool adds_pods(const json_t *live, const json_t *proposed)
+{
+    static const char *const counts[] = {"spec.replicas", "spec.parallelism", "spec.completions"};
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        if (field_number(proposed, counts[i], 1) > field_number(live, counts[i], 1))
+            return true;
+    return false;
+}
+
+int rollback_check_history(const struct project *project, const json_t *live,
+                           const json_t *proposed, struct error *error)
 {
     const json_t *template = field_at(proposed, "spec.template");
     const struct model_kind_info *kind = project_kind(proposed)->revisions;
     json_t *revisions = NULL;
-    if (!is_privileged(proposed) || runs_the_same(template, field_at(live, "spec.template")))
+    if (live != NULL && adds_pods(live, proposed))
+        return error_set(error, ERROR_DENIED,
+                         "an editor may not add such pods, and could have written this revision; "
+                         "scale it up first, or run `shoal up` with the earlier files");
+    if (runs_the_same(template, field_at(live, "spec.template")))
         return 0;
     if (live != NULL && kind != NULL &&
         resource_list(project->client, kind, project->namespace_name, &revisions, error) < 0)
@@ -118,10 +120,12 @@ int rollback_check_privileges(const struct project *project, const json_t *live,
         json_decref(earlier);
     }
     json_decref(revisions);
-    return has_run ? 0
-                   : error_set(error, ERROR_DENIED,
-                               "it has privileges on its node, and its own history does not "
-                               "confirm this version; run `shoal up` with the earlier files");
+    return has_run
+               ? 0
+               : error_set(error, ERROR_DENIED,
+                           "it needs privileges that an editor may not use, and its own history "
+                           "does not confirm this version; run `shoal up` with the earlier "
+                           "files");
 }
 
 /* ---- The command */

