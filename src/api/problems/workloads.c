@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -39,6 +40,14 @@ static bool is_starting(const json_t *pod, const struct pod_state *state, wall_m
            now_wall_ms < created_wall_ms + STARTUP_MS;
 }
 
+/* Returns true for the reasons of a vacancy that name commands, and quote only validated names. Any
+ * other may come from a webhook or policy that repeats a part of the pod. */
+static bool is_about_claim(const char *reason)
+{
+    return string_has_prefix(reason, "claim \"") ||
+           string_has_prefix(reason, "the data of claim \"");
+}
+
 /* Takes ownership of `pod`, which may be NULL. */
 static void add_pod(struct problem_scan *scan, json_t *pod, struct finding finding)
 {
@@ -63,7 +72,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     finding.message = buf_text(&message);
     finding.hint =
         node[0] != '\0' && finding.down_node != 0 && !state.done ? HINT_POD_NODE_DOWN : cause.hint;
-    finding.quotes_tenant = node[0] != '\0';
+    finding.quotes_tenant = node[0] != '\0' || !is_about_claim(detail);
     finding.container = cause.container;
     finding.other = cause.other;
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
@@ -150,6 +159,7 @@ static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct
             pod_cause_of_vacancy(finding.message, &cause);
             finding.hint = cause.hint;
             finding.other = cause.other;
+            finding.quotes_tenant = !is_about_claim(finding.message);
             scan_add(scan, &finding);
         }
         buf_fini(&label);
