@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster.h"
+#include "model/object/finalizers.h"
 
 #define PEERS 3
 
@@ -162,6 +163,29 @@ START_TEST(a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other)
 }
 END_TEST
 
+/* The search for users skips workloads whose current version does not name the PVC. */
+START_TEST(a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it)
+{
+    static const char key[] = "statefulsets.apps/default/w";
+    put_claim("data-w-0", false);
+    put(key, "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\","
+             "\"namespace\":\"default\"},\"spec\":{\"replicas\":1,\"selector\":{\"matchLabels\":{"
+             "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{"
+             "\"containers\":[{\"image\":\"w\",\"name\":\"main\"}]}},\"volumeClaimTemplates\":[{"
+             "\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+             "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}]}}");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), 1);
+    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+    for (size_t i = 0; i < PEERS; i++) {
+        struct core_object claim;
+        ck_assert(core_object(c.peers[i].core, CLAIM, &claim));
+        ck_assert(model_deletion_of(claim.body).protects);
+    }
+}
+END_TEST
+
 START_TEST(an_isolated_node_does_not_release_a_claim)
 {
     size_t isolated = 0;
@@ -188,6 +212,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_stable_name_needs_a_lease, 0, 2);
     tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
     tcase_add_loop_test(tcase, a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other, 0, 2);
+    tcase_add_test(tcase, a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it);
     tcase_add_test(tcase, an_isolated_node_does_not_release_a_claim);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -529,6 +529,11 @@ void object_create_owned(const struct reconcile_context *ctx, const struct store
         json_decref(document);
 }
 
+void object_writer_charge(const struct object_writer *writer, size_t cost_bytes)
+{
+    writer->ctx->control->run_bytes += cost_bytes;
+}
+
 bool object_writer_is_spent(const struct object_writer *writer)
 {
     return writer->ctx->control->run_bytes - writer->run_bytes_before > RUN_BYTES_MAX;

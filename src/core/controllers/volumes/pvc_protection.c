@@ -6,12 +6,15 @@
 #include <string.h>
 
 #include "constraints.h"
+#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "objects/object_controller.h"
 #include "scheduling/scheduling.h"
 
 /* A pod that stops does not queue its PVCs, so the controller polls. */
 #define RECHECK_MS 500
+/* Ruling out a pod takes about as long as decoding this much. */
+#define POD_SEARCH_BYTES 32
 
 struct user_search {
     const struct control *control;
@@ -21,12 +24,14 @@ struct user_search {
     uint8_t workload_uid[16];
     uint64_t template_hash, mutation;
     struct model_workload spec;
+    size_t cost_bytes; /* What to add to `control.run_bytes`. */
     bool found;
 };
 
 static bool decode_template(struct user_search *search, struct bytes body)
 {
     struct error ignored = ERROR_INIT;
+    search->cost_bytes += 2 * body.size_bytes; /* Finding the body may have decoded it too. */
     model_workload_fini(&search->spec);
     search->spec = (struct model_workload){.memory = NULL};
     return body.size_bytes > 0 && model_workload_decode(body, &search->spec, &ignored) == 0;
@@ -59,6 +64,22 @@ static void load_template(struct user_search *search, const struct wire_assignme
     store_each_version(search->view.store, key, skip_other_version, search);
 }
 
+/* Rules out most pods without decoding their template. A template either names the PVC, or the
+ * PVC is named after its StatefulSet. */
+static bool may_mount(struct user_search *search, const struct wire_assignment *assignment)
+{
+    const uint8_t *uid = assignment->slot.workload_uid;
+    const struct control_workload *workload = workload_find(search->control, uid);
+    const struct store_object *object = store_object_by_uid(search->view.store, uid);
+    if (workload == NULL || object == NULL || !workload->spec_valid || assignment->mutation != 0 ||
+        workload->hlc != object->version.hlc ||
+        workload->template_hash != assignment->template_hash)
+        return true;
+    search->cost_bytes += POD_SEARCH_BYTES;
+    return strstr(search->pvc.name, strrchr(object->key, '/') + 1) != NULL ||
+           model_json_contains(object->body, search->pvc.name, 0);
+}
+
 static bool find_user(void *context, const struct wire_assignment *assignment)
 {
     struct user_search *search = context;
@@ -66,7 +87,8 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
     const uint32_t ordinal = assignment->slot.ordinal;
     if (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
-        store_assignment_is_awaited(search->view.store, assignment->node, assignment->pod_uid))
+        store_assignment_is_awaited(search->view.store, assignment->node, assignment->pod_uid) ||
+        !may_mount(search, assignment))
         return true;
     load_template(search, assignment);
     for (size_t i = 0; i < spec->claims_count && !search->found; i++) {
@@ -77,8 +99,8 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
     return !search->found;
 }
 
-bool control_pvc_is_in_use(const struct control *control, const struct store *store,
-                           const char *key)
+static bool has_user(const struct control *control, const struct store *store, const char *key,
+                     size_t *cost_bytes)
 {
     struct user_search search = {.control = control, .view = {.store = store}};
     if (model_key_kind(key) != &model_kind_persistentvolumeclaim ||
@@ -86,7 +108,15 @@ bool control_pvc_is_in_use(const struct control *control, const struct store *st
         return false;
     store_each_assignment_by_name(store, search.pvc.namespace_name, NULL, find_user, &search);
     model_workload_fini(&search.spec);
+    *cost_bytes += search.cost_bytes;
     return search.found;
+}
+
+bool control_pvc_is_in_use(const struct control *control, const struct store *store,
+                           const char *key)
+{
+    size_t cost_bytes = 0;
+    return has_user(control, store, key, &cost_bytes);
 }
 
 /* Returns true if the volume's node may be running its pods on the other side of a partition. */
@@ -107,8 +137,11 @@ static bool concerns(const struct object_view *view)
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    if (may_have_hidden_users(view) ||
-        control_pvc_is_in_use(view->control, view->store, view->object->key))
+    size_t cost_bytes = 0;
+    const bool is_kept = may_have_hidden_users(view) ||
+                         has_user(view->control, view->store, view->object->key, &cost_bytes);
+    object_writer_charge(writer, cost_bytes);
+    if (is_kept)
         return view->now.boot_ms + RECHECK_MS;
     object_release(writer, MODEL_FINALIZER_PVC_PROTECTION);
     return BOOT_MS_NEVER;
