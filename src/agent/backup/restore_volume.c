@@ -8,7 +8,6 @@
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "operations.h"
 #include "os/file.h"
@@ -29,7 +28,7 @@ static int prepare(struct operation *operation, struct error *error)
 {
     struct agent *agent = operation->agent;
     const char *key = field_text(operation->request, "claim");
-    char volume[MODEL_NAME_CHARS_MAX + 1], uid[MODEL_UID_TEXT_BYTES];
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     struct bound_pvc bound;
     struct core_object pvc;
     if (pvc_find(agent, key, &bound))
@@ -44,10 +43,11 @@ static int prepare(struct operation *operation, struct error *error)
     if (!volumes_begin_copy(agent))
         return error_set(error, ERROR_UNAVAILABLE, "node %s is copying another volume",
                          agent->name);
+    json_t *about = pvc_first_manifest(&pvc);
+    (void)json_object_set_new(about, "snapshot",
+                              json_string(field_text(operation->request, "snapshot")));
     (void)json_object_update_new(operation->request,
-                                 json_pack("{s:s, s:{s:s, s:s, s:s}}", "volume", volume, "about",
-                                           "claim", key, "uid", model_uid_format(pvc.uid, uid),
-                                           "snapshot", field_text(operation->request, "snapshot")));
+                                 json_pack("{s:s, s:o}", "volume", volume, "about", about));
     return 0;
 }
 

@@ -200,6 +200,17 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
 
 /* ---- Creating a volume */
 
+json_t *pvc_first_manifest(const struct core_object *claim)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *json = model_stored_parse(claim->body.data, claim->body.size_bytes);
+    json_t *manifest = json_pack(
+        "{s:s, s:s, s:O*}", "claim", claim->key, "uid", model_uid_format(claim->uid, uid),
+        "restoreOf", json_object_get(field_at(json, "metadata.labels"), MODEL_LABEL_RESTORE_OF));
+    json_decref(json);
+    return manifest;
+}
+
 struct creation {
     struct agent *agent;
     char name[MODEL_NAME_CHARS_MAX + 1];

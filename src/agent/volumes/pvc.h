@@ -21,6 +21,9 @@ struct bound_pvc {
 bool pvc_find(const struct agent *agent, const char *claim_key, struct bound_pvc *ret_bound);
 bool pvc_of_binding(const struct agent *agent, const struct core_object *binding,
                     struct bound_pvc *ret_bound);
+/* Returns a new manifest (volume/manifest.h) for a volume that is filled before the PVC is bound.
+ */
+json_t *pvc_first_manifest(const struct core_object *claim);
 /* Returns true if the binding's node has or had this node's name. */
 bool pvc_binding_names_this_node(const struct agent *agent, const struct model_binding *binding);
 /* Returns true if the PVC may have had data that this disk has no record of: it was moved or failed

@@ -32,6 +32,17 @@ static bool volume_exists(const struct agent *agent, const char *name)
     return here;
 }
 
+/* PVCs in two namespaces can share a UID, so the namespace must match too. */
+static bool is_restore_of(const struct volume_manifest *manifest,
+                          const struct api_volume_assignment *wanted)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct model_key source, target;
+    return strcmp(manifest->restore_of, model_uid_format(wanted->pvc_uid, uid)) == 0 &&
+           model_key_parse(manifest->pvc, &source) && model_key_parse(wanted->pvc, &target) &&
+           strcmp(source.namespace_name, target.namespace_name) == 0;
+}
+
 static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
 {
     struct agent *agent = adoption->agent;
@@ -47,6 +58,11 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
     if (wanted->exchange && (state != VOLUME_BOUND || strcmp(wanted->volume, wanted->name) == 0))
         return error_set(error, ERROR_CONFLICT, "volume %s is not bound to another PVC",
                          wanted->volume);
+    if (wanted->exchange && !is_restore_of(&ret_inquiry->manifest, wanted))
+        return error_set(
+            error, ERROR_CONFLICT,
+            "volume %s was not created to restore this PVC; use `shoal volume restore`",
+            wanted->volume);
     if (!wanted->exchange && state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
         return error_set(error, ERROR_CONFLICT, "volume %s is %s, not Orphaned or Released",
                          wanted->volume, volume_state_name(state));
@@ -72,6 +88,9 @@ static void rename_volume(struct adoption *adoption, const struct volume_manifes
     (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
     (void)model_uid_format(wanted->pvc_uid, manifest.uid);
     memcpy(manifest.size, old->size, sizeof(manifest.size));
+    /* The volume stops being temporary when another PVC takes it. */
+    if (strcmp(manifest.pvc, old->pvc) == 0 && strcmp(manifest.uid, old->uid) == 0)
+        memcpy(manifest.restore_of, old->restore_of, sizeof(manifest.restore_of));
     if (volume_manifest_write(data_dir, wanted->volume, &manifest, &adoption->error) == 0)
         (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
 }

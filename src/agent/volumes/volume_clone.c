@@ -290,7 +290,6 @@ static struct clone *clone_new(struct agent *agent, const struct core_object *cl
                                const char *source)
 {
     struct clone *clone = MEM_NEW(struct clone);
-    char uid[MODEL_UID_TEXT_BYTES];
     *clone = (struct clone){.agent = agent, .error = ERROR_INIT};
     (void)model_key_parse(claim->key, &clone->key);
     (void)snprintf(clone->claim, sizeof(clone->claim), "%s", claim->key);
@@ -301,8 +300,7 @@ static struct clone *clone_new(struct agent *agent, const struct core_object *cl
     model_binding_volume_name(claim->uid, clone->binding.volume);
     (void)snprintf(clone->binding.node_name, sizeof(clone->binding.node_name), "%.*s",
                    MODEL_NAMESPACE_CHARS_MAX, agent->name);
-    json_t *metadata =
-        json_pack("{s:s, s:s}", "claim", claim->key, "uid", model_uid_format(claim->uid, uid));
+    json_t *metadata = pvc_first_manifest(claim);
     clone->metadata = model_dump_generated(metadata, &clone->metadata_bytes);
     json_decref(metadata);
     LIST_INSERT_HEAD(&agent->volumes->clones, clone, in_volumes);

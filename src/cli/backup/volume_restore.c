@@ -119,31 +119,10 @@ static int adopt_volume(const struct replacement *replacement, const char *claim
     return result;
 }
 
-/* Binds a volume that was restored for the PVC, but never adopted. It would otherwise be orphaned.
- * A failure has no other effect, so it is ignored. */
-static void prepare_discard(const struct replacement *replacement, const json_t *claim)
-{
-    char volume[MODEL_NAME_CHARS_MAX + 1];
-    json_t *nodes = NULL;
-    (void)snprintf(volume, sizeof(volume), "pvc-%s", field_text(claim, "metadata.uid"));
-    (void)client_get(replacement->client, "/shoal/v1/volumes", &nodes, &ERROR_INIT);
-    for (size_t i = 0; i < json_array_size(field_at(nodes, "items")); i++) {
-        const char *node = field_text(json_array_get(field_at(nodes, "items"), i), "node");
-        if (volume_on_node(nodes, node, volume) == NULL)
-            continue;
-        if (field_at(claim, "spec.volumeName") == NULL)
-            (void)adopt_volume(replacement, field_text(claim, "metadata.name"), node, volume, "",
-                               &ERROR_INIT);
-        (void)volume_await_discardable(replacement->client, node, volume, &ERROR_INIT);
-    }
-    json_decref(nodes);
-}
-
 static int delete_claim(const struct replacement *replacement, const json_t *claim,
                         struct error *error)
 {
     struct buf path = BUF_INIT;
-    prepare_discard(replacement, claim);
     resource_path(&model_kind_persistentvolumeclaim, replacement->namespace_name,
                   field_text(claim, "metadata.name"), &path);
     int result = access_request(replacement->client, "DELETE", buf_text(&path), NULL, NULL, error);

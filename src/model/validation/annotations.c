@@ -251,6 +251,7 @@ static const struct known table[] = {
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
+    {MODEL_LABEL_RESTORE_OF, .is_label = true},
     {MODEL_LABEL_COMPOSE_PROJECT, .is_label = true},
     {PREFIX "compose-revision", .is_label = true},
 };

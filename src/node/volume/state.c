@@ -6,10 +6,12 @@ bool volume_is_deleted(const struct volume_manifest *manifest, const struct volu
 {
     /* Trust the Delete policy only if this node saw the PersistentVolume's final version. A missed
      * version could have changed the policy to Retain. */
-    bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
-                            manifest->policy_version == facts->pv.deleted_version;
-    return facts->pvc.deleted && !facts->pvc.exists && facts->pv.version == 0 && policy_is_delete &&
-           !manifest->stale && !facts->in_use;
+    bool policy_is_delete =
+        manifest->policy_version != 0 && manifest->policy_version == facts->pv.deleted_version;
+    /* An interrupted restore can delete its PVC before that has a binding or a PersistentVolume. */
+    bool is_temporary = manifest->restore_of[0] != '\0';
+    return facts->pvc.deleted && !facts->pvc.exists && facts->pv.version == 0 && !facts->in_use &&
+           !manifest->retain && (is_temporary || (policy_is_delete && !manifest->stale));
 }
 
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)

@@ -45,6 +45,11 @@ static const struct example {
     {"the tombstones have expired", MINE(), {.in_use = false}, VOLUME_ORPHANED},
     {"only the PV was deleted", MINE(), {.pv.deleted_version = 7}, VOLUME_ORPHANED},
     {"a displaced copy", MINE(.stale = true), DELETED(.pv.deleted_version = 7), VOLUME_ORPHANED},
+    {"an abandoned restore", {.pvc = "c", .restore_of = "u"}, DELETED(), VOLUME_DELETED},
+    {"a restore that was abandoned during its adoption",
+     {.pvc = "c", .restore_of = "u", .stale = true},
+     DELETED(),
+     VOLUME_DELETED},
     {"moved", MINE(), BOUND(.node = OTHER, .confirms_receipt = true), VOLUME_MOVED},
     {"the receipt of a canceled move, after the state was lost", FOUND(),
      BOUND(.node = FORMER, .confirms_receipt = true, GONE), VOLUME_RECOVERED},
@@ -150,6 +155,7 @@ static bool combine(unsigned number, struct volume_manifest *manifest, struct vo
     *facts = (struct volume_facts){.self = SELF};
     manifest->retain = pick(&number, 2);
     manifest->stale = pick(&number, 2);
+    manifest->restore_of[0] = (char)pick(&number, 2);
     manifest->policy_version = pick(&number, 2);
     manifest->nodes[0] = pick(&number, 3);
     facts->in_use = pick(&number, 2);
@@ -180,6 +186,8 @@ static bool obeys_the_laws(const struct volume_manifest *before, const struct vo
     mem_free(move);
     if (deleted != (state == VOLUME_DELETED) || moved != (state == VOLUME_MOVED))
         return false;
+    if (deleted && before->restore_of[0] != '\0')
+        return !facts->in_use && facts->pvc.deleted && !facts->pvc.exists && !before->retain;
     if (deleted)
         return was_current && facts->pvc.deleted && !before->retain && before->policy_version != 0;
     if (moved)

@@ -36,6 +36,9 @@ struct volume_manifest {
     /* This copy is outdated, because the PVC has since used other data. Only an administrator can
      * bind or delete it. */
     bool stale;
+    /* If the volume was created for the temporary PVC of a restore, the UID of the PVC that is
+     * restored. Such a volume is deleted with its PVC, even if it was never bound. */
+    char restore_of[40];
 };
 
 /* Decodes a manifest. Invalid input yields an empty manifest. */
