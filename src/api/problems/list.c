@@ -169,7 +169,7 @@ static bool is_composed(const struct problem_scan *scan, const struct finding *f
         !model_key_set(&key, finding->kind->kind, finding->namespace_name, finding->name) ||
         !core_object(scan->api->host.core, model_key_format(&key, text), &object))
         return false;
-    const struct bytes labels = slice_member(slice_member(object.body, "metadata"), "labels");
+    const struct bytes labels = slice_member(slice_from_member(object.body, "metadata"), "labels");
     return slice_member(labels, MODEL_LABEL_COMPOSE_PROJECT).size_bytes > 0;
 }
 

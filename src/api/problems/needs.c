@@ -313,8 +313,8 @@ static void diagnose_claim(const struct running_pod *pod, const char *name)
         add_need(pod, finding, "is gone, so the pod writes to a deleted volume");
     } else if (is_replaced(pod, &pvc)) {
         add_need(pod, finding, "was replaced, but the pod still writes to the old volume");
-    } else if (slice_member(slice_member(pvc.body, "metadata"), "deletionTimestamp").size_bytes >
-               0) {
+    } else if (slice_member(slice_from_member(pvc.body, "metadata"), "deletionTimestamp")
+                   .size_bytes > 0) {
         finding.type = &volume_deleting;
         add_need(pod, finding, "is being deleted, and is removed as soon as its pods stop");
     }
