@@ -75,3 +75,8 @@ void confirm_requests(struct cli *cli, const struct cli_arguments *arguments)
         cli->confirmed = json_object();
     client_on_harm(cli->client, ask_about_warnings, cli);
 }
+
+bool confirm_is_active(const struct cli *cli)
+{
+    return cli->confirmed != NULL;
+}

@@ -10,5 +10,7 @@ int cli_confirm(struct cli *cli, const struct cli_arguments *arguments, struct e
 /* Makes the client ask before each request that the agent considers harmful (model/object/harm.h).
  * Does nothing for a command without CLI_OPTION_YES, and with --yes or --dry-run. */
 void confirm_requests(struct cli *cli, const struct cli_arguments *arguments);
+/* Returns true if `confirm_requests` has taken effect. */
+bool confirm_is_active(const struct cli *cli);
 
 #endif

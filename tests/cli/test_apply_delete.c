@@ -49,6 +49,24 @@ START_TEST(test_apply_stops_at_a_rejection)
 }
 END_TEST
 
+START_TEST(test_apply_asks_before_the_first_change)
+{
+    static const struct fake_exchange script[] = {
+        {.request = PATCH("/apis/apps/v1/namespaces/default/deployments/db") "&dryRun=All",
+         .status = 428,
+         .headers = "Warning: 299 - \"SecondWriter: why\"\r\n",
+         .body = "{}"}};
+    fake_input = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n---\n"
+                 "{apiVersion: apps/v1, kind: Deployment, metadata: {name: db}, spec: {selector: "
+                 "{matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: "
+                 "[{name: c, image: 'x:1'}], volumes: [{name: v, hostPath: {path: /v}}]}}}}\n";
+    struct fake_run run = FAKE_RUN(script, "apply", "-f", "-");
+    ck_assert_int_eq(run.code, 1);
+    ck_assert_ptr_nonnull(strstr(run.err, "nothing was applied: not confirmed"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_apply_dry_run)
 {
     static const struct fake_exchange script[] = {
@@ -285,6 +303,7 @@ int main(void)
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_apply);
     tcase_add_test(tcase, test_apply_stops_at_a_rejection);
+    tcase_add_test(tcase, test_apply_asks_before_the_first_change);
     tcase_add_test(tcase, test_apply_dry_run);
     tcase_add_loop_test(tcase, test_apply_rejects_invalid_manifests, 0,
                         sizeof(bad) / sizeof(bad[0]));

@@ -8,12 +8,15 @@
 #include "client/client.h"
 #include "client/manifests.h"
 #include "client/resource.h"
+#include "confirm.h"
+#include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "output/output.h"
 #include "prune.h"
 #include "workloads/rollout.h"
 
 #define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
+#define QUERY               "?fieldManager=shoal&fieldValidation=Strict&force=true"
 #define UNAPPLIED_SHOWN_MAX 20 /* Maximum number of unapplied objects listed after an error. */
 
 static const struct cli_option options[] = {
@@ -113,9 +116,7 @@ int apply_dry_run(struct client *client, const struct manifest_object *item, jso
                   struct error *error)
 {
     struct client_response response;
-    if (apply_request(client, item,
-                      "?fieldManager=shoal&fieldValidation=Strict&force=true&dryRun=All", &response,
-                      error) < 0)
+    if (apply_request(client, item, QUERY "&dryRun=All", &response, error) < 0)
         return -1;
     int result = client_response_check(&response, error);
     if (result == 0)
@@ -169,6 +170,25 @@ static void report_rejection(const struct apply *apply, size_t index, struct err
         (void)fprintf(err, "not applied: %zu more\n",
                       manifests->count - index - 1 - UNAPPLIED_SHOWN_MAX);
     buf_fini(&title);
+}
+
+/* Tries the objects that mount volumes, so that a question about a second writer comes before the
+ * first change. The real request reports any other rejection. */
+static int confirm_all(const struct apply *apply, struct error *error)
+{
+    const struct manifests *manifests = apply->manifests;
+    for (size_t i = 1; i < manifests->count && confirm_is_active(apply->cli); i++) {
+        const struct manifest_object *item = &manifests->items[i];
+        const json_t *spec = json_object_get(item->object.source, "spec");
+        struct client_response response;
+        if (field_at(spec, "template.spec.volumes") == NULL &&
+            field_at(spec, "scaleTargetRef") == NULL)
+            continue;
+        if (apply_request(apply->client, item, QUERY "&dryRun=All", &response, error) < 0)
+            return error_prefix(error, "nothing was applied");
+        client_response_fini(&response);
+    }
+    return 0;
 }
 
 static int apply_all(const struct apply *apply)
@@ -236,12 +256,13 @@ static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "--selector is empty and would prune everything");
     if (duration_parse(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
         return cli_usage_error(cli, arguments, "--timeout: %s", error.message);
-    buf_printf(&apply.query, "?fieldManager=shoal&fieldValidation=Strict&force=true%s",
-               apply.dry_run ? "&dryRun=All" : "");
+    buf_printf(&apply.query, QUERY "%s", apply.dry_run ? "&dryRun=All" : "");
     if (ack_put_query(arguments, '&', &apply.query, &error) < 0)
         return cli_usage_error(cli, arguments, "%s", error.message);
     int code = manifests_load(cli, arguments, &manifests);
     if (code == CLI_OK && cli_connect(cli, arguments, &apply.client, &error) < 0)
+        code = cli_fail(cli, &error);
+    if (code == CLI_OK && confirm_all(&apply, &error) < 0)
         code = cli_fail(cli, &error);
     if (code == CLI_OK)
         code = apply_all(&apply);
