@@ -135,6 +135,12 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
     /* The reasons that other nodes report when a node fails. */
     static const char *const consequences[] = {"NoMajority", "CronJobsBlocked", "VolumeMoveStuck",
                                                NULL};
+    /* The reasons whose messages name commands, and quote only validated names. Any other may quote
+     * a container, such as the output of a snapshot's hook. */
+    static const char *const trusted[] = {
+        "MemoryPressure",  "NoMajority",        "NotSynchronized", "ObjectsSetAside",
+        "OrphanedVolumes", "PodDNSUnavailable", "PodsUnreachable", "PodTrafficBlocked",
+        "VolumeMissing",   "VolumeMoveStuck",   "VolumeRecovery",  NULL};
     struct buf message = BUF_INIT;
     if (detail.size_bytes == 0)
         return;
@@ -142,6 +148,7 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
     buf_append_bytes(&message, detail);
     finding.type = type;
     finding.message = buf_text(&message);
+    finding.quotes_tenant = !string_in_list(type->reason, trusted);
     finding.down_node = string_in_list(type->reason, consequences) ? scan->down_node : 0;
     scan_add(scan, &finding);
     buf_fini(&message);
