@@ -16,17 +16,27 @@ static const char *const samples[] = {
     "{\"a\":[123456789012345678,9223372036854775807,-9223372036854775808,1.5,1e3,-0]}",
     "{\"a\":\"\\u00e4\\ud83d\\ude00\", \"b\" : [ 1 ]}\n",
     "[{\"a\":\"\\u0010\"}]",
+    "{\"q\":1,\"ab\":1,\"a\":{\"b\":1,\"\":2},\"\xc3\xa4\":1,\"Z\":1,\"p\":1,\"o\":1,\"n\":1,\"m\":"
+    "1,"
+    "\"l\":1,\"k\":1,\"j\":1,\"i\":1,\"h\":1,\"g\":1,\"f\":1,\"e\":1}",
 };
 
-static void expect_same_text(const json_t *json)
+static void expect_written(void (*write)(const json_t *, struct buf *), const json_t *json,
+                           size_t flags)
 {
     struct buf ours = BUF_INIT;
-    char *theirs = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY);
-    model_json_write(json, &ours);
+    char *theirs = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY | flags);
+    write(json, &ours);
     if (strcmp(buf_text(&ours), theirs) != 0)
         ck_abort_msg("wrote %.500s instead of %.500s", buf_text(&ours), theirs);
     buf_fini(&ours);
     free(theirs);
+}
+
+static void expect_same_text(const json_t *json)
+{
+    expect_written(model_json_write, json, 0);
+    expect_written(model_json_write_sorted, json, JSON_SORT_KEYS);
 }
 
 /* Parses an exact-size copy, so that a sanitizer detects overreads. */

@@ -63,7 +63,7 @@ void fieldset_add(json_t *set, json_t *other)
     {
         json_t *ours = json_object_get(set, key);
         if (ours == NULL) {
-            model_json_put(set, key, json_deep_copy(theirs));
+            model_json_put(set, key, model_json_copy(theirs));
             continue;
         }
         bool is_member = fieldset_is_member(ours) || fieldset_is_member(theirs);

@@ -8,6 +8,7 @@
 #include "encoding/json/json.h"
 #include "field_set.h"
 #include "list_index.h"
+#include "model/encoding/json_writer.h"
 #include "schema/tables.h"
 
 /* ---- The schema */
@@ -114,13 +115,10 @@ static json_t *keys_of(const struct model_schema_field *field, const json_t *ite
 /* Formats the path element of a list item in `name`, and returns it. */
 static const char *item_name(const struct model_schema_field *field, json_t *item, struct buf *name)
 {
-    size_t size_bytes = 0;
     json_t *keys = field->object != NULL ? keys_of(field, item) : json_incref(item);
-    char *text = model_json_dump(keys, &size_bytes);
     buf_clear(name);
     buf_append_text(name, field->object != NULL ? "k:" : "v:");
-    buf_append(name, text, size_bytes);
-    mem_free(text);
+    model_json_write_sorted(keys, name);
     json_decref(keys);
     return buf_text(name);
 }

@@ -101,7 +101,7 @@ json_t *entries_load(const json_t *entries, const struct model_kind_info *kind)
             (model_manages_status(entry) && !managed_type_has_status(&type)))
             continue;
         json_t *copy =
-            model_json_require(json_pack("{s:o}", "fieldsV1", json_deep_copy(entry_set(entry))));
+            model_json_require(json_pack("{s:o}", "fieldsV1", model_json_copy(entry_set(entry))));
         for (size_t at = 0; at < MODEL_COUNT(members); at++)
             if (!has_text(entry, members[at], ""))
                 (void)json_object_set(copy, members[at], json_object_get(entry, members[at]));

@@ -136,7 +136,7 @@ static json_t *converted(const struct managed_type *type, json_t *document)
 {
     if (type->kind->legacy_version == NULL)
         return json_incref(document);
-    json_t *copy = model_json_require(json_deep_copy(document));
+    json_t *copy = model_json_copy(document);
     managed_convert(type, copy);
     return copy;
 }
@@ -217,7 +217,7 @@ static void renew_last_applied(json_t *merged, json_t *config, const struct mode
     if (strcmp(writer->manager, MANAGER_KUBECTL) != 0 ||
         json_string_length(json_object_get(annotations, LAST_APPLIED)) == 0)
         return;
-    json_t *copy = model_json_require(json_deep_copy(config));
+    json_t *copy = model_json_copy(config);
     (void)json_object_del(field_at(copy, "metadata.annotations"), LAST_APPLIED);
     model_json_dump_into(copy, &text);
     buf_append_byte(&text, '\n');
@@ -231,8 +231,8 @@ json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_
     const struct managed_type type = managed_type_of(kind, writer->api_version);
     model_json_prepare();
     if (live == NULL)
-        return model_json_require(json_deep_copy(config));
-    json_t *merged = model_json_require(json_deep_copy(live));
+        return model_json_copy(config);
+    json_t *merged = model_json_copy(live);
     json_t *entries = entries_load(entries_of(live), kind);
     config = converted(&type, config);
     json_t *kept = listed_fields(&type, config);
@@ -349,7 +349,7 @@ static void take_fields(json_t *entries, struct differences *differences,
         if (denied[version] == NULL) {
             json_t *allowed = last_applied_fields(write->live, difference->before, &type, writer);
             select_taken(difference, &type, write->config);
-            denied[version] = model_json_require(json_deep_copy(difference->changed));
+            denied[version] = model_json_copy(difference->changed);
             fieldset_subtract(denied[version], allowed);
             json_decref(allowed);
         }

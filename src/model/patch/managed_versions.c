@@ -29,7 +29,7 @@ json_t *managed_in_version(const struct managed_type *type, const struct model_w
 static json_t *copy_in_version(const struct managed_type *type, const struct model_writer *writer,
                                json_t *document)
 {
-    json_t *copy = model_json_require(json_deep_copy(document));
+    json_t *copy = model_json_copy(document);
     convert(type, writer, &copy);
     return copy;
 }
@@ -77,7 +77,7 @@ json_t *managed_prune_versions(const struct managed_type *type, const struct mod
     const struct managed_type own = entry_type(applied, type->kind);
     bool is_restored[MANAGED_TYPES_MAX] = {false};
     json_t *whole = copy_in_version(&own, writer, merged), *owned = owned_in(&own, kept);
-    json_t *pruned = model_json_require(json_deep_copy(whole));
+    json_t *pruned = model_json_copy(whole);
     fields_prune(pruned, entry_set(applied), owned, own.schema);
     const bool has_pruned = !json_equal(pruned, whole);
     json_decref(owned);

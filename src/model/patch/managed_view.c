@@ -285,7 +285,7 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
         (void)json_object_set_new(stripped, "spec", json_copy(json_object_get(stripped, "spec")));
         (void)json_object_del(json_object_get(stripped, "spec"), template_key(type->kind));
     }
-    json_t *view = model_json_require(json_deep_copy(stripped));
+    json_t *view = model_json_copy(stripped);
     json_decref(stripped);
     if (document != NULL && !managed_type_is_status(type))
         model_implied_add(type->kind, view);

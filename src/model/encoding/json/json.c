@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "model/encoding/json_writer.h"
 #include "model/schema/limits.h"
 
 /* Any nonzero seed works. Zero would make jansson read system randomness. */
@@ -61,19 +62,32 @@ const char *model_json_type_name(const json_t *json)
     return "unknown";
 }
 
-static int append(const char *data, size_t size_bytes, void *context)
+json_t *model_json_copy(json_t *json)
 {
-    buf_append(context, data, size_bytes);
-    return 0;
+    if (json_is_array(json)) {
+        json_t *array = model_json_require(json_array());
+        for (size_t i = 0; i < json_array_size(json); i++)
+            model_json_push(array, model_json_copy(json_array_get(json, i)));
+        return array;
+    }
+    if (!json_is_object(json))
+        return model_json_require(json_copy(json));
+    json_t *object = model_json_require(json_object());
+    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
+        int put = json_object_setn_new_nocheck(object, json_object_iter_key(at),
+                                               json_object_iter_key_len(at),
+                                               model_json_copy(json_object_iter_value(at)));
+        ASSERT(put == 0);
+    }
+    return object;
 }
 
 char *model_json_dump(const json_t *json, size_t *ret_size_bytes)
 {
     struct buf text;
     buf_init(&text, 0);
-    int dumped =
-        json_dump_callback(json, append, &text, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
-    ASSERT(dumped == 0 && !text.overflowed);
+    model_json_write_sorted(json, &text);
+    ASSERT(json != NULL && !text.overflowed);
     return (char *)buf_take(&text, ret_size_bytes);
 }
 

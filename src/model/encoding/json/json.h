@@ -18,6 +18,10 @@ json_t *model_json_require(json_t *json);
 void model_json_put(json_t *object, const char *key, json_t *value);
 void model_json_push(json_t *array, json_t *value);
 
+/* Returns a deep copy of `json`, which must not be NULL. Twice as fast as json_deep_copy(), which
+ * checks every container for cycles. */
+json_t *model_json_copy(json_t *json);
+
 /* Returns the member as a string, or NULL if it is missing or not a string. */
 const char *model_json_text(const json_t *object, const char *key);
 

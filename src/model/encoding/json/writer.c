@@ -1,12 +1,15 @@
 #include "model/encoding/json_writer.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/memory.h"
 
 /* Collects small pieces, which is several times faster than appending each to the buffer. */
 struct writer {
     struct buf *text;
+    bool sorts_keys;
     size_t used_bytes;
     uint8_t block[2048];
 };
@@ -90,18 +93,49 @@ static void put_real(struct writer *writer, const json_t *json)
 
 static void put_value(struct writer *writer, json_t *json);
 
+/* Compares the keys of two of jansson's iterators. */
+static int compare_members(const void *a, const void *b)
+{
+    void *const *x = a, *const *y = b;
+    const size_t x_bytes = json_object_iter_key_len(*x), y_bytes = json_object_iter_key_len(*y);
+    int order = memcmp(json_object_iter_key(*x), json_object_iter_key(*y),
+                       x_bytes < y_bytes ? x_bytes : y_bytes);
+    return order != 0 ? order : (x_bytes > y_bytes) - (x_bytes < y_bytes);
+}
+
+static void put_member(struct writer *writer, void *member, bool is_first)
+{
+    if (!is_first)
+        put_byte(writer, ',');
+    put_string(writer, json_object_iter_key(member), json_object_iter_key_len(member));
+    put_byte(writer, ':');
+    put_value(writer, json_object_iter_value(member));
+}
+
+static void put_sorted_members(struct writer *writer, json_t *json)
+{
+    void *few[16];
+    const size_t count = json_object_size(json);
+    void **members = count <= sizeof(few) / sizeof(few[0]) ? few : MEM_NEW_ARRAY(void *, count);
+    members[0] = json_object_iter(json);
+    for (size_t i = 1; i < count; i++)
+        members[i] = json_object_iter_next(json, members[i - 1]);
+    qsort(members, count, sizeof(void *), compare_members);
+    for (size_t i = 0; i < count; i++)
+        put_member(writer, members[i], i == 0);
+    if (members != few)
+        mem_free(members);
+}
+
 static void put_object(struct writer *writer, json_t *json)
 {
-    void *at = json_object_iter(json);
     put_byte(writer, '{');
-    while (at != NULL) {
-        put_string(writer, json_object_iter_key(at), json_object_iter_key_len(at));
-        put_byte(writer, ':');
-        put_value(writer, json_object_iter_value(at));
-        at = json_object_iter_next(json, at);
-        if (at != NULL)
-            put_byte(writer, ',');
-    }
+    if (writer->sorts_keys && json_object_size(json) > 1)
+        put_sorted_members(writer, json);
+    else
+        for (void *first = json_object_iter(json), *at = first; at != NULL;
+             at = json_object_iter_next(json, at))
+            put_member(writer, at, at == first);
     put_byte(writer, '}');
 }
 
@@ -146,13 +180,24 @@ static void put_value(struct writer *writer, json_t *json)
     }
 }
 
-void model_json_write(const json_t *json, struct buf *text)
+static void write_value(const json_t *json, bool sorts_keys, struct buf *text)
 {
     struct writer writer;
     writer.text = text;
+    writer.sorts_keys = sorts_keys;
     writer.used_bytes = 0;
     put_value(&writer, (json_t *)(uintptr_t)json); /* jansson's iterators are not const. */
     flush(&writer);
+}
+
+void model_json_write(const json_t *json, struct buf *text)
+{
+    write_value(json, false, text);
+}
+
+void model_json_write_sorted(const json_t *json, struct buf *text)
+{
+    write_value(json, true, text);
 }
 
 void model_json_write_string(struct bytes value, struct buf *text)
