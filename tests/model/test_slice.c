@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/prng.h"
 #include "model/encoding/json_slice.h"
 
@@ -87,6 +88,30 @@ static void expect_inside(struct bytes slice, struct bytes whole)
 }
 
 /* Each input has an exact-size allocation, so that a sanitizer detects overreads. */
+/* An object, and the result of adding metadata.x to it. A peer may store any JSON. */
+static const char *const edits[][2] = {
+    {"{\"metadata\":{\"managedFields\":[{\"a\":\"}\"}]},\"spec\":{\"spec\":[1]},\"z\":0}",
+     "{\"metadata\":{\"managedFields\":[{\"a\":\"}\"}],\"x\":true},\"spec\":{\"spec\":[1]},\"z\":"
+     "0}"},
+    {"{\"spec\":[2],\"metadata\":{\"managedFields\":[1]}}",
+     "{\"metadata\":{\"managedFields\":[1],\"x\":true},\"spec\":[2]}"},
+    {"{\"metadata\":{}, \"spec\": [2]}", "{\"metadata\":{\"x\":true},\"spec\":[2]}"},
+    {"{\"metadata\":{}}", "{\"metadata\":{\"x\":true}}"},
+};
+
+START_TEST(a_hollow_object_gets_its_members_back)
+{
+    const struct bytes body = bytes_of_string(edits[_i][0]);
+    struct buf text = BUF_INIT;
+    json_t *hollow = slice_parse_hollow(body, false);
+    ck_assert(_i > 0 || json_is_integer(json_object_get(hollow, "spec")));
+    (void)json_object_set_new(json_object_get(hollow, "metadata"), "x", json_true());
+    slice_dump_filled(hollow, body, &text);
+    ck_assert_str_eq(buf_text(&text), edits[_i][1]);
+    buf_fini(&text);
+}
+END_TEST
+
 START_TEST(slices_stay_in_bounds_on_invalid_json)
 {
     static const char marks[] = "\"\\{}[],:";
@@ -112,6 +137,8 @@ int main(void)
     Suite *suite = suite_create("model/slice");
     TCase *tcase = tcase_create("slice");
     tcase_add_test(tcase, slices_match_the_parser);
+    tcase_add_loop_test(tcase, a_hollow_object_gets_its_members_back, 0,
+                        sizeof(edits) / sizeof(edits[0]));
     tcase_add_test(tcase, slices_stay_in_bounds_on_invalid_json);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "encoding/json/json.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 
@@ -53,7 +53,7 @@ struct model_deletion model_deletion_of(struct bytes body)
 void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
                          struct buf *ret_body)
 {
-    json_t *object = model_body_parse(body);
+    json_t *object = slice_parse_hollow(body, false);
     if (!json_is_object(json_object_get(object, "metadata"))) /* A peer may store any body. */
         model_json_put(object, "metadata", model_json_require(json_object()));
     json_t *metadata = json_object_get(object, "metadata");
@@ -68,13 +68,13 @@ void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_
     }
     if (foreground && !has(finalizers, MODEL_FINALIZER_FOREGROUND))
         model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, body, ret_body);
 }
 
 int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
                         struct error *error)
 {
-    json_t *old = model_body_parse(before), *object = model_body_parse(after);
+    json_t *old = slice_parse_hollow(before, false), *object = slice_parse_hollow(after, false);
     const json_t *old_metadata = json_object_get(old, "metadata");
     json_t *metadata = json_object_get(object, "metadata");
     const json_t *finalizers = json_object_get(metadata, "finalizers");
@@ -90,7 +90,7 @@ int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret
     model_json_put(metadata, "deletionTimestamp",
                    json_incref(json_object_get(old_metadata, "deletionTimestamp")));
     json_decref(old);
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, after, ret_body);
     return result;
 }
 
@@ -99,24 +99,25 @@ void model_deletion_mark_with(struct bytes body, const char *finalizer, wall_ms_
 {
     struct buf marked = BUF_INIT;
     model_deletion_mark(body, false, now_wall_ms, &marked);
-    json_t *object = model_body_parse((struct bytes){marked.data, marked.size_bytes});
+    json_t *object = slice_parse_hollow(bytes_of_buf(&marked), false);
     json_t *metadata = json_object_get(object, "metadata");
     if (json_object_get(metadata, "finalizers") == NULL)
         model_json_put(metadata, "finalizers", model_json_require(json_array()));
     json_t *finalizers = json_object_get(metadata, "finalizers");
     if (!has(finalizers, finalizer))
         model_json_push(finalizers, model_json_require(json_string(finalizer)));
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, bytes_of_buf(&marked), ret_body);
     buf_fini(&marked);
 }
 
 void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
 {
-    json_t *object = model_body_parse(body), *metadata = json_object_get(object, "metadata");
+    json_t *object = slice_parse_hollow(body, false),
+           *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
     if (has(finalizers, finalizer))
         (void)json_array_remove(finalizers, find(finalizers, finalizer));
     if (json_array_size(finalizers) == 0)
         (void)json_object_del(metadata, "finalizers");
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, body, ret_body);
 }

@@ -164,7 +164,7 @@ void model_add_owner(struct bytes canonical, const struct model_key *owner,
 
 void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)
 {
-    json_t *object = model_body_parse(canonical);
+    json_t *object = slice_parse_hollow(canonical, false);
     json_t *references = references_of(object);
     for (size_t i = json_array_size(references); i > 0; i--) {
         const char *text = model_json_text(json_array_get(references, i - 1), "uid");
@@ -174,5 +174,5 @@ void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], st
     }
     if (references != NULL && json_array_size(references) == 0)
         (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
-    model_json_dump_into(object, ret_body);
+    slice_dump_filled(object, canonical, ret_body);
 }
