@@ -223,18 +223,45 @@ uint64_t model_quota_amount(const json_t *quota, const char *resource,
     return times(pods ? 1000 : with_overhead(pod_spec, list, amount), object->pods_count);
 }
 
+/* Returns the resources that a pod mentions, as the keys of a new object. */
+static json_t *mentioned_resources(const json_t *pod_spec)
+{
+    static const char *const lists[] = {"initContainers", "containers"};
+    json_t *names = json_object();
+    (void)json_object_update(names, json_object_get(pod_spec, "overhead"));
+    for (size_t l = 0; l < MODEL_COUNT(lists); l++) {
+        const json_t *containers = json_object_get(pod_spec, lists[l]);
+        for (size_t i = 0; i < json_array_size(containers); i++) {
+            const json_t *resources = json_object_get(json_array_get(containers, i), "resources");
+            (void)json_object_update(names, json_object_get(resources, "requests"));
+            (void)json_object_update(names, json_object_get(resources, "limits"));
+        }
+    }
+    return names;
+}
+
 void model_quota_add(const json_t *quota, const struct model_quota_object *object, uint64_t count,
                      json_t *used)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
+    /* A quota can have hundreds of resources, and a pod hundreds of containers. */
+    json_t *mentioned = mentioned_resources(
+        object->pods_count > 0
+            ? json_object_get(model_pod_template(object->info, object->json), "spec")
+            : NULL);
     json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
     {
-        uint64_t before = (uint64_t)json_integer_value(json_object_get(used, resource));
+        const char *list = NULL, *amount = container_resource(resource, &list);
+        const json_t *counted_so_far = json_object_get(used, resource);
+        if (amount != NULL && counted_so_far != NULL && json_object_get(mentioned, amount) == NULL)
+            continue;
+        uint64_t before = (uint64_t)json_integer_value(counted_so_far);
         uint64_t more = model_quota_amount(quota, resource, object);
         uint64_t sum = more > (INT64_MAX - before) / count ? INT64_MAX : before + more * count;
         (void)json_object_set_new(used, resource, json_integer((json_int_t)sum));
     }
+    json_decref(mentioned);
 }
 
 const char *model_quota_unset_container(const json_t *quota, const char *resource,
