@@ -235,6 +235,21 @@ START_TEST(a_plain_apply_proceeds_without_its_coordinator)
 }
 END_TEST
 
+START_TEST(an_apply_can_insist_on_its_coordinator)
+{
+    struct rig_connection connection;
+    char insisting[250];
+    (void)snprintf(insisting, sizeof(insisting), "%s&coordinated=true", url);
+    peer_is_silent = true;
+    begin(&connection, "PATCH", insisting, APPLY, "{apiVersion: v1, kind: ConfigMap}");
+    run(500);
+    ck_assert_uint_eq(connection.output.size_bytes, 0);
+    peer_is_silent = false;
+    finish(&connection, 2000, 201);
+    ck_assert_ptr_null(strstr(response.head, "Warning: 299"));
+}
+END_TEST
+
 START_TEST(a_claim_waits_until_its_coordinator_is_declared_dead)
 {
     struct rig_connection connection;
@@ -616,6 +631,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_outdated_resource_version_is_a_conflict, 0, 3);
     tcase_add_loop_test(tcase, an_object_that_only_its_coordinator_has_exists, 0, 4);
     tcase_add_test(tcase, a_plain_apply_proceeds_without_its_coordinator);
+    tcase_add_test(tcase, an_apply_can_insist_on_its_coordinator);
     tcase_add_test(tcase, a_claim_waits_until_its_coordinator_is_declared_dead);
     tcase_add_loop_test(tcase, an_update_and_a_status_update_of_one_version_have_one_winner, 0, 4);
     tcase_add_loop_test(tcase, a_status_that_only_the_coordinator_has_is_a_conflict, 0, 4);

@@ -28,14 +28,17 @@ json_t *apply_read_config(struct api_connection *connection,
     return NULL;
 }
 
-/* An apply without preconditions may proceed without its coordinator. An object that owns volume
- * data may not, because two creations of one name could both get data. */
-static enum core_commit commit_of(const struct model_kind_info *kind, const json_t *config)
+/* An apply without preconditions may proceed without its coordinator, unless it has
+ * ?coordinated=true. An object that owns volume data may not, because two creations of one name
+ * could both get data. */
+static enum core_commit commit_of(const struct request *request, const struct model_kind_info *kind,
+                                  const json_t *config)
 {
     bool is_conditional = field_text(config, "metadata.resourceVersion")[0] != '\0' ||
                           field_text(config, "metadata.uid")[0] != '\0';
-    return is_conditional || kind->owns_volume_data ? CORE_COMMIT_COORDINATED
-                                                    : CORE_COMMIT_PREFER_COORDINATED;
+    return is_conditional || kind->owns_volume_data || request_flag(request, "coordinated")
+               ? CORE_COMMIT_COORDINATED
+               : CORE_COMMIT_PREFER_COORDINATED;
 }
 
 void apply_config(struct api_connection *connection, const struct resource_path *path,
@@ -80,7 +83,7 @@ void apply_object(struct api_connection *connection, const struct resource_path 
     json_t *config = apply_read_config(connection, path->kind->schema);
     if (config == NULL)
         return;
-    request.commit = commit_of(path->kind, config);
+    request.commit = commit_of(&connection->request, path->kind, config);
     apply_config(connection, path, config, &request, NULL);
     json_decref(config);
 }
