@@ -216,6 +216,51 @@ START_TEST(a_later_writer_does_not_lend_its_rights_to_a_secret)
 }
 END_TEST
 
+#define REVISIONS "/api/v1/namespaces/default/configmaps"
+#define REVISION(more)                                                                             \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"r\"," more             \
+    "\"labels\":{\"shoal.dev/compose-revision\":\"1\"}}}"
+
+static const struct {
+    const char *before; /* What an administrator creates first, or NULL. */
+    const char *headers, *method, *url, *body;
+} revision_writes[] = {
+    {NULL, "", "POST", REVISIONS, REVISION("")},
+    {NULL, "", "POST", REVISIONS, REVISION("\"annotations\":null,")},
+    {NULL, "Content-Type: application/apply-patch+yaml\r\n", "PATCH", REVISIONS "/r?fieldManager=m",
+     REVISION("")},
+    {REVISION(""), "", "PUT", REVISIONS "/r",
+     REVISION("\"annotations\":{\"shoal.dev/written-by-tenant\":\"false\"},")},
+    {REVISION(""), MERGE, "PATCH", REVISIONS "/r", "{\"data\":{\"snapshot\":\"{}\"}}"},
+    {"{\"metadata\":{\"name\":\"r\"}}", MERGE, "PATCH", REVISIONS "/r", REVISION("")},
+};
+
+static const char *revision_mark(void)
+{
+    again("GET", REVISIONS "/r", NULL, 200);
+    json_t *annotations =
+        json_object_get(json_object_get(response.json, "metadata"), "annotations");
+    return json_string_value(json_object_get(annotations, "shoal.dev/written-by-tenant"));
+}
+
+START_TEST(every_write_of_a_tenant_marks_a_compose_revision)
+{
+    if (revision_writes[_i].before != NULL) {
+        again("POST", REVISIONS, revision_writes[_i].before, 201);
+        ck_assert_ptr_null(revision_mark());
+    }
+    ck_assert_int_eq(ask_as(&rig, tenant, revision_writes[_i].headers, revision_writes[_i].method,
+                            revision_writes[_i].url, revision_writes[_i].body, &response) /
+                         100,
+                     2);
+    ck_assert_pstr_eq(revision_mark(), "true");
+    ck_assert_int_eq(ask_as(&rig, tenant, MERGE, "PATCH", REVISIONS "/r",
+                            "{\"metadata\":{\"annotations\":null}}", &response),
+                     200);
+    ck_assert_pstr_eq(revision_mark(), "true");
+}
+END_TEST
+
 START_TEST(a_restored_secret_gets_the_token_that_its_author_had)
 {
     again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "view"), 201);
@@ -468,6 +513,8 @@ int main(void)
     tcase_add_loop_test(tcase, tenants_cannot_use_an_account_with_rights_elsewhere, 0, 2);
     tcase_add_loop_test(tcase, no_spelling_of_a_secret_may_name_a_protected_account, 0,
                         SPELLINGS_COUNT);
+    tcase_add_loop_test(tcase, every_write_of_a_tenant_marks_a_compose_revision, 0,
+                        sizeof(revision_writes) / sizeof(revision_writes[0]));
     tcase_add_loop_test(tcase, a_later_writer_does_not_lend_its_rights_to_a_secret, 0,
                         2 * LATER_WRITES_COUNT * SPELLINGS_COUNT);
     tcase_add_loop_test(tcase, a_restored_secret_gets_the_token_that_its_author_had, 0, 2);

@@ -404,7 +404,7 @@ static void impersonate(struct api_connection *connection)
 }
 
 /* Implements ?asEditorOf=NAMESPACE, which lowers a cluster-wide role to that of a tenant. A client
- * can then try out a manifest that any editor of the namespace could have written. */
+ * can then apply a manifest that any editor of the namespace could have written. */
 static void lower_to_editor(const struct request *request, struct access_user *user)
 {
     const char *namespace_name = request_query(request, "asEditorOf");

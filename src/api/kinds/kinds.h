@@ -132,8 +132,8 @@ struct api_kind {
      * still changes the document. */
     bool (*choose)(struct api_connection *connection, const struct resource_path *path,
                    json_t *json);
-    /* Optional. Adds credentials to the validated object. Sends an error response and returns
-     * false on denial. */
+    /* Optional. Adds credentials, or the mark of a tenant, to the validated object. Sends an error
+     * response and returns false on denial. */
     bool (*grant)(struct api_connection *connection, const struct resource_path *path,
                   struct model_object *object);
     /* Optional. Sets server-assigned values that depend on the validated object. */
@@ -208,7 +208,14 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
                      struct autoscaled *ret_target);
 bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision);
 
+/* ---- compose_revisions.c: the `grant` hook of ConfigMaps */
+bool compose_revision_mark(struct api_connection *connection, const struct resource_path *path,
+                           struct model_object *object);
+
 /* ---- secrets.c: hooks for `struct api_kind` */
+/* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
+ * because the additions count toward its limits. Responds and returns false if it is invalid. */
+bool grant_reload(struct api_connection *connection, json_t *json, struct model_object *object);
 bool secret_grant(struct api_connection *connection, const struct resource_path *path,
                   struct model_object *object);
 /* Returns false if the token is bound to a Secret that no longer exists. */

@@ -139,13 +139,11 @@ static bool complete_secret(struct api_connection *connection, const json_t *bef
     return true;
 }
 
-/* Validates the Secret again, because the additions count toward its limits. */
-static bool reload_secret(struct api_connection *connection, json_t *secret,
-                          struct model_object *object)
+bool grant_reload(struct api_connection *connection, json_t *json, struct model_object *object)
 {
     struct model_object completed;
     struct model_issues issues;
-    const bool is_valid = model_load_json(secret, NULL, &completed, &issues) == 0;
+    const bool is_valid = model_load_json(json, NULL, &completed, &issues) == 0;
     if (is_valid) {
         model_object_fini(object);
         *object = completed;
@@ -169,7 +167,7 @@ bool secret_grant(struct api_connection *connection, const struct resource_path 
                                   strcmp(account_of(before), account_of(secret)) == 0;
     const bool good = account_of(secret)[0] == '\0' ||
                       (complete_secret(connection, has_same_account ? before : NULL, secret) &&
-                       reload_secret(connection, secret, object));
+                       grant_reload(connection, secret, object));
     json_decref(before);
     json_decref(secret);
     return good;

@@ -22,6 +22,11 @@ const char *project_history_annotation(const json_t *revision, const char *key)
     return json_text(json_object_get(field_at(revision, "metadata.annotations"), key));
 }
 
+bool project_history_is_by_tenant(const json_t *revision)
+{
+    return project_history_annotation(revision, "shoal.dev/written-by-tenant")[0] != '\0';
+}
+
 static const char *snapshot_text(const json_t *revision)
 {
     return field_text(revision, "data.snapshot");

@@ -4,9 +4,10 @@
 #ifndef SHOAL_CLI_PROJECT_HISTORY_H
 #define SHOAL_CLI_PROJECT_HISTORY_H
 
+#include "model/pod/compose_settings.h"
 #include "project.h"
 
-#define HISTORY_LABEL_REVISION    "shoal.dev/compose-revision"
+#define HISTORY_LABEL_REVISION    MODEL_LABEL_COMPOSE_REVISION
 #define HISTORY_ANNOTATION_RESULT "shoal.dev/compose-result"
 /* As many as a Deployment keeps by default. The last one that succeeded is kept in addition. */
 #define HISTORY_KEPT_COUNT 10
@@ -27,6 +28,8 @@ const char *project_history_annotation(const json_t *revision, const char *key);
 json_t *
 project_history_snapshot(const json_t *revision); /* A new reference, or NULL if malformed. */
 
+/* Returns true if a user other than a cluster administrator has had a part in the revision. */
+bool project_history_is_by_tenant(const json_t *revision);
 /* Returns true if the revision is complete or unverified. */
 bool project_history_has_succeeded(const json_t *revision);
 /* Returns the newest revision that has succeeded, or NULL. */

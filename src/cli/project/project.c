@@ -180,10 +180,21 @@ bool project_is_supporting_kind(const struct model_kind_info *kind)
 int project_write(const struct project *project, const char *method, const json_t *object,
                   const char *content_type, const json_t *body, struct error *error)
 {
+    return project_write_as(project, NULL, method, object, content_type, body, error);
+}
+
+int project_write_as(const struct project *project, const char *manager, const char *method,
+                     const json_t *object, const char *content_type, const json_t *body,
+                     struct error *error)
+{
     struct buf path = BUF_INIT;
     char *text = json_dumps(body, JSON_COMPACT);
     resource_path(project_kind(object), project->namespace_name,
                   strcmp(method, "POST") != 0 ? project_name(object) : NULL, &path);
+    if (manager != NULL)
+        buf_printf(&path, "?fieldManager=%s", manager);
+    if (project->writes_as_editor)
+        buf_printf(&path, "%casEditorOf=%s", manager != NULL ? '&' : '?', project->namespace_name);
     const struct client_request request = {
         .method = method,
         .path = buf_text(&path),

@@ -14,7 +14,8 @@ struct project {
     struct compose_project *compose;
     const char *namespace_name;
     bool is_dry_run;
-    const char *timeout; /* As the user wrote it. */
+    bool writes_as_editor; /* Writes have at most the rights of an editor of the namespace. */
+    const char *timeout;   /* As the user wrote it. */
     uint64_t timeout_ms;
 };
 
@@ -57,6 +58,10 @@ int project_list_pods(const struct project *project, json_t **ret_pods, struct e
 /* Sends `body` to the object's path, or for a POST to its collection. Does nothing in a dry run. */
 int project_write(const struct project *project, const char *method, const json_t *object,
                   const char *content_type, const json_t *body, struct error *error);
+/* Like project_write(), but records `manager` as the field manager, unless it is NULL. */
+int project_write_as(const struct project *project, const char *manager, const char *method,
+                     const json_t *object, const char *content_type, const json_t *body,
+                     struct error *error);
 /* Deletes a listed object without a message, unless it is gone or was replaced. */
 int project_delete_object(const struct project *project, const json_t *object, struct error *error);
 /* Deletes those objects from project_list() that `is_chosen`, and waits until their pods are gone.

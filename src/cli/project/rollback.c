@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_text.h"
 #include "history.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
@@ -66,70 +65,6 @@ static const json_t *find_target(const struct project *project, const json_t *re
     return target;
 }
 
-/* ---- Privileges */
-
-static json_t *annotations_without_restart(const json_t *template)
-{
-    json_t *annotations = json_object();
-    (void)json_object_update(annotations, field_at(template, "metadata.annotations"));
-    (void)json_object_del(annotations, UP_ANNOTATION_RESTARTED);
-    return annotations;
-}
-
-static bool runs_the_same(const json_t *template, const json_t *other)
-{
-    json_t *left = annotations_without_restart(template),
-           *right = annotations_without_restart(other);
-    bool is_same =
-        json_equal(left, right) && json_equal(field_at(template, "spec"), field_at(other, "spec"));
-    json_decref(left);
-    json_decref(right);
-    return is_same;
-}
-
-static bool adds_pods(const json_t *live, const json_t *proposed)
-{
-    static const char *const counts[] = {"spec.replicas", "spec.parallelism", "spec.completions"};
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
-        if (field_number(proposed, counts[i], 1) > field_number(live, counts[i], 1))
-            return true;
-    return false;
-}
-
-int rollback_check_history(const struct project *project, const json_t *live,
-                           const json_t *proposed, struct error *error)
-{
-    const json_t *template = field_at(proposed, "spec.template");
-    const struct model_kind_info *kind = project_kind(proposed)->revisions;
-    json_t *revisions = NULL;
-    if (live != NULL && adds_pods(live, proposed))
-        return error_set(error, ERROR_DENIED,
-                         "an editor may not add such pods, and could have written this revision; "
-                         "scale it up first, or run `shoal up` with the earlier files");
-    if (runs_the_same(template, field_at(live, "spec.template")))
-        return 0;
-    if (live != NULL && kind != NULL &&
-        resource_list(project->client, kind, project->namespace_name, &revisions, error) < 0)
-        return -1;
-    bool has_run = false;
-    for (size_t i = 0; i < json_array_size(revisions) && !has_run; i++) {
-        json_t *earlier = model_revision_template(json_array_get(revisions, i));
-        has_run = runs_the_same(template, earlier) &&
-                  field_find(field_at(json_array_get(revisions, i), "metadata.ownerReferences"),
-                             "uid", field_text(live, "metadata.uid")) != NULL;
-        json_decref(earlier);
-    }
-    json_decref(revisions);
-    return has_run
-               ? 0
-               : error_set(error, ERROR_DENIED,
-                           "it needs privileges that an editor may not use, and its own history "
-                           "does not confirm this version; run `shoal up` with the earlier "
-                           "files");
-}
-
-/* ---- The command */
-
 static int deploy_revision(struct up *up, const json_t *target, struct error *error)
 {
     const char *label = up->project.compose->label;
@@ -143,6 +78,7 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
         return error_set(error, ERROR_INVALID,
                          "revision %ld is damaged; choose another with --to-revision", number);
     }
+    up->project.writes_as_editor = project_history_is_by_tenant(target);
     up_add_services(up, UP_WAITING);
     (void)snprintf(cause, sizeof(cause), "rollback to revision %ld", number);
     (void)fprintf(up->project.cli->io.out, "Rolling back %s to revision %ld\n", label, number);
@@ -155,6 +91,12 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
         orphans = up_orphans(objects, up->project.compose->objects);
         result = up_deploy(up, objects, orphans, cause, error);
     }
+    if (result < 0 && error->code == ERROR_DENIED && up->project.writes_as_editor)
+        (void)fprintf(up->project.cli->io.err,
+                      "Revision %ld gets only the rights of an editor, because a user other than a "
+                      "cluster administrator has written it. To use your own rights, run `shoal "
+                      "up` with the earlier files.\n",
+                      number);
     json_decref(objects);
     json_decref(orphans);
     up_fini(up);

@@ -66,11 +66,9 @@ int up_check_references(const struct up *up, struct error *error);
 /* up_undone.c: makes the next apply responsible for the fields of the `live` workload's template
  * that an undo has set, or for all of them in a rollback. Does not change the template. */
 int up_reclaim_template(const struct up *up, const json_t *live, struct error *error);
-
-/* rollback.c: fails unless the `live` object is a workload that has had the pod template of
- * `proposed`, and has at least as many replicas. `live` may be NULL. */
-int rollback_check_history(const struct project *project, const json_t *live,
-                           const json_t *proposed, struct error *error);
+/* If `manifest` gives a workload privileges that its editors lack, replaces the workload's
+ * template. An apply would keep what they have added to it, such as a container. */
+int up_drop_tenant_fields(const struct project *project, json_t *manifest, struct error *error);
 
 /* up_apply.c: checks that no object belongs to someone else, and that the API accepts them all.
  * Changes nothing in the cluster but field managers. Fills in `live` and `routes`. */

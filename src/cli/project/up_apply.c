@@ -35,15 +35,22 @@ struct applied {
     char result[RESULT_BYTES]; /* "created", "configured" or "unchanged". */
 };
 
-static int send_manifest(const struct project *project, json_t *manifest, const char *query,
+static int send_manifest(const struct project *project, json_t *manifest, bool is_dry_run,
                          struct client_response *ret_response, struct error *error)
 {
     struct manifest_object item = {.object = {.source = manifest}};
-    if (model_key_set(&item.object.key, project_kind(manifest)->kind, project->namespace_name,
-                      project_name(manifest)))
-        return apply_request(project->client, &item, query, ret_response, error);
-    (void)error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
-    return -1;
+    struct buf query = BUF_INIT;
+    if (!model_key_set(&item.object.key, project_kind(manifest)->kind, project->namespace_name,
+                       project_name(manifest))) {
+        (void)error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
+        return -1;
+    }
+    buf_append_text(&query, is_dry_run ? QUERY "&dryRun=All" : QUERY);
+    if (project->writes_as_editor)
+        buf_printf(&query, "&asEditorOf=%s", project->namespace_name);
+    int result = apply_request(project->client, &item, buf_text(&query), ret_response, error);
+    buf_fini(&query);
+    return result;
 }
 
 static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
@@ -51,8 +58,7 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
 {
     struct client_response response;
     *ret_applied = (struct applied){.object = NULL};
-    if (send_manifest(&up->project, manifest, is_dry_run ? QUERY "&dryRun=All" : QUERY, &response,
-                      error) < 0)
+    if (send_manifest(&up->project, manifest, is_dry_run, &response, error) < 0)
         return -1;
     /* Validation can warn about conflicts with objects that are about to be pruned. */
     if (is_dry_run == up->project.is_dry_run)
@@ -98,24 +104,6 @@ static int check_owner(const struct project *project, const json_t *live, struct
                      project->namespace_name, owner[0] != '\0' ? "project " : "no project", owner);
 }
 
-/* Any editor of the namespace can forge a revision, which an administrator would then apply. The
- * agent therefore tries the manifest with an editor's rights. `proposed` is its outcome. */
-static int check_for_forgery(const struct project *project, json_t *manifest, const json_t *live,
-                             const json_t *proposed, struct error *error)
-{
-    struct buf query = BUF_INIT;
-    struct client_response response;
-    buf_printf(&query, QUERY "&dryRun=All&asEditorOf=%s", project->namespace_name);
-    int result = send_manifest(project, manifest, buf_text(&query), &response, error);
-    buf_fini(&query);
-    if (result < 0)
-        return -1;
-    result = response.status == 403 ? rollback_check_history(project, live, proposed, error)
-                                    : client_response_check(&response, error);
-    client_response_fini(&response);
-    return result;
-}
-
 /* A Job is replaced instead of updated, so it is validated as a new object. */
 static int try_manifest(const struct up *up, json_t *manifest, const json_t *live,
                         struct error *error)
@@ -126,10 +114,6 @@ static int try_manifest(const struct up *up, json_t *manifest, const json_t *liv
         (void)json_object_set_new(json_object_get(tried, "metadata"), "name",
                                   json_sprintf("%.50s-dry-run", project_name(manifest)));
     int result = apply(up, tried, true, &applied, error);
-    if (result == 0 && up->is_rollback && strcmp(applied.result, "unchanged") != 0)
-        result = applied.object != NULL
-                     ? check_for_forgery(&up->project, tried, live, applied.object, error)
-                     : error_set(error, ERROR_INVALID, "the response is not JSON");
     json_decref(applied.object);
     json_decref(tried);
     return result;
@@ -263,10 +247,15 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
     bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
+    if (result == 0 && project_kind(manifest)->has_rollouts)
+        result = up_drop_tenant_fields(project, manifest, error);
     if (result == 0 && !(runs_again && project->is_dry_run))
         result = apply(up, manifest, project->is_dry_run, &applied, error);
     service->is_replaced = !json_equal(field_at(service->live, "spec.template"),
                                        field_at(applied.object, "spec.template"));
+    if (service->is_replaced && strcmp(applied.result, "unchanged") == 0)
+        (void)snprintf(applied.result, RESULT_BYTES,
+                       "configured"); /* By up_drop_tenant_fields(). */
     if (result == 0 && restarts && !service->is_replaced) {
         service->is_replaced = true;
         result = restart(project, &applied, error);

@@ -148,14 +148,16 @@ static int replace_objects(struct up *up, const json_t *orphans, struct error *e
 
 /* ---- The revision */
 
-/* Returns a new snapshot of the project as this run leaves it: the selected services, and whatever
- * else of the last revision stays. `ret_is_proven` is false if the latter has never succeeded. */
-static json_t *take_snapshot(const struct up *up, const json_t *revisions, const json_t *objects,
-                             const json_t *orphans, bool *ret_is_proven)
+/* Records the project as this run leaves it: the selected services, and whatever else of the last
+ * revision stays. `ret_is_proven` is false if the latter has never succeeded. */
+static int record_revision(const struct up *up, json_t *revisions, const json_t *objects,
+                           const json_t *orphans, const char *cause, bool *ret_is_proven,
+                           struct error *error)
 {
+    struct project author = up->project;
+    const json_t *base = json_array_get(revisions, json_array_size(revisions) - 1);
     json_t *snapshot = compose_project_snapshot(up->project.compose), *entry = NULL;
-    json_t *last =
-        project_history_snapshot(json_array_get(revisions, json_array_size(revisions) - 1));
+    json_t *last = project_history_snapshot(base);
     json_t *proven = project_history_snapshot(project_history_last_success(revisions));
     const char *key = NULL;
     void *next = NULL;
@@ -173,10 +175,14 @@ static json_t *take_snapshot(const struct up *up, const json_t *revisions, const
             continue;
         (void)json_object_set(snapshot, key, entry);
         *ret_is_proven &= json_equal(entry, json_object_get(proven, key)) != 0;
+        /* A copy of a tenant's manifest must not pass for an administrator's. */
+        author.writes_as_editor |= project_history_is_by_tenant(base);
     }
+    int result = project_history_add(&author, revisions, snapshot, cause, error);
+    json_decref(snapshot);
     json_decref(last);
     json_decref(proven);
-    return snapshot;
+    return result;
 }
 
 /* The outcome does not depend on this, so a failure is only a warning. */
@@ -207,21 +213,16 @@ static void suggest_rollback(const struct up *up, const json_t *revisions)
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error)
 {
-    json_t *revisions = NULL, *snapshot = NULL;
+    json_t *revisions = NULL;
     bool is_proven = false;
     if (up->project.is_dry_run)
         return replace_objects(up, orphans, error);
-    int result = project_history_list(&up->project, &revisions, error);
-    if (result == 0) {
-        snapshot = take_snapshot(up, revisions, objects, orphans, &is_proven);
-        result = project_history_add(&up->project, revisions, snapshot, cause, error);
-    }
-    json_decref(snapshot);
-    if (result < 0) {
+    if (project_history_list(&up->project, &revisions, error) < 0 ||
+        record_revision(up, revisions, objects, orphans, cause, &is_proven, error) < 0) {
         json_decref(revisions);
         return error_prefix(error, "nothing was changed");
     }
-    result = replace_objects(up, orphans, error);
+    int result = replace_objects(up, orphans, error);
     finish_revision(up, revisions,
                     result < 0   ? HISTORY_FAILED
                     : !is_proven ? HISTORY_PENDING

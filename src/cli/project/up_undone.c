@@ -62,3 +62,28 @@ int up_reclaim_template(const struct up *up, const json_t *live, struct error *e
     json_decref(patch);
     return result;
 }
+
+/* Reads the workload again, because it may have changed during the builds. The next
+ * up_reclaim_template() takes over the fields that this sets. */
+int up_drop_tenant_fields(const struct project *project, json_t *manifest, struct error *error)
+{
+    json_t *live = NULL;
+    if (!up_needs_administrator(manifest))
+        return 0;
+    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
+                     project_name(manifest), &live, error) < 0) {
+        if (error->code != ERROR_NOT_FOUND)
+            return -1;
+        *error = ERROR_INIT;
+        return 0;
+    }
+    json_t *patch = json_pack("[{s:s, s:s, s:O?}]", "op", "replace", "path", "/spec/template",
+                              "value", field_at(manifest, "spec.template"));
+    int result =
+        up_needs_administrator(live)
+            ? 0
+            : project_write_as(project, UP_MANAGER, "PATCH", manifest, PATCH_JSON, patch, error);
+    json_decref(patch);
+    json_decref(live);
+    return result;
+}

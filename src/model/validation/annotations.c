@@ -253,7 +253,7 @@ static const struct known table[] = {
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
     {MODEL_LABEL_RESTORE_OF, .is_label = true},
     {MODEL_LABEL_COMPOSE_PROJECT, .is_label = true},
-    {PREFIX "compose-revision", .is_label = true},
+    {MODEL_LABEL_COMPOSE_REVISION, .is_label = true},
 };
 
 static bool is_in_claim(const struct model_checker *checker)

@@ -9,6 +9,7 @@
 /* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
  * reports that in the message of the ready container. */
 #define MODEL_LABEL_COMPOSE_PROJECT   "shoal.dev/compose-project"
+#define MODEL_LABEL_COMPOSE_REVISION  "shoal.dev/compose-revision"
 #define MODEL_UNMOUNTED_VOLUME_REASON "UnmountedVolume"
 #define MODEL_UNMOUNTED_VOLUME_PREFIX "The image declares a VOLUME"
 
