@@ -212,6 +212,54 @@ START_TEST(rollback_chooses_the_last_other_revision_that_succeeded)
 }
 END_TEST
 
+/* The revision has one Service and no workloads. */
+static const char tenant_revisions[] =
+    "{\"items\":[{\"metadata\":{\"name\":\"r\",\"labels\":{\"shoal.dev/compose-revision\":\"1\"},"
+    "\"annotations\":{\"shoal.dev/written-by-tenant\":\"true\","
+    "\"shoal.dev/compose-result\":\"complete\"}},\"data\":{\"snapshot\":"
+    "\"{\\\"Service/a\\\":{\\\"object\\\":{"
+    "\\\"apiVersion\\\":\\\"v1\\\",\\\"kind\\\":\\\"Service\\\",\\\"metadata\\\":{"
+    "\\\"labels\\\":{\\\"shoal.dev/compose-project\\\":\\\"shop\\\"},"
+    "\\\"name\\\":\\\"a\\\"}}}}\"}}]}";
+#define VERSION(name, user)                                                                        \
+    "{" METADATA "\"" name "\",\"resourceVersion\":\"55\",\"annotations\":{"                       \
+    "\"shoal.dev/compose-used-by\":\"" #user "\"}},\"immutable\":true}"
+#define APPLY       "PATCH " CORE "services/a" APPLY_QUERY
+#define APPLY_QUERY "?fieldManager=shoal&fieldValidation=Strict&force=true&coordinated=true"
+
+/* The revision is a tenant's, so this also shows the rights of each write. */
+START_TEST(collection_spares_what_a_concurrent_up_has_reserved)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200, .body = tenant_revisions},
+        {.status = 404},
+        {.request = APPLY "&dryRun=All&asEditorOf=default", .status = 200, .body = "{}"},
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.status = 200, .body = tenant_revisions},
+        {.request = APPLY "&asEditorOf=default", .status = 200, .body = "{}"},
+        NOTHING, /* Pods. */
+        NOTHING, /* Events. */
+        NOTHING, /* The collection begins. */
+        {.status = 200, .body = "{\"items\":[" VERSION("early", 2) "," VERSION("late", 1) "]}"},
+        {.status = 200, .body = tenant_revisions},
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        {.request = "DELETE " CORE "secrets/late?asEditorOf=default",
+         .contains = "\"resourceVersion\":\"55\"",
+         .status = 409,
+         .body = "{\"reason\":\"Conflict\"}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "rollback", "shop", "--to-revision", "1");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.err, "");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/project");
@@ -227,6 +275,7 @@ int main(void)
     tcase_add_test(tests, up_never_asks_for_less_than_a_volume_has);
     tcase_add_loop_test(tests, rollback_chooses_the_last_other_revision_that_succeeded, 0,
                         sizeof(histories) / sizeof(histories[0]));
+    tcase_add_test(tests, collection_spares_what_a_concurrent_up_has_reserved);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -208,8 +208,25 @@ static int trim_revisions(const struct project *project, const json_t *revisions
     return 0;
 }
 
-/* A concurrent `up` records its revision before it creates anything, so the revisions are listed
- * after the candidates. */
+/* Does nothing if the object has changed since it was listed. */
+static int delete_unchanged(const struct project *project, const json_t *config,
+                            struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_t *options =
+        json_pack("{s:{s:s, s:s}}", "preconditions", "uid", field_text(config, "metadata.uid"),
+                  "resourceVersion", field_text(config, "metadata.resourceVersion"));
+    int result = project_write(project, "DELETE", config, "application/json", options, &failure);
+    json_decref(options);
+    if (result == 0 || failure.code == ERROR_NOT_FOUND || failure.code == ERROR_CONFLICT)
+        return 0;
+    *error = failure;
+    return -1;
+}
+
+/* A concurrent `up` or `rollback` records its revision, and then writes that number to each version
+ * that it needs. Either this run sees the number, or the write makes its deletion fail, or the
+ * write comes later and finds that the version is gone. */
 int project_history_collect(const struct project *project, struct error *error)
 {
     json_t *configs = NULL, *revisions = NULL, *unused = json_object(), *config = NULL;
@@ -218,7 +235,10 @@ int project_history_collect(const struct project *project, struct error *error)
                       project_history_list(project, &revisions, error) < 0;
     json_array_foreach(configs, index, config)
     {
-        if (field_true(config, "immutable") && project_history_number(config) == 0)
+        long user =
+            strtol(project_history_annotation(config, HISTORY_ANNOTATION_USED_BY), NULL, 10);
+        if (field_true(config, "immutable") && project_history_number(config) == 0 &&
+            user <= project_history_number(newest_of(revisions)))
             (void)json_object_set(unused, project_name(config), config);
     }
     has_failed = has_failed || trim_revisions(project, revisions, unused, error) < 0 ||
@@ -226,7 +246,7 @@ int project_history_collect(const struct project *project, struct error *error)
     const char *name = NULL;
     json_object_foreach(unused, name, config)
     {
-        has_failed = has_failed || project_delete_object(project, config, error) < 0;
+        has_failed = has_failed || delete_unchanged(project, config, error) < 0;
     }
     json_decref(configs);
     json_decref(revisions);

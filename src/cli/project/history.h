@@ -9,6 +9,8 @@
 
 #define HISTORY_LABEL_REVISION    MODEL_LABEL_COMPOSE_REVISION
 #define HISTORY_ANNOTATION_RESULT "shoal.dev/compose-result"
+/* On a ConfigMap or Secret: the last revision that was deployed with it. */
+#define HISTORY_ANNOTATION_USED_BY "shoal.dev/compose-used-by"
 /* As many as a Deployment keeps by default. The last one that succeeded is kept in addition. */
 #define HISTORY_KEPT_COUNT 10
 

@@ -62,6 +62,8 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
 int up_name_configs(struct up *up, struct error *error);
 /* Fails if a ConfigMap, Secret or PVC that the selected services use does not exist. */
 int up_check_references(const struct up *up, struct error *error);
+/* Protects the versions that the recorded `revision` uses from project_history_collect(). */
+int up_reserve_configs(const struct up *up, long revision, struct error *error);
 
 /* up_undone.c: makes the next apply responsible for the fields of the `live` workload's template
  * that an undo has set, or for all of them in a rollback. Does not change the template. */

@@ -174,7 +174,9 @@ static int apply_and_print(const struct up *up, json_t *manifest, struct error *
     struct applied applied;
     if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
         return prefix_title(manifest, error);
-    if (strcmp(applied.result, "unchanged") != 0)
+    /* Of an immutable object, only the annotation from up_reserve_configs() changes. */
+    if (field_true(manifest, "immutable") ? strcmp(applied.result, "created") == 0
+                                          : strcmp(applied.result, "unchanged") != 0)
         project_print(&up->project, manifest, applied.result);
     json_decref(applied.object);
     return 0;

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "client/patch.h"
+#include "history.h"
 #include "model/encoding/json_field.h"
 #include "up.h"
 
@@ -120,10 +122,11 @@ int up_name_configs(struct up *up, struct error *error)
     return result;
 }
 
-/* ---- Checking */
+/* ---- Checking and reserving */
 
 struct reference_check {
     const struct project *project;
+    const json_t *reservation; /* A patch for the project's own versions, or NULL. */
     struct error *error;
     int result;
 };
@@ -140,6 +143,10 @@ static void check_reference(void *context, const struct model_kind_info *kind, j
     if (field_at(live, "metadata.deletionTimestamp") != NULL)
         check->result =
             error_set(check->error, ERROR_NOT_FOUND, "%s %s is being deleted", kind->name, name);
+    if (check->result == 0 && check->reservation != NULL && field_true(live, "immutable") &&
+        strcmp(project_label(live, COMPOSE_LABEL_PROJECT), check->project->compose->label) == 0)
+        check->result = project_write(check->project, "PATCH", live, PATCH_MERGE,
+                                      check->reservation, check->error);
     json_decref(live);
 }
 
@@ -147,5 +154,26 @@ int up_check_references(const struct up *up, struct error *error)
 {
     struct reference_check check = {.project = &up->project, .error = error};
     each_reference(up, check_reference, &check);
+    return check.result;
+}
+
+/* `up` has the manifests, so its applies do the writing. They also create a version again that was
+ * collected during the builds. */
+int up_reserve_configs(const struct up *up, long revision, struct error *error)
+{
+    json_t *reservation = json_pack("{s:{s:{s:o}}}", "metadata", "annotations",
+                                    HISTORY_ANNOTATION_USED_BY, json_sprintf("%ld", revision));
+    struct reference_check check = {
+        .project = &up->project, .reservation = reservation, .error = error};
+    json_t *manifest = NULL;
+    size_t index = 0;
+    json_array_foreach(up->project.compose->objects, index, manifest)
+    {
+        if (project_kind(manifest)->holds_data)
+            (void)json_object_update_recursive(manifest, reservation);
+    }
+    if (up->is_rollback)
+        each_reference(up, check_reference, &check);
+    json_decref(reservation);
     return check.result;
 }

@@ -222,7 +222,9 @@ int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const
         json_decref(revisions);
         return error_prefix(error, "nothing was changed");
     }
-    int result = replace_objects(up, orphans, error);
+    long number = project_history_number(json_array_get(revisions, json_array_size(revisions) - 1));
+    int result =
+        up_reserve_configs(up, number, error) < 0 ? -1 : replace_objects(up, orphans, error);
     finish_revision(up, revisions,
                     result < 0   ? HISTORY_FAILED
                     : !is_proven ? HISTORY_PENDING

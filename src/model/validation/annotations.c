@@ -238,6 +238,7 @@ static const struct known table[] = {
     {.name = PREFIX "pending-owners"},
     {PREFIX "compose-bind", FLAG},
     {.name = PREFIX "compose-result"},
+    {PREFIX "compose-used-by", NUMBER},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
     /* `model_check_volume_policy` checks the values of these. */
     {MODEL_VOLUME_REPLICAS, .is_for_claims = true},
