@@ -48,7 +48,7 @@ YAML
 }
 
 # tests/nightly/compose-revisions has the slower checks.
-case_rollback_returns_to_the_version_before_a_failed_up() {
+case_a_failed_up_returns_to_the_version_that_ran() {
     local project=$MACHINES_DIR/shared/back
     given_cluster
     compose_write back <<'YAML'
@@ -75,13 +75,12 @@ YAML
     sed -i 's/first/second/; s/\b80\b/90/; s/removed:/added:/' "$project/compose.yaml"
     expect_fail 1 compose_run back up --timeout 4s
     expect_match "what it waits for" 'Waiting: service web: ' "$output"
-    expect_match "the way back" 'shoal rollback back -n default' "$output"
-    machine_exec m1 shoal get deployment removed
-    new_pods_serve "good first"
-    machine_exec m1 shoal rollback back
+    expect_match "the way back" 'Reverting the changes.*web ready' "$output"
+    expect_match "an undo" 'already reverted' "$(machine_exec m1 shoal rollout undo deployment/web)"
     expect_equal "the services" "removed web" "$(machine_exec m1 shoal get deployments -o 'jsonpath={.items[*].metadata.name}')"
     new_pods_serve "good first"
-    expect_match "the revisions" '1 .*complete.*2 .*failed.*3 .*complete +rollback to revision 1' "$(compose_run back rollback --list)"
+    machine_exec m1 shoal rollback back
+    expect_match "the revisions" '1 .*complete.*2 .*reverted.*3 .*complete +rollback to revision 1' "$(compose_run back rollback --list)"
     compose_run back down
     then_clean
 }

@@ -91,6 +91,20 @@ json_t *project_history_last_success(const json_t *revisions)
     return find_success(revisions, NULL);
 }
 
+static bool is_reverted(const json_t *revision)
+{
+    return strcmp(project_history_annotation(revision, HISTORY_ANNOTATION_RESULT),
+                  HISTORY_REVERTED) == 0;
+}
+
+json_t *project_history_deployed(const json_t *revisions)
+{
+    size_t count = json_array_size(revisions);
+    while (count > 0 && is_reverted(json_array_get(revisions, count - 1)))
+        count--;
+    return json_array_get(revisions, count - 1);
+}
+
 /* A rollback that has failed or was interrupted is continued by running it again. */
 json_t *project_history_previous(const json_t *revisions)
 {
@@ -125,7 +139,8 @@ int project_history_add(const struct project *project, json_t *revisions, const 
         result = error_set(error, ERROR_LIMIT,
                            "the project's manifests exceed %zu KiB; split it into several projects",
                            MODEL_DATA_BYTES_MAX >> 10);
-    } else if (strcmp(text, snapshot_text(newest_of(revisions))) != 0) {
+    } else if (is_reverted(newest_of(revisions)) ||
+               strcmp(text, snapshot_text(newest_of(revisions))) != 0) {
         long number = project_history_number(newest_of(revisions)) + 1;
         json_t *revision = new_revision(project, number, text, cause);
         result = project_write(project, "POST", revision, "application/json", revision, error);
@@ -195,9 +210,11 @@ static int trim_revisions(const struct project *project, const json_t *revisions
                           struct error *error)
 {
     const json_t *last_success = project_history_last_success(revisions);
+    const json_t *deployed = project_history_deployed(revisions);
     for (size_t i = 0; i < json_array_size(revisions); i++) {
         const json_t *revision = json_array_get(revisions, i);
-        if (json_array_size(revisions) - i <= HISTORY_KEPT_COUNT || revision == last_success) {
+        if (json_array_size(revisions) - i <= HISTORY_KEPT_COUNT || revision == last_success ||
+            revision == deployed) {
             json_t *snapshot = project_history_snapshot(revision);
             drop_mentioned(unused, snapshot);
             json_decref(snapshot);

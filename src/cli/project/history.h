@@ -11,13 +11,15 @@
 #define HISTORY_ANNOTATION_RESULT "shoal.dev/compose-result"
 /* On a ConfigMap or Secret: the last revision that was deployed with it. */
 #define HISTORY_ANNOTATION_USED_BY "shoal.dev/compose-used-by"
-/* As many as a Deployment keeps by default. The last one that succeeded is kept in addition. */
+/* As many as a Deployment keeps by default. The last one that succeeded, and the last one that was
+ * not reverted, are kept in addition. */
 #define HISTORY_KEPT_COUNT 10
 
 /* The values of HISTORY_ANNOTATION_RESULT. */
 #define HISTORY_PENDING    "pending" /* In progress, interrupted, or deployed only in part. */
 #define HISTORY_COMPLETE   "complete"
 #define HISTORY_FAILED     "failed"
+#define HISTORY_REVERTED   "reverted"   /* Failed, and its changes were undone. */
 #define HISTORY_UNVERIFIED "unverified" /* Applied with --wait=false. */
 
 /* Gets a new array of the project's revisions, oldest first. */
@@ -36,11 +38,13 @@ bool project_history_is_by_tenant(const json_t *revision);
 bool project_history_has_succeeded(const json_t *revision);
 /* Returns the newest revision that has succeeded, or NULL. */
 json_t *project_history_last_success(const json_t *revisions);
+/* Returns the newest revision that was not reverted, or NULL. */
+json_t *project_history_deployed(const json_t *revisions);
 /* Returns the revision that `shoal rollback` goes back to by default, or NULL. */
 json_t *project_history_previous(const json_t *revisions);
 
 /* Appends a pending revision to the cluster and to `revisions`, unless the last one has the same
- * snapshot. Fails with ERROR_LIMIT if the snapshot is too large. */
+ * snapshot and was not reverted. Fails with ERROR_LIMIT if the snapshot is too large. */
 int project_history_add(const struct project *project, json_t *revisions, const json_t *snapshot,
                         const char *cause, struct error *error);
 /* Sets the result of the last revision, unless it was complete once. */

@@ -167,6 +167,12 @@ int project_list_pods(const struct project *project, json_t **ret_pods, struct e
 
 /* ---- Writing and deleting */
 
+bool project_is_policy_kind(const struct model_kind_info *kind)
+{
+    static const bool isolates_pods[MODEL_KINDS_COUNT] = {[MODEL_KIND_NETWORKPOLICY] = true};
+    return isolates_pods[kind->kind];
+}
+
 bool project_is_running_kind(const struct model_kind_info *kind)
 {
     return model_kind_is_workload(kind) || kind->routes_to_pods;
@@ -259,7 +265,6 @@ static int await_pods(const struct project *project, const json_t *workloads, st
 int project_delete(const struct project *project, const json_t *objects,
                    bool (*is_chosen)(const struct model_kind_info *kind), struct error *error)
 {
-    static const bool isolates_pods[MODEL_KINDS_COUNT] = {[MODEL_KIND_NETWORKPOLICY] = true};
     json_t *workloads = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(objects) && result == 0; i++) {
@@ -267,7 +272,7 @@ int project_delete(const struct project *project, const json_t *objects,
         if (!is_chosen(project_kind(object)))
             continue;
         /* An interrupted run may have deleted the workloads, whose pods are still terminating. */
-        if (isolates_pods[project_kind(object)->kind] && !project->is_dry_run)
+        if (project_is_policy_kind(project_kind(object)) && !project->is_dry_run)
             result = await_pods(project, NULL, error);
         if (result == 0)
             result = project_delete_object(project, object, error);

@@ -36,8 +36,11 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
         table_cell(&table, TONE_NONE, "%s",
                    timestamp_format_age(field_text(revision, "metadata.creationTimestamp"),
                                         cli->io.now_wall_ms(), age));
-        table_cell(&table, strcmp(result, HISTORY_FAILED) == 0 ? TONE_BAD : TONE_NONE, "%s",
-                   result);
+        table_cell(&table,
+                   strcmp(result, HISTORY_FAILED) == 0 || strcmp(result, HISTORY_REVERTED) == 0
+                       ? TONE_BAD
+                       : TONE_NONE,
+                   "%s", result);
         table_cell(&table, TONE_NONE, "%s",
                    project_history_annotation(revision, MODEL_ANNOTATION_CAUSE));
     }

@@ -19,6 +19,7 @@ static const struct cli_option options[] = {
      .help = "Delete what is no longer in the file, except volumes (default: true)"},
     {.name = "wait", .help = "Wait until all services are ready (default: true)"},
     {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: 10m)"},
+    {.name = "keep-failed", .help = "Do not revert the changes after a failure"},
     {.name = "detach",
      .letter = 'd',
      .help = "Accepted for compatibility: logs are never attached"},
@@ -122,6 +123,7 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct up up = {.arguments = arguments,
+                    .reverts = !cli_flag(arguments, "keep-failed", false),
                     .waits = cli_flag(arguments, "wait", true),
                     .recreates = cli_flag(arguments, "force-recreate", false)};
     if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
@@ -147,7 +149,9 @@ const struct cli_command command_up = {
         "Validates the whole project, builds its images, and starts its services in the order of\n"
         "depends_on. Then waits until they are ready, and prints their URLs. Only services that\n"
         "have changed are restarted. Services that are no longer in the file are deleted, unless\n"
-        "you name services. Volumes are never deleted. `shoal rollback` undoes the change.",
+        "you name services. Volumes are never deleted. If the new version fails, the earlier one "
+        "is\n"
+        "restored. If it succeeds, `shoal rollback` undoes the change.",
     .examples = "shoal up\n"
                 "shoal up web            # only this service and its dependencies\n"
                 "shoal up -f compose.yaml -f production.yaml -n shop\n"

@@ -39,6 +39,7 @@ struct up {
     struct project project;
     const struct cli_arguments *arguments;
     bool is_rollback;
+    bool reverts;   /* Undoes its changes if it fails. */
     bool waits;     /* Also for the services that nothing depends on, and for the URLs. */
     bool recreates; /* Replaces the pods even if nothing has changed. */
     struct up_service *services; /* In the order of `compose_project.services`. */
@@ -52,10 +53,17 @@ void up_fini(struct up *up);
 /* Returns a new array of the `objects` that are not in `manifests`. ConfigMaps and Secrets are
  * never orphans, because earlier revisions need them. */
 json_t *up_orphans(const json_t *objects, const json_t *manifests);
-/* Records a revision, applies the validated project, deletes the `orphans` and prints the URLs.
- * `objects` is from project_list(). */
+/* Applies the project, deletes the `orphans` and prints the URLs. `objects` is from project_list().
+ */
+int up_replace_objects(struct up *up, const json_t *objects, const json_t *orphans,
+                       struct error *error);
+/* Does the same for a validated project as a new revision, and reverts it if it fails. */
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error);
+
+/* up_revert.c: undoes what a failed up_replace_objects() did to the objects `before`, unless no
+ * service was ready. Prints its errors. Returns true if everything but Jobs is as it was. */
+bool up_revert(const struct up *up, const json_t *before, const json_t *orphans);
 
 /* up_configs.c: renames the ConfigMaps and Secrets of the selected services after their versions,
  * and drops the others from the project. */
@@ -75,10 +83,14 @@ int up_drop_tenant_fields(const struct project *project, json_t *manifest, struc
 /* up_apply.c: checks that no object belongs to someone else, and that the API accepts them all.
  * Changes nothing in the cluster but field managers. Fills in `live` and `routes`. */
 int up_validate(struct up *up, struct error *error);
+/* Returns the service whose workload is `manifest` or is named in its label, or NULL. */
+struct up_service *up_service_of(const struct up *up, const json_t *manifest);
 /* Returns false if the manifest belongs to a service that is skipped. */
 bool up_is_selected(const struct up *up, const json_t *manifest);
-/* Applies the objects that the selected services need, except workloads and `routes`. */
-int up_apply_supporting(struct up *up, struct error *error);
+/* Applies the objects that the selected services need, except workloads and `routes`. The
+ * NetworkPolicies among the live `objects` keep their rules too, until up_apply_policies(). */
+int up_apply_supporting(struct up *up, const json_t *objects, struct error *error);
+int up_apply_policies(const struct up *up, struct error *error);
 int up_apply_routes(const struct up *up, const struct up_service *service, struct error *error);
 /* Applies the service's workload. `restarts` replaces its pods even if nothing has changed. */
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error);
@@ -103,6 +115,8 @@ void up_explain(const struct up *up, const struct up_service *service);
  * What a bind mount becomes depends on the local files, so it can change although the Compose file
  * has not. `live` may be NULL. */
 int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
+/* Returns true if the workload can write to storage that outlives its pods. */
+bool up_writes_data(const json_t *workload);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
 void up_keep_size(const struct project *project, const json_t *live, json_t *manifest);
 /* Prints the nodes' warnings about VOLUMEs without a mount. */

@@ -73,8 +73,7 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     return result;
 }
 
-/* Returns the service whose workload is `manifest`, or whose workload's name is in its label. */
-static struct up_service *service_of(const struct up *up, const json_t *manifest)
+struct up_service *up_service_of(const struct up *up, const json_t *manifest)
 {
     const char *app = project_label(manifest, "app");
     for (size_t i = 0; i < up->services_count; i++) {
@@ -87,7 +86,7 @@ static struct up_service *service_of(const struct up *up, const json_t *manifest
 
 bool up_is_selected(const struct up *up, const json_t *manifest)
 {
-    const struct up_service *service = service_of(up, manifest);
+    const struct up_service *service = up_service_of(up, manifest);
     return service == NULL || service->stage != UP_SKIPPED;
 }
 
@@ -129,7 +128,7 @@ static bool is_route(const json_t *manifest)
 static int validate(struct up *up, json_t *manifest, struct error *error)
 {
     const struct project *project = &up->project;
-    struct up_service *service = service_of(up, manifest);
+    struct up_service *service = up_service_of(up, manifest);
     json_t *live = NULL;
     if (resource_get(project->client, project_kind(manifest), project->namespace_name,
                      project_name(manifest), &live, error) < 0 &&
@@ -182,16 +181,84 @@ static int apply_and_print(const struct up *up, json_t *manifest, struct error *
     return 0;
 }
 
-int up_apply_supporting(struct up *up, struct error *error)
+static void add_rules(json_t *spec, const json_t *other, const char *direction)
+{
+    json_t *rules = json_array(), *rule = NULL;
+    size_t index = 0;
+    (void)json_array_extend(rules, json_object_get(spec, direction));
+    json_array_foreach(json_object_get(other, direction), index, rule)
+    {
+        bool is_listed = false;
+        for (size_t i = 0; i < json_array_size(rules); i++)
+            is_listed |= json_equal(rule, json_array_get(rules, i)) != 0;
+        if (!is_listed)
+            (void)json_array_append(rules, rule);
+    }
+    (void)json_object_set_new(spec, direction, rules);
+}
+
+/* Returns a new manifest that allows what either policy does. A project's policies always limit
+ * incoming connections, and some also limit outgoing ones. */
+static json_t *unite_policies(const json_t *manifest, const json_t *live, const json_t *proposed)
+{
+    json_t *united = json_deep_copy(manifest), *spec = json_deep_copy(field_at(proposed, "spec"));
+    add_rules(spec, field_at(live, "spec"), "ingress");
+    add_rules(spec, field_at(live, "spec"), "egress");
+    if (json_array_size(field_at(live, "spec.policyTypes")) < 2 ||
+        json_array_size(field_at(spec, "policyTypes")) < 2) {
+        (void)json_object_set_new(spec, "policyTypes", json_pack("[s]", "Ingress"));
+        (void)json_object_del(spec, "egress");
+    }
+    (void)json_object_set_new(united, "spec", spec);
+    return united;
+}
+
+/* The pods that run keep their connections until up_apply_policies(). A new service has none, and
+ * must not start without its policy. */
+static int widen_policy(const struct up *up, json_t *manifest, const json_t *live,
+                        struct error *error)
+{
+    const struct up_service *service = up_service_of(up, manifest);
+    struct applied proposed;
+    if (up->project.is_dry_run || (live == NULL && service != NULL && service->live != NULL))
+        return 0;
+    if (live == NULL)
+        return apply_and_print(up, manifest, error);
+    /* The dry run gives the rules the same form as those of `live`. */
+    if (apply(up, manifest, true, &proposed, error) < 0)
+        return prefix_title(manifest, error);
+    json_t *united = unite_policies(manifest, live, proposed.object);
+    int result = strcmp(proposed.result, "unchanged") != 0 ? apply_and_print(up, united, error) : 0;
+    json_decref(united);
+    json_decref(proposed.object);
+    return result;
+}
+
+int up_apply_policies(const struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
     for (size_t i = 0; i < json_array_size(manifests); i++) {
         json_t *manifest = json_array_get(manifests, i);
-        const struct up_service *service = service_of(up, manifest);
+        if (project_is_policy_kind(project_kind(manifest)) && up_is_selected(up, manifest) &&
+            apply_and_print(up, manifest, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int up_apply_supporting(struct up *up, const json_t *objects, struct error *error)
+{
+    const json_t *manifests = up->project.compose->objects;
+    for (size_t i = 0; i < json_array_size(manifests); i++) {
+        json_t *manifest = json_array_get(manifests, i);
+        const struct up_service *service = up_service_of(up, manifest);
         if (model_kind_is_workload(project_kind(manifest)) || !up_is_selected(up, manifest) ||
             (service != NULL && project_find(service->routes, manifest) != NULL))
             continue;
-        if (apply_and_print(up, manifest, error) < 0)
+        int result = project_is_policy_kind(project_kind(manifest))
+                         ? widen_policy(up, manifest, project_find(objects, manifest), error)
+                         : apply_and_print(up, manifest, error);
+        if (result < 0)
             return -1;
     }
     return 0;

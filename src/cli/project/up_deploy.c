@@ -87,7 +87,8 @@ static json_t *holdings_of(const json_t *workload)
     return holdings;
 }
 
-/* Returns true if a service is about to get something that the orphan has, as after a rename. */
+/* Returns true if a service is about to get something that the orphan has, as after a rename, or is
+ * no longer meant to be isolated by it. */
 static bool is_in_the_way(const struct up *up, const json_t *orphan)
 {
     json_t *held = holdings_of(orphan), *unused = NULL;
@@ -101,6 +102,9 @@ static bool is_in_the_way(const struct up *up, const json_t *orphan)
             is_needed |=
                 json_object_get(wanted, key) != NULL && json_object_get(shared, key) == NULL;
         }
+        is_needed |=
+            project_is_policy_kind(project_kind(orphan)) &&
+            strcmp(project_name(orphan), project_name(up->services[i].compose->workload)) == 0;
         json_decref(wanted);
         json_decref(shared);
     }
@@ -120,7 +124,8 @@ static bool is_other_supporting_kind(const struct model_kind_info *kind)
 }
 
 /* An old host name stays until the new ones work. */
-static int replace_objects(struct up *up, const json_t *orphans, struct error *error)
+int up_replace_objects(struct up *up, const json_t *objects, const json_t *orphans,
+                       struct error *error)
 {
     const struct project *project = &up->project;
     json_t *early = json_array(), *late = json_array(), *orphan = NULL;
@@ -128,8 +133,10 @@ static int replace_objects(struct up *up, const json_t *orphans, struct error *e
     json_array_foreach(orphans, index, orphan)(void)
         json_array_append(is_in_the_way(up, orphan) ? early : late, orphan);
     bool has_failed = project_delete(project, early, project_is_running_kind, error) < 0 ||
-                      up_apply_supporting(up, error) < 0 || up_start(up, error) < 0 ||
+                      project_delete(project, early, project_is_policy_kind, error) < 0 ||
+                      up_apply_supporting(up, objects, error) < 0 || up_start(up, error) < 0 ||
                       project_delete(project, late, project_is_running_kind, error) < 0 ||
+                      up_apply_policies(up, error) < 0 ||
                       project_delete(project, late, is_other_supporting_kind, error) < 0;
     json_array_foreach(late, index, orphan)
     {
@@ -155,7 +162,7 @@ static int record_revision(const struct up *up, json_t *revisions, const json_t 
                            struct error *error)
 {
     struct project author = up->project;
-    const json_t *base = json_array_get(revisions, json_array_size(revisions) - 1);
+    const json_t *base = project_history_deployed(revisions);
     json_t *snapshot = compose_project_snapshot(up->project.compose), *entry = NULL;
     json_t *last = project_history_snapshot(base);
     json_t *proven = project_history_snapshot(project_history_last_success(revisions));
@@ -201,7 +208,7 @@ static void suggest_rollback(const struct up *up, const json_t *revisions)
     const struct project *project = &up->project;
     const json_t *previous = project_history_previous(revisions);
     bool has_bad_template = false;
-    for (size_t i = 0; i < up->services_count; i++)
+    for (size_t i = 0; i < up->services_count && !up->reverts; i++)
         has_bad_template |= up->services[i].stage == UP_FAILED && up->services[i].is_replaced;
     if (previous != NULL && !up->is_rollback)
         (void)fprintf(
@@ -210,28 +217,61 @@ static void suggest_rollback(const struct up *up, const json_t *revisions)
             project_history_number(previous), project->compose->label, project->namespace_name);
 }
 
+static long newest_number(const json_t *revisions)
+{
+    return project_history_number(json_array_get(revisions, json_array_size(revisions) - 1));
+}
+
+/* Reverting would undo the work of a run that has started since. */
+static bool is_superseded(const struct up *up, const json_t *revisions)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *current = NULL;
+    (void)project_history_list(&up->project, &current, &ignored);
+    bool has_newer = newest_number(current) > newest_number(revisions);
+    if (has_newer)
+        output_warning(
+            up->project.cli,
+            "nothing is reverted, because another deployment of the project has started");
+    json_decref(current);
+    return has_newer;
+}
+
+/* `is_new` is false if an earlier run has recorded the revision, and may have deployed it. */
+static void handle_failure(const struct up *up, json_t *revisions, bool is_new,
+                           const json_t *objects, const json_t *orphans)
+{
+    bool is_reverted =
+        up->reverts && !is_superseded(up, revisions) && up_revert(up, objects, orphans);
+    finish_revision(up, revisions, is_reverted && is_new ? HISTORY_REVERTED : HISTORY_FAILED);
+    if (!is_reverted || !project_history_has_succeeded(project_history_deployed(revisions)))
+        suggest_rollback(up, revisions);
+}
+
 int up_deploy(struct up *up, const json_t *objects, const json_t *orphans, const char *cause,
               struct error *error)
 {
     json_t *revisions = NULL;
     bool is_proven = false;
     if (up->project.is_dry_run)
-        return replace_objects(up, orphans, error);
-    if (project_history_list(&up->project, &revisions, error) < 0 ||
+        return up_replace_objects(up, objects, orphans, error);
+    int result = project_history_list(&up->project, &revisions, error);
+    long last_number = newest_number(revisions);
+    if (result < 0 ||
         record_revision(up, revisions, objects, orphans, cause, &is_proven, error) < 0) {
         json_decref(revisions);
         return error_prefix(error, "nothing was changed");
     }
-    long number = project_history_number(json_array_get(revisions, json_array_size(revisions) - 1));
-    int result =
-        up_reserve_configs(up, number, error) < 0 ? -1 : replace_objects(up, orphans, error);
-    finish_revision(up, revisions,
-                    result < 0   ? HISTORY_FAILED
-                    : !is_proven ? HISTORY_PENDING
-                    : up->waits  ? HISTORY_COMPLETE
-                                 : HISTORY_UNVERIFIED);
+    result = up_reserve_configs(up, newest_number(revisions), error);
+    if (result == 0)
+        result = up_replace_objects(up, objects, orphans, error);
     if (result < 0)
-        suggest_rollback(up, revisions);
+        handle_failure(up, revisions, newest_number(revisions) > last_number, objects, orphans);
+    else
+        finish_revision(up, revisions,
+                        !is_proven  ? HISTORY_PENDING
+                        : up->waits ? HISTORY_COMPLETE
+                                    : HISTORY_UNVERIFIED);
     json_decref(revisions);
     return result;
 }

@@ -15,6 +15,8 @@
 /* How long a ready container may take to open the port of its URL. */
 #define LISTEN_MS 60000
 #define LOG_QUERY "/log?tailLines=10&limitBytes=8192"
+/* Includes the pods that were deleted when the change was reverted. */
+#define LOG_HINT " --since 1h"
 
 /* The state of the pods of a service, without those that are being replaced. */
 struct census {
@@ -267,8 +269,8 @@ void up_explain(const struct up *up, const struct up_service *service)
                   reason.size_bytes > 0 ? ": " : "", buf_text(&reason));
     if (pod[0] != '\0' && !print_log(project, pod, LOG_QUERY))
         (void)print_log(project, pod, LOG_QUERY "&previous=true");
-    (void)fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s\n",
+    (void)fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s%s\n",
                   pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
-                  project_name(workload), project->namespace_name);
+                  project_name(workload), project->namespace_name, pod[0] != '\0' ? LOG_HINT : "");
     buf_fini(&reason);
 }

@@ -189,7 +189,7 @@ static int run(struct start *start, struct error *error)
             fail_applied(start->up);
         if (now_ms >= until_ms)
             return error_set(error, ERROR_TIMEOUT,
-                             "the project is not ready after %s; run `shoal up` again to continue",
+                             "the project is not ready after %s; fix the cause, or raise --timeout",
                              project->timeout);
     }
 }

@@ -60,6 +60,18 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
     return 0;
 }
 
+bool up_writes_data(const json_t *workload)
+{
+    const json_t *mounts = mounts_of(workload);
+    struct buf storage = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(mounts); i++)
+        if (!field_true(json_array_get(mounts, i), "readOnly"))
+            describe_storage(workload, json_array_get(mounts, i), &storage);
+    bool writes = storage.size_bytes > 0;
+    buf_fini(&storage);
+    return writes;
+}
+
 static uint64_t requested_bytes(const json_t *claim)
 {
     uint64_t size_bytes = 0;

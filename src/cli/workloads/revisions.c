@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "client/patch.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
+#include "model/object/implied.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
@@ -49,10 +51,30 @@ static json_t *revisions_of(const json_t *all, const json_t *workload)
     return revisions;
 }
 
+long rollout_find_revision(struct client *client, const struct model_kind_info *kind,
+                           const char *namespace_name, const json_t *workload)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *all = NULL;
+    (void)resource_list(client, kind->revisions, namespace_name, &all, &ignored);
+    json_t *revisions = revisions_of(all, workload);
+    const json_t *newest = json_array_get(revisions, json_array_size(revisions) - 1);
+    json_t *recorded = json_pack("{s:{s:o*}}", "spec", "template", model_revision_template(newest));
+    model_implied_add(kind, recorded); /* The data of a ControllerRevision lacks the defaults. */
+    bool is_current =
+        json_equal(field_at(recorded, "spec.template"), field_at(workload, "spec.template"));
+    long number = is_current ? model_revision_of(newest) : 0;
+    json_decref(recorded);
+    json_decref(revisions);
+    json_decref(all);
+    return number;
+}
+
 struct subject {
     struct resources resources;
     struct client *client;
     json_t *revisions;
+    long reverted; /* From ROLLOUT_ANNOTATION_REVERTED, or 0. */
 };
 
 static void subject_fini(struct subject *subject)
@@ -83,6 +105,9 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
                                &all, error);
     if (result == 0)
         subject->revisions = revisions_of(all, workload);
+    subject->reverted = strtol(json_text(json_object_get(field_at(workload, "metadata.annotations"),
+                                                         ROLLOUT_ANNOTATION_REVERTED)),
+                               NULL, 10);
     json_decref(workload);
     json_decref(all);
     return result;
@@ -184,7 +209,14 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     const json_t *revision = NULL;
     if (subject_read(cli, arguments, &subject, &error) == 0)
         revision = find(subject.revisions, cli_value(arguments, "to-revision"), &error);
-    if (revision != NULL)
+    if (revision != NULL && cli_value(arguments, "to-revision") == NULL && subject.reverted > 0 &&
+        model_revision_of(revision) == subject.reverted)
+        (void)fprintf(
+            cli->io.out,
+            "Nothing to undo: `shoal up` has already reverted the failed revision %ld. To "
+            "go back further, use --to-revision.\n",
+            subject.reverted);
+    else if (revision != NULL)
         code =
             patch_all_as(cli, arguments, ROLLOUT_UNDO_MANAGER, &subject.resources, NULL, PATCH_JSON,
                          json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",

@@ -7,6 +7,13 @@
 
 /* The field manager of `rollout undo`. */
 #define ROLLOUT_UNDO_MANAGER "shoal-undo"
+/* On a workload: the number of a revision that `shoal up` has reverted because it failed. */
+#define ROLLOUT_ANNOTATION_REVERTED "shoal.dev/reverted-revision"
+
+/* Returns the number of the revision with the workload's current template, or 0 if there is none
+ * yet or the request fails. */
+long rollout_find_revision(struct client *client, const struct model_kind_info *kind,
+                           const char *namespace_name, const json_t *workload);
 
 /* Prints the workload's progress until all its pods run the current template, or fails with
  * ERROR_TIMEOUT. Without `wait`, prints the status once. */

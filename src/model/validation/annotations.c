@@ -222,6 +222,7 @@ static const struct known table[] = {
      .expected = "an IPv4 address or \"" MODEL_FLOATING_ADDRESS_AUTO "\""},
     {MODEL_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
     {.name = MODEL_ANNOTATION_UNDONE},
+    {PREFIX "reverted-revision", NUMBER},
     {.name = MODEL_ANNOTATION_CANARY_STOPPED},
     {.name = MODEL_ANNOTATION_ACME_SERVER},
     {.name = MODEL_ANNOTATION_ACME_FINGERPRINT},

@@ -1,0 +1,219 @@
+/* Reverts a failed `up` (docs/adr/0167). It returns to the objects that it found in the cluster,
+ * not to a revision: those are what ran, whoever deployed or edited them. */
+#include <string.h>
+
+#include "client/patch.h"
+#include "model/encoding/json_field.h"
+#include "model/object/implied.h"
+#include "model/object/revision.h"
+#include "output/output.h"
+#include "up.h"
+#include "workloads/rollout.h"
+
+/* A short --timeout limits the wait for the new version, but must not cut this short. */
+#define TIMEOUT_MIN_MS 120000
+#define TIMEOUT_MIN    "2m"
+
+struct reversal {
+    const struct up *failed;
+    json_t *current; /* The project's objects after the failure. */
+    /* The manifests of all earlier workloads, and of the other objects to restore. */
+    json_t *snapshot;
+    json_t *changed; /* The manifests to restore. */
+    json_t *added;   /* The objects to delete. */
+};
+
+/* Volumes stay, and so do the versions of ConfigMaps and Secrets. Restoring a Job would run it. */
+static bool is_revertible(const json_t *object)
+{
+    const struct model_kind_info *kind = project_kind(object);
+    return !kind->holds_data && !kind->owns_volume_data && !kind->runs_to_completion &&
+           field_at(object, "metadata.deletionTimestamp") == NULL;
+}
+
+static bool has_ready_service(const json_t *objects)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *object = json_array_get(objects, i);
+        has_any |= is_revertible(object) && (field_number(object, "status.readyReplicas", 0) > 0 ||
+                                             field_number(object, "status.numberReady", 0) > 0);
+    }
+    return has_any;
+}
+
+/* Returns a new manifest for a live object. It leaves out the annotations that others maintain. */
+static json_t *manifest_of(const json_t *live)
+{
+    json_t *manifest = json_pack("{s:s, s:s, s:{s:s, s:o*, s:o}, s:o*}", "apiVersion",
+                                 field_text(live, "apiVersion"), "kind", field_text(live, "kind"),
+                                 "metadata", "name", project_name(live), "labels",
+                                 json_deep_copy(field_at(live, "metadata.labels")), "annotations",
+                                 json_object(), "spec", json_deep_copy(field_at(live, "spec")));
+    json_t *annotations = field_at(manifest, "metadata.annotations");
+    json_t *pod = field_at(manifest, "spec.template.metadata");
+    (void)json_object_update(annotations, field_at(live, "metadata.annotations"));
+    (void)json_object_del(annotations, MODEL_ANNOTATION_REVISION);
+    (void)json_object_del(annotations, MODEL_ANNOTATION_TEMPLATE_GENERATION);
+    (void)json_object_del(annotations, ROLLOUT_ANNOTATION_REVERTED);
+    (void)json_object_del(json_object_get(pod, "annotations"), UP_ANNOTATION_RESTARTED);
+    if (json_object_size(json_object_get(pod, "annotations")) == 0)
+        (void)json_object_del(pod, "annotations");
+    if (json_object_size(annotations) == 0)
+        (void)json_object_del(json_object_get(manifest, "metadata"), "annotations");
+    return manifest;
+}
+
+static const char *image_of(const json_t *workload)
+{
+    return field_text(json_array_get(field_at(workload, "spec.template.spec.containers"), 0),
+                      "image");
+}
+
+/* A new image that has run on the data may have upgraded it. It works, and the old one may not. */
+static bool must_stay(const struct up_service *service, const json_t *before)
+{
+    const json_t *workload = service->compose->workload, *old = project_find(before, workload);
+    return service->stage == UP_READY && old != NULL && is_revertible(old) &&
+           up_writes_data(workload) && strcmp(image_of(old), image_of(workload)) != 0;
+}
+
+/* Returns true if the failed run was to apply the object, and that is to be undone. A service that
+ * stays keeps its ports, but its policy must admit the earlier clients. */
+static bool is_applied_in_vain(const struct up *up, const json_t *before, const json_t *object)
+{
+    const json_t *manifest = project_find(up->project.compose->objects, object);
+    if (manifest == NULL || !up_is_selected(up, manifest))
+        return false;
+    const struct up_service *service = up_service_of(up, manifest);
+    return service == NULL || !must_stay(service, before) ||
+           project_is_policy_kind(project_kind(object));
+}
+
+static void plan_object(struct reversal *reversal, const json_t *old, bool is_involved)
+{
+    const json_t *live = project_find(reversal->current, old);
+    json_t *manifest = manifest_of(old), *now = live != NULL ? manifest_of(live) : NULL;
+    bool is_changed = is_involved && !json_equal(manifest, now);
+    char key[24];
+    (void)snprintf(key, sizeof(key), "%zu", json_object_size(reversal->snapshot));
+    if (is_changed)
+        (void)json_array_append(reversal->changed, manifest);
+    if (is_changed || model_kind_is_workload(project_kind(old)))
+        (void)json_object_set_new(
+            reversal->snapshot, key,
+            json_pack("{s:s, s:O}", "service", project_name(old), "object", manifest));
+    json_decref(manifest);
+    json_decref(now);
+}
+
+static void plan(struct reversal *reversal, const json_t *before, const json_t *orphans)
+{
+    json_t *object = NULL;
+    size_t index = 0;
+    json_array_foreach(before, index, object)
+    {
+        if (is_revertible(object))
+            plan_object(reversal, object,
+                        project_find(orphans, object) != NULL ||
+                            is_applied_in_vain(reversal->failed, before, object));
+    }
+    json_array_foreach(reversal->current, index, object)
+    {
+        if (is_revertible(object) && project_find(before, object) == NULL &&
+            is_applied_in_vain(reversal->failed, before, object))
+            (void)json_array_append(reversal->added, object);
+    }
+}
+
+/* Keeps `rollout undo` from returning to the failed template. This is only a convenience, so a
+ * failure does not stop the reversal. */
+static void mark_failed_template(const struct project *project, const struct up_service *service)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *now = manifest_of(service->live);
+    long number = json_equal(field_at(now, "spec.template"),
+                             field_at(service->compose->workload, "spec.template"))
+                      ? 0
+                      : rollout_find_revision(project->client, project_kind(now),
+                                              project->namespace_name, service->live);
+    json_t *patch = json_pack("{s:{s:{s:o}}}", "metadata", "annotations",
+                              ROLLOUT_ANNOTATION_REVERTED, json_sprintf("%ld", number));
+    if (number > 0)
+        (void)project_write(project, "PATCH", now, PATCH_MERGE, patch, &ignored);
+    json_decref(patch);
+    json_decref(now);
+}
+
+static int carry_out(const struct reversal *reversal, struct error *error)
+{
+    const struct up *failed = reversal->failed;
+    struct up up = {.project = failed->project,
+                    .arguments = failed->arguments,
+                    .is_rollback = true,
+                    .waits = failed->waits};
+    if (up.project.timeout_ms < TIMEOUT_MIN_MS) {
+        up.project.timeout_ms = TIMEOUT_MIN_MS;
+        up.project.timeout = TIMEOUT_MIN;
+    }
+    up.project.compose =
+        compose_project_restore(failed->project.compose->label, reversal->snapshot);
+    if (up.project.compose == NULL)
+        return error_set(error, ERROR_LIMIT, "the project has too many workloads");
+    up_add_services(&up, UP_READY);
+    for (size_t i = 0; i < up.services_count; i++) {
+        struct up_service *service = &up.services[i];
+        service->live = json_incref(project_find(reversal->current, service->compose->workload));
+        if (project_find(reversal->changed, service->compose->workload) == NULL)
+            continue;
+        service->stage = UP_WAITING;
+        if (service->live != NULL)
+            mark_failed_template(&up.project, service);
+    }
+    int result = up_replace_objects(&up, reversal->current, reversal->added, error);
+    up_fini(&up);
+    return result;
+}
+
+/* Returns true if there are any. */
+static bool print_staying(const struct up *up, const json_t *before)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < up->services_count; i++) {
+        if (!must_stay(&up->services[i], before))
+            continue;
+        has_any = true;
+        (void)fprintf(
+            up->project.cli->io.err,
+            "Service %s keeps its new image, which works and may have upgraded its data.\n",
+            up->services[i].compose->name);
+    }
+    return has_any;
+}
+
+bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
+{
+    struct cli *cli = up->project.cli;
+    struct error error = ERROR_INIT;
+    if (!has_ready_service(before))
+        return false;
+    struct reversal reversal = {
+        .failed = up, .snapshot = json_object(), .changed = json_array(), .added = json_array()};
+    int result = project_list(&up->project, &reversal.current, &error);
+    if (result == 0)
+        plan(&reversal, before, orphans);
+    if (json_array_size(reversal.changed) + json_array_size(reversal.added) > 0) {
+        (void)fprintf(cli->io.err, "Reverting the changes. To debug the failed version instead, "
+                                   "run `shoal up --keep-failed`.\n");
+        result = carry_out(&reversal, &error);
+    }
+    if (result < 0) {
+        (void)error_prefix(&error, "the earlier version is not fully restored");
+        output_warning(cli, error.message);
+    }
+    json_decref(reversal.current);
+    json_decref(reversal.snapshot);
+    json_decref(reversal.changed);
+    json_decref(reversal.added);
+    return !print_staying(up, before) && result == 0;
+}
