@@ -37,7 +37,7 @@ export const Projects = () => html`<${List} title="Projects" description=${html`
 
 // Each revision is a ConfigMap.
 const revisionOf = ({ metadata }) => Number(metadata.labels?.['shoal.dev/compose-revision'] ?? 0);
-const RESULT_TONES = new Map([['complete', 'good'], ['failed', 'bad'], ['pending', 'warn']]);
+const RESULT_TONES = new Map([['complete', 'good'], ['failed', 'bad'], ['reverted', 'bad'], ['pending', 'warn']]);
 const result = ({ metadata: { annotations: { 'shoal.dev/compose-result': text } = {} } }) => html`<${Status} tone=${RESULT_TONES.get(text) ?? 'dim'}>${text}<//>`;
 
 const ProjectRevisions = ({ namespace, name }) => html`<${List} title="Revisions" empty="No revisions."
