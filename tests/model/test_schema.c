@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../../src/model/encoding/protobuf/tables.h"
+#include "../../src/model/schema/tables.h"
 #include "base/memory.h"
 #include "model/schema/schema.h"
 #include "support.h"
@@ -223,10 +224,27 @@ START_TEST(the_published_table_matches_the_schema)
 }
 END_TEST
 
+START_TEST(every_field_of_a_wide_table_is_found)
+{
+    struct model_schema_field fields[300];
+    const struct model_schema_object object = {"", fields, 300, NULL};
+    char names[300][8];
+    for (int i = 0; i < 300; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "f%d", i);
+        fields[i] = (struct model_schema_field){.name = names[i]};
+    }
+    model_schema_sort(fields, 300);
+    for (int i = 0; i < 300; i++)
+        ck_assert_ptr_eq(model_schema_find(&object, names[i])->name, names[i]);
+    ck_assert_ptr_null(model_schema_find(&object, "f"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/schema");
     TCase *tcase = tcase_create("all");
+    tcase_add_test(tcase, every_field_of_a_wide_table_is_found);
     tcase_add_test(tcase, every_row_is_consistent);
     tcase_add_test(tcase, the_published_table_matches_the_schema);
     tcase_add_test(tcase, every_kubernetes_field_is_classified);

@@ -8,6 +8,7 @@
 #include "model/schema/limits.h"
 #include "model/validation/status.h"
 #include "rules.h"
+#include "schema/tables.h"
 
 static struct model_schema_field field_of(struct arena *arena, const char *name, json_t *schema);
 
@@ -20,7 +21,7 @@ static const struct model_schema_field untyped_member = {
     .name = MODEL_OTHER_FIELDS, .type = MODEL_TYPE_OBJECT, .object = &untyped};
 static const struct model_schema_object untyped = {"", &untyped_member, 1, NULL};
 
-/* The first field of a resource is its metadata, which hides the property of that name. */
+/* The metadata of a resource hides the property of that name. */
 static struct model_schema_object *object_of(struct arena *arena, json_t *schema, bool is_resource)
 {
     json_t *properties = json_object_get(schema, "properties"), *property = NULL;
@@ -34,10 +35,13 @@ static struct model_schema_object *object_of(struct arena *arena, json_t *schema
         fields[object->fields_count++] = metadata_field;
     json_object_foreach(properties, name, property)
     {
-        fields[object->fields_count++] = field_of(arena, name, property);
+        if (!is_resource || strcmp(name, "metadata") != 0)
+            fields[object->fields_count++] = field_of(arena, name, property);
     }
-    if (others != NULL || schema_has(schema, X_PRESERVE))
+    if ((others != NULL || schema_has(schema, X_PRESERVE)) &&
+        json_object_get(properties, MODEL_OTHER_FIELDS) == NULL)
         fields[object->fields_count++] = field_of(arena, MODEL_OTHER_FIELDS, others);
+    model_schema_sort(fields, object->fields_count);
     return object;
 }
 

@@ -115,7 +115,7 @@ static void check_enum(struct validation *validation, const struct subject *subj
     const json_t *value = subject->value;
     if (values == NULL)
         return;
-    const int64_t steps = json_is_object(value) || json_is_array(value) ? DUMP_STEPS : 2;
+    const int64_t steps = json_is_object(value) || json_is_array(value) ? DUMP_STEPS : 4;
     for (size_t i = 0; i < json_array_size(values); i++) {
         const json_t *allowed = json_array_get(values, i);
         *validation->steps_left -= steps;

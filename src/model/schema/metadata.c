@@ -2,6 +2,7 @@
 #include "tables.h"
 #include "validation/checker.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "model/object/owner.h"
@@ -175,9 +176,27 @@ static const struct model_schema_field label_selector[] = {
 const struct model_schema_object model_schema_label_selector = {"LabelSelector", label_selector,
                                                                 MODEL_COUNT(label_selector), NULL};
 
+/* No built-in object has this many fields, but a custom one may have thousands. */
+#define UNSORTED_FIELDS_MAX 128
+
+static int compare_fields(const void *a, const void *b)
+{
+    const struct model_schema_field *x = a, *y = b;
+    return strcmp(x->name, y->name);
+}
+
+void model_schema_sort(struct model_schema_field *fields, size_t count)
+{
+    if (count > UNSORTED_FIELDS_MAX)
+        qsort(fields, count, sizeof(*fields), compare_fields);
+}
+
 const struct model_schema_field *model_schema_find(const struct model_schema_object *object,
                                                    const char *name)
 {
+    if (object->fields_count > UNSORTED_FIELDS_MAX)
+        return bsearch(&(struct model_schema_field){.name = name}, object->fields,
+                       object->fields_count, sizeof(*object->fields), compare_fields);
     for (size_t i = 0; i < object->fields_count; i++)
         if (strcmp(object->fields[i].name, name) == 0)
             return &object->fields[i];

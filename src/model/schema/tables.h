@@ -139,6 +139,9 @@ void model_check_meta(struct model_checker *checker, json_t *object, const struc
 void model_check_selector_expression(struct model_checker *checker, json_t *object,
                                      const struct model_path *path);
 
+/* Prepares a table that is built at run time for `model_schema_find`. Names must be unique. */
+void model_schema_sort(struct model_schema_field *fields, size_t count);
+
 /* Maximum keys in a ConfigMap or Secret. Equals the limit for any map in a manifest. */
 #define MODEL_DATA_KEYS_MAX 4096
 /* Maximum total size of an object's annotations (TotalAnnotationSizeLimitB in Kubernetes). */
