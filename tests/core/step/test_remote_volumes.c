@@ -186,6 +186,41 @@ START_TEST(a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it)
 }
 END_TEST
 
+/* A StatefulSet that does not replace its pod when `version` changes. */
+static void put_version(int version, const char *claim)
+{
+    char body[1024];
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\","
+        "\"namespace\":\"default\"},\"spec\":{\"replicas\":1,\"selector\":{\"matchLabels\":{"
+        "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{"
+        "\"containers\":[{\"image\":\"w:%d\",\"name\":\"main\"}],\"volumes\":[{\"name\":"
+        "\"data\",\"persistentVolumeClaim\":{\"claimName\":\"%s\"}}]}},"
+        "\"updateStrategy\":{\"type\":\"OnDelete\"}}}",
+        version, claim);
+    put("statefulsets.apps/default/w", body);
+}
+
+START_TEST(a_claim_is_kept_for_a_pod_whose_template_has_left_the_history)
+{
+    put_claim("data-w-0", _i == 1);
+    put_version(0, "data-w-0");
+    cluster_run(&c, 8000);
+    for (int version = 1; version <= 12; version++) {
+        put_version(version, "other");
+        cluster_run(&c, 100);
+    }
+    (void)cluster_write(&c, 1, CORE_DELETE, CLAIM, "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 5000);
+    ck_assert(peers_with_pods() == 1 && pods_started() == 1);
+    ck_assert_uint_eq(peers_with_claim(), PEERS);
+    (void)cluster_write(&c, 0, CORE_DELETE, "statefulsets.apps/default/w", "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_claim(), 0);
+}
+END_TEST
+
 START_TEST(an_isolated_node_does_not_release_a_claim)
 {
     size_t isolated = 0;
@@ -213,6 +248,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
     tcase_add_loop_test(tcase, a_deleted_claim_stays_until_its_pod_stops_and_gets_no_other, 0, 2);
     tcase_add_test(tcase, a_claim_is_kept_for_a_pod_whose_workload_does_not_name_it);
+    tcase_add_loop_test(tcase, a_claim_is_kept_for_a_pod_whose_template_has_left_the_history, 0, 2);
     tcase_add_test(tcase, an_isolated_node_does_not_release_a_claim);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

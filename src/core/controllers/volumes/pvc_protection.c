@@ -20,10 +20,12 @@ struct user_search {
     const struct control *control;
     struct control_view view;
     struct model_key pvc;
+    uint64_t node; /* The only node on which a pod can mount the PVC, or 0. */
     /* The template of the previous assignment, which most of its workload's pods share. */
     uint8_t workload_uid[16];
     uint64_t template_hash, mutation;
     struct model_workload spec;
+    bool has_template; /* False if this node does not have it. `spec` is then meaningless. */
     size_t cost_bytes; /* What to add to `control.run_bytes`. */
     bool found;
 };
@@ -40,9 +42,10 @@ static bool decode_template(struct user_search *search, struct bytes body)
 static bool skip_other_version(void *context, const struct store_object *version)
 {
     struct user_search *search = context;
-    return memcmp(version->uid, search->workload_uid, sizeof(version->uid)) != 0 ||
-           !decode_template(search, version->body) ||
-           search->spec.template_hash != search->template_hash;
+    search->has_template = memcmp(version->uid, search->workload_uid, sizeof(version->uid)) == 0 &&
+                           decode_template(search, version->body) &&
+                           search->spec.template_hash == search->template_hash;
+    return !search->has_template;
 }
 
 /* A pod that outlives its workload has its template only in the history of the workload's key. */
@@ -56,8 +59,10 @@ static void load_template(struct user_search *search, const struct wire_assignme
     memcpy(search->workload_uid, assignment->slot.workload_uid, 16);
     search->template_hash = assignment->template_hash;
     search->mutation = assignment->mutation;
-    if (decode_template(search,
-                        control_assignment_body(search->control, &search->view, assignment)))
+    search->has_template = decode_template(
+        search, control_assignment_body(search->control, &search->view, assignment));
+    /* The history lacks the volumes that an admission webhook has added. */
+    if (search->has_template || assignment->mutation != 0)
         return;
     (void)snprintf(key, sizeof(key), "%.*s", (int)assignment->workload_key.size_bytes,
                    (const char *)assignment->workload_key.data);
@@ -91,12 +96,30 @@ static bool find_user(void *context, const struct wire_assignment *assignment)
         !may_mount(search, assignment))
         return true;
     load_template(search, assignment);
+    if (!search->has_template) { /* Assume that the pod mounts whatever it can. */
+        search->found = search->node == 0 || search->node == assignment->node;
+        return !search->found;
+    }
     for (size_t i = 0; i < spec->claims_count && !search->found; i++) {
         struct model_key key;
         search->found = model_claim_of_slot(spec, &spec->claims[i], ordinal, &key) &&
                         strcmp(key.name, search->pvc.name) == 0;
     }
     return !search->found;
+}
+
+/* Returns the node that has the PVC's data, or 0 if it is not known or any node can mount it. */
+static uint64_t find_only_node(const struct store *store, const char *pvc_key)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_binding binding;
+    const struct store_object *pvc = store_object(store, pvc_key);
+    const struct store_object *object =
+        pvc != NULL && model_binding_key(pvc_key, pvc->uid, key) ? store_object(store, key) : NULL;
+    return object != NULL && model_binding_read(object->body, &binding) && !binding.anywhere &&
+                   binding.moving_to == 0
+               ? binding.node
+               : 0;
 }
 
 static bool has_user(const struct control *control, const struct store *store, const char *key,
@@ -106,6 +129,7 @@ static bool has_user(const struct control *control, const struct store *store, c
     if (model_key_kind(key) != &model_kind_persistentvolumeclaim ||
         !model_key_parse(key, &search.pvc))
         return false;
+    search.node = find_only_node(store, key);
     store_each_assignment_by_name(store, search.pvc.namespace_name, NULL, find_user, &search);
     model_workload_fini(&search.spec);
     *cost_bytes += search.cost_bytes;
