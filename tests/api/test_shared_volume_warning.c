@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "model/pod/compose_settings.h"
 
 #define CLAIM(name)     "\"persistentVolumeClaim\":{\"claimName\":\"" name "\"}"
 #define HOST_PATH(path) "\"hostPath\":{\"path\":\"" path "\"}"
@@ -170,6 +171,90 @@ START_TEST(a_second_writer_needs_a_confirmation)
 }
 END_TEST
 
+#define AT(path)         ",\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"" path "\"}]"
+#define AT_WITH(options) ",\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\"," options "}]"
+#define ARGS(words)      ",\"args\":[" words "]"
+#define PORT(number)     ",\"ports\":[{\"containerPort\":" #number "}]"
+#define SCRIPT(text)     ",\"command\":[\"sh\",\"-c\",\"" text "\"]"
+#define PGDATA           AT("/var/lib/postgresql/data")
+#define POSTGRES         IMAGE("postgres:15") PGDATA
+
+static const struct {
+    const char *first, *second; /* The containers of two Deployments with one PVC. */
+    bool is_harmful, is_harmful_in_project;
+} pairs[] = {
+    {POSTGRES, IMAGE("postgres:16") PGDATA, true, true},
+    {POSTGRES, IMAGE("postgres:18") AT("/var/lib/postgresql"), true, true},
+    {POSTGRES, IMAGE("mirror.example:5000/library/postgres") AT("/v"), true, false},
+    {POSTGRES, POSTGRES ARGS("\"-c\",\"fsync=on\""), true, true},
+    {POSTGRES, POSTGRES ARGS("\"docker-entrypoint.sh\",\"postgres\",\"-N\",\"9\""), true, true},
+    {POSTGRES, IMAGE("postgis/postgis:16") PGDATA, true, true},
+    {POSTGRES PORT(5432), POSTGRES PORT(5432) SCRIPT("exec postgres"), true, true},
+    {POSTGRES, IMAGE("tail:1") PGDATA "},{\"name\":\"d\"," POSTGRES, true, true},
+    {IMAGE("redis:7") AT("/data"), IMAGE("redis:8") AT("/data") ARGS("\"redis-server\",\"--save\""),
+     true, false},
+    {IMAGE("redis:7") AT("/data") PORT(6379), IMAGE("valkey:8") AT("/data") PORT(6379), true,
+     false},
+    {IMAGE("a:1") AT("/v") SCRIPT("serve"), IMAGE("a:2") AT("/v") SCRIPT("serve"), true, false},
+    {IMAGE("a:1") AT("/v"), IMAGE("a:1") AT_WITH("\"subPath\":\"one\""), true, false},
+    {POSTGRES, POSTGRES SCRIPT("while pg_dump; do sleep 1d; done"), false, false},
+    {POSTGRES, IMAGE("postgres:15") AT_WITH("\"readOnly\":true"), false, false},
+    {POSTGRES, IMAGE("postgres-backup:15") AT("/source"), false, false},
+    {IMAGE("wiki:fpm") AT("/www") PORT(9000), IMAGE("nginx:1") AT("/www") PORT(80), false, false},
+    {IMAGE("a:1") AT("/v") PORT(80), IMAGE("a:1") AT("/v") PORT(80) ARGS("\"worker\""), false,
+     false},
+    {IMAGE("a:1") AT("/v") SCRIPT("serve"), IMAGE("a:1") AT("/v") SCRIPT("copy"), false, false},
+    {IMAGE("python:3") AT("/v") ARGS("\"python\",\"-m\",\"web\""),
+     IMAGE("python:3") AT("/v") ARGS("\"python\",\"-m\",\"backup\""), false, false},
+    {IMAGE("a:1") AT_WITH("\"subPath\":\"db\""), IMAGE("a:1") AT_WITH("\"subPath\":\"db2\""), false,
+     false},
+};
+
+/* Returns true if the write of a Deployment with the PVC "once" is warned about. */
+static bool put_sharer(const char *method, const char *name, const char *project,
+                       const char *container)
+{
+    char url[128], body[1024];
+    struct response response;
+    (void)snprintf(url, sizeof(url), DEPLOYMENTS "/%s", name);
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"" MODEL_LABEL_COMPOSE_PROJECT
+                   "\":\"%s\"}},\"spec\":{" RECREATE
+                   "\"selector\":{\"matchLabels\":{\"a\":\"%s\"}},"
+                   "\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":{\"volumes\":[{"
+                   "\"name\":\"v\"," ONCE "}],\"containers\":[{\"name\":\"c\",%s}]}}}}",
+                   name, project, name, name, container);
+    ask(&rig, method, strcmp(method, "PUT") == 0 ? url : DEPLOYMENTS, NULL, body, &response);
+    ck_assert_msg(response.status / 100 == 2, "%s", response.text);
+    bool is_warned = strstr(response.head, "SecondWriter: ") != NULL;
+    response_free(&response);
+    return is_warned;
+}
+
+START_TEST(a_second_instance_of_a_server_is_recognized)
+{
+    const bool is_swapped = _i % 2 == 1, is_one_project = _i / 2 % 2 == 1;
+    const char *first = pairs[_i / 4].first, *second = pairs[_i / 4].second;
+    rig_init(&rig);
+    create_claim("once", "ReadWriteOnce");
+    ck_assert(!put_sharer("POST", "a", "one", is_swapped ? second : first));
+    ck_assert(
+        put_sharer("POST", "b", is_one_project ? "one" : "two", is_swapped ? first : second) ==
+        (is_one_project ? pairs[_i / 4].is_harmful_in_project : pairs[_i / 4].is_harmful));
+}
+END_TEST
+
+START_TEST(only_the_edit_that_makes_a_second_instance_is_warned_about)
+{
+    rig_init(&rig);
+    create_claim("once", "ReadWriteOnce");
+    ck_assert(!put_sharer("POST", "a", "one", POSTGRES));
+    ck_assert(!put_sharer("POST", "b", "two", POSTGRES SCRIPT("sleep 1d")));
+    ck_assert(put_sharer("PUT", "b", "two", POSTGRES));
+    ck_assert(!put_sharer("PUT", "b", "two", IMAGE("postgres:16") PGDATA));
+}
+END_TEST
+
 START_TEST(a_cordon_warns_of_pods_that_no_other_node_can_run)
 {
     char url[300], body[400];
@@ -232,6 +317,9 @@ int main(void)
                         sizeof(updates) / sizeof(updates[0]));
     tcase_add_loop_test(c, a_second_writer_needs_a_confirmation, 0,
                         sizeof(writes) / sizeof(writes[0]));
+    tcase_add_loop_test(c, a_second_instance_of_a_server_is_recognized, 0,
+                        4 * sizeof(pairs) / sizeof(pairs[0]));
+    tcase_add_test(c, only_the_edit_that_makes_a_second_instance_is_warned_about);
     tcase_add_test(c, a_cordon_warns_of_pods_that_no_other_node_can_run);
     tcase_add_test(c, a_node_without_state_serves_no_objects);
     suite_add_tcase(suite, c);

@@ -12,6 +12,7 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/pod/compose_settings.h"
+#include "second_instance.h"
 
 #define CORRUPTS "which corrupts most databases"
 
@@ -189,48 +190,33 @@ static void each_workload(struct writer_check *check, const char *namespace_name
 
 /* ---- A second instance of one program */
 
-static bool strings_equal(struct model_strings a, struct model_strings b)
-{
-    for (size_t i = 0; i < a.count && i < b.count; i++)
-        if (strcmp(a.items[i], b.items[i]) != 0)
-            return false;
-    return a.count == b.count;
-}
-
-/* Returns the length of an image's name without its tag and digest. */
-static size_t repository_length(const char *image)
-{
-    const char *slash = strrchr(image, '/'), *name = slash != NULL ? slash : image;
-    return (size_t)(name - image) + strcspn(name, ":@");
-}
-
-static bool is_same_program(const struct model_container *a, const struct model_container *b)
-{
-    return a != NULL && b != NULL && repository_length(a->image) == repository_length(b->image) &&
-           strncmp(a->image, b->image, repository_length(a->image)) == 0 &&
-           strings_equal(a->command, b->command) && strings_equal(a->args, b->args);
-}
-
-/* Returns true for the same workload, and for two services whose Compose file shares a volume. */
-static bool belong_together(const struct model_workload *a, const struct model_workload *b)
+/* Services whose Compose file shares a volume are meant to use it together. */
+static bool are_in_one_project(const struct model_workload *a, const struct model_workload *b)
 {
     const char *first = model_pairs_get(&a->labels, MODEL_LABEL_COMPOSE_PROJECT);
     const char *second = model_pairs_get(&b->labels, MODEL_LABEL_COMPOSE_PROJECT);
-    return (a->kind == b->kind && strcmp(a->name, b->name) == 0) ||
-           (first != NULL && second != NULL && strcmp(first, second) == 0);
+    return first != NULL && second != NULL && strcmp(first, second) == 0;
 }
 
-/* Different programs often share a volume, such as an application and its web server. */
+static bool are_second_instances(const struct writer *a, const struct writer *b, const char *claim)
+{
+    return a->pods_max > 0 && b->pods_max > 0 &&
+           (a->spec.kind != b->spec.kind || strcmp(a->spec.name, b->spec.name) != 0) &&
+           pods_run_second_instance(&a->pod, &b->pod, claim,
+                                    are_in_one_project(&a->spec, &b->spec));
+}
+
+/* Warns only about the write that causes the conflict. */
 static bool warn_of_other(void *context, const struct core_object *object)
 {
     struct writer_check *check = context;
     const struct writer *own = &check->after;
+    const char *claim = check->volume->claim;
     struct writer other = {.pods_max = 0};
-    check->has_warned = may_mount(object, check->volume->claim) &&
+    check->has_warned = may_mount(object, claim) &&
                         writer_load(check->connection->api, object->body, &other) &&
-                        other.pods_max > 0 && !belong_together(&own->spec, &other.spec) &&
-                        is_same_program(find_writer(&own->pod, check->volume),
-                                        find_writer(&other.pod, check->volume));
+                        are_second_instances(own, &other, claim) &&
+                        !are_second_instances(&check->before, &other, claim);
     if (check->has_warned)
         respond_harm(check->connection,
                      MODEL_HARM_SECOND_WRITER
@@ -264,7 +250,8 @@ static void warn_of_replicas(struct writer_check *check, uint32_t pods_before)
                      "a StatefulSet's volumeClaimTemplates",
                      after->pods_max, model_kind_info(after->spec.kind)->singular, after->spec.name,
                      is_unshared ? check->volume->claim : check->volume->name);
-    else if (is_unshared && pods_before == 0 && after->pods_max > 0)
+    else if (is_unshared && after->pods_max > 0 &&
+             (pods_before == 0 || after->spec.template_hash != check->before.spec.template_hash))
         each_workload(check, after->spec.namespace_name, warn_of_other);
 }
 

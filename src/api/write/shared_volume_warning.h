@@ -6,7 +6,7 @@
 
 /* Warns if the write of a workload, an autoscaler or a PVC lets two pods write to a volume that is
  * meant for one. `before` and `after` are canonical; `before` is empty for a new object.
- * O(workloads in the namespace) if the write adds a user of a PVC. */
+ * O(workloads in the namespace) if the write adds or changes a user of a PVC. */
 void writers_warn(struct api_connection *connection, const struct model_key *key,
                   struct bytes before, struct bytes after);
 
