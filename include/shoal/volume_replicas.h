@@ -37,8 +37,9 @@ void core_volume_replaced(struct core *core, const char *claim_key);
 /* ---- Manual failover. The caller owns the results, which are NULL after an error. */
 
 /* Describes a failover of the PVC, and of those that are mounted with it, to `node` or, if that is
- * 0, to the best node: {node, nodeName, nowMs, claims: [{name, from, epoch, fenced, instantMs}]}.
- * "unfit" says why the pods could not run there, if so. Changes nothing. O(workloads). */
+ * 0, to the best node: {node, nodeName, nowMs, claims: [{name, from, epoch, fenced, instantMs,
+ * replaced}]}. "replaced" is true if the replica is from before a restore or an adoption. "unfit"
+ * says why the pods could not run there, if so. Changes nothing. O(workloads). */
 json_t *core_failover_plan(struct core *core, const char *claim_key, uint64_t node,
                            struct error *error);
 /* Carries out a plan whose node is this one, and returns {done, waitsFor}. The caller repeats the

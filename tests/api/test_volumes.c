@@ -275,6 +275,16 @@ START_TEST(the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down)
 }
 END_TEST
 
+/* Takes ownership of `spec`. */
+static void store_spec(const char *key, json_t *spec)
+{
+    json_t *json = json_pack("{s:o}", "spec", spec);
+    char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    rig_store(&rig, key, body);
+    free(body);
+    json_decref(json);
+}
+
 /* ---- adoption */
 
 #define ADOPT "/shoal/v1/volumes/adopt?node=n1&volume=lost&namespace=default&claim=data"
@@ -329,6 +339,100 @@ START_TEST(data_is_replaced_only_on_request_and_atomically)
 }
 END_TEST
 
+static struct {
+    struct api_volume_assignment *assignment; /* NULL unless the volume is reserved. */
+    void (*done)(void *user, const struct error *error);
+    void *user;
+} reservation;
+
+static void reserve(void *context, struct api_volume_assignment *assignment,
+                    void (*done)(void *user, const struct error *error), void *user)
+{
+    (void)context;
+    assignment->is_in_place = assignment->exchange;
+    reservation.assignment = assignment;
+    reservation.done = done;
+    reservation.user = user;
+}
+
+static void release(void *context, const struct api_volume_assignment *assignment)
+{
+    (void)context;
+    ck_assert_ptr_eq(assignment, reservation.assignment);
+    reservation.assignment = NULL;
+}
+
+static void assign_reserved(void *context, const struct api_volume_assignment *assignment,
+                            void (*done)(void *user, const struct error *error), void *user)
+{
+    ck_assert_ptr_eq(assignment, reservation.assignment);
+    ck_assert(model_binding_has_replaced(look(), 0));
+    assign(context, assignment, done, user);
+}
+
+/* The pods take longer to stop than the timeout of other requests. */
+static void begin_replacing(struct rig_connection *connection, bool exchange)
+{
+    rig.host.volumes.reserve = reserve;
+    rig.host.volumes.release = release;
+    rig.host.volumes.assign = assign_reserved;
+    bind_claim();
+    rig_connect(&rig, connection);
+    put_request(connection, "POST",
+                exchange ? ADOPT "&replace=true&exchange=true" : ADOPT "&replace=true", "", "");
+    pass(35);
+    ck_assert(reservation.assignment != NULL && assigned_count == 0 && look()->epoch == 0);
+}
+
+START_TEST(data_is_replaced_after_its_pods_have_stopped_and_its_epoch_has_ended)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct rig_connection connection;
+    const bool exchange = _i == 1;
+    begin_replacing(&connection, exchange);
+    reservation.done(reservation.user, NULL);
+    pass(1);
+    response_free(&response);
+    take_response(&connection, &response);
+    rig_hang_up(&connection);
+    ck_assert(response.status == 200 && assigned_count == 1 && reservation.assignment == NULL);
+    const struct model_binding *binding = look();
+    ck_assert_int_eq(field_number(response.json, "epoch", 0), binding->epoch);
+    ck_assert_uint_eq(binding->restored_epoch, exchange ? binding->epoch : 0);
+    ck_assert_uint_eq(binding->adopted_epoch, exchange ? 0 : binding->epoch);
+
+    const uint32_t epochs[] = {binding->epoch - 1, binding->epoch};
+    const struct model_replication plan = {.node = RIG_NODE, .replicas = 1, .interval_ms = 60000};
+    ck_assert(model_replication_key(known.pvc, binding->claim_uid, key));
+    store_spec(key, model_replication_encode(&plan));
+    for (size_t i = 0; i < 2; i++) {
+        const struct model_replica replica = {
+            .node = 0x99, .instant_wall_ms = 1, .epoch = epochs[i]};
+        ck_assert(model_replica_key(known.pvc, binding->claim_uid, replica.node, key));
+        store_spec(key, model_replica_encode(&replica));
+        again("GET", CLAIMS "/data", NULL, 200);
+        const json_t *replicas = field_at(response.json, "status.shoal.replication.replicas");
+        ck_assert(field_true(json_array_get(replicas, 0), "replaced") == (i == 0));
+    }
+}
+END_TEST
+
+START_TEST(data_is_not_replaced_if_the_client_has_left_or_a_move_has_begun)
+{
+    struct rig_connection connection;
+    begin_replacing(&connection, true);
+    if (_i == 0)
+        rig_hang_up(&connection);
+    else
+        rebind(RIG_NODE, OTHER_NODE);
+    reservation.done(reservation.user, NULL);
+    pass(1);
+    ck_assert(reservation.assignment == NULL && assigned_count == 0 && look()->epoch == 0);
+    if (_i == 1)
+        rig_hang_up(&connection);
+}
+END_TEST
+
 static void on_recovered(void *user, const char *claim, const struct error *error)
 {
     (void)user, (void)claim;
@@ -375,16 +479,6 @@ START_TEST(a_newer_orphan_is_advised_instead_of_a_replica)
     }
 }
 END_TEST
-
-/* Takes ownership of `spec`. */
-static void store_spec(const char *key, json_t *spec)
-{
-    json_t *json = json_pack("{s:o}", "spec", spec);
-    char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    rig_store(&rig, key, body);
-    free(body);
-    json_decref(json);
-}
 
 START_TEST(a_replica_is_complete_only_under_the_current_binding)
 {
@@ -474,6 +568,10 @@ int main(void)
     tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
     tcase_add_loop_test(tcase, a_replica_is_complete_only_under_the_current_binding, 0, 3);
     tcase_add_test(tcase, data_is_replaced_only_on_request_and_atomically);
+    tcase_add_loop_test(tcase, data_is_replaced_after_its_pods_have_stopped_and_its_epoch_has_ended,
+                        0, 2);
+    tcase_add_loop_test(tcase, data_is_not_replaced_if_the_client_has_left_or_a_move_has_begun, 0,
+                        2);
     tcase_add_test(tcase, a_restored_binding_catches_up_with_its_volume);
     tcase_add_test(tcase, a_newer_orphan_is_advised_instead_of_a_replica);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);

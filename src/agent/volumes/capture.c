@@ -12,6 +12,7 @@
 #include "dirtree/mirror.h"
 #include "jobs.h"
 #include "volume/captures.h"
+#include "volume_reservation.h"
 #include "volumes_internal.h"
 
 /* Requests that arrive within this time of each other can share a round. */
@@ -19,6 +20,8 @@
 /* The same for clones, whose PVCs arrive one by one. */
 #define GATHER_EXCLUSIVE_MS 500
 #define REVIEW_MS           5000
+/* A request waits in steps of this length while the volume's data is being replaced. */
+#define REVIEW_SEALED_MS 100
 /* The least time that `shoal status` shows a failure which nothing retries. */
 #define PROBLEM_MS 600000
 
@@ -103,6 +106,8 @@ static void decide(struct captures *captures, struct capture_hold *hold)
     if (agent->closing || agent->options->safe_mode)
         (void)error_set(&hold->error, ERROR_UNAVAILABLE, "the agent on node %s is %s", agent->name,
                         agent->closing ? "stopping" : "in safe mode");
+    else if (volume_is_sealed(agent, hold->source.claim_key))
+        hold->start_boot_ms = agent_now().boot_ms + REVIEW_SEALED_MS;
     else if (capture_source_find(agent, &hold->source, hold->is_exclusive, &hold->error) == 0)
         hold->tree = find_capture(captures, hold);
     if (hold->tree != NULL) {

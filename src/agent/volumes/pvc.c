@@ -21,6 +21,7 @@
 #include "volume/manifest.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
+#include "volume_reservation.h"
 #include "volume_review.h"
 #include "volumes_internal.h"
 
@@ -290,6 +291,9 @@ static int read_claim(struct agent *agent, const struct model_pod *spec, const c
     if (binding->moving_to != 0)
         return error_set(error, ERROR_CONFLICT, "the data of PVC \"%s\" is being moved to %s", name,
                          binding->moving_to_name);
+    if (volume_is_reserved(agent, claim_key))
+        return error_set(error, ERROR_UNAVAILABLE, "the data of PVC \"%s\" is being replaced",
+                         name);
     if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
         return -1;
     json_t *text = pvc_data(agent, claim_key, binding, error);

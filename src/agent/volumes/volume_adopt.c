@@ -4,21 +4,23 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/assert.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "model/object/owner.h"
-#include "pods/pods.h"
 #include "shoal/volume_replicas.h"
 #include "submit.h"
 #include "volume/volume.h"
 #include "volume_facts.h"
+#include "volume_reservation.h"
 #include "volume_review.h"
 
 struct adoption {
     struct agent *agent;
     struct api_volume_assignment wanted;
-    bool displaced; /* True if another volume already had the new name. */
-    bool released;  /* True if the volume has a PersistentVolume but no PVC. */
+    struct api_volume_assignment *reserving; /* The caller's, if this job only reserves. */
+    bool displaced;                          /* True if another volume already had the new name. */
+    bool released; /* True if the volume has a PersistentVolume but no PVC. */
     struct error error;
     void (*done)(void *user, const struct error *error);
     void *user;
@@ -63,6 +65,8 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
             error, ERROR_CONFLICT,
             "volume %s was not created to restore this PVC; use `shoal volume restore`",
             wanted->volume);
+    if (wanted->exchange && volume_was_exchanged(agent->options->data_dir, wanted->volume))
+        return error_set(error, ERROR_CONFLICT, VOLUME_EXCHANGED, wanted->volume);
     if (!wanted->exchange && state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
         return error_set(error, ERROR_CONFLICT, "volume %s is %s, not Orphaned or Released",
                          wanted->volume, volume_state_name(state));
@@ -95,12 +99,25 @@ static void rename_volume(struct adoption *adoption, const struct volume_manifes
         (void)volume_rename(data_dir, wanted->volume, wanted->name, &adoption->error);
 }
 
-static void stop_users_on_loop(void *owner, void *context)
+static int lock_and_check(struct adoption *adoption)
 {
-    volume_facts_stop_users(owner, context);
+    struct volume_inquiry inquiry = {.name = NULL};
+    uv_mutex_lock(volume_review_lock(adoption->agent));
+    int result = check(adoption, &inquiry);
+    uv_mutex_unlock(volume_review_lock(adoption->agent));
+    return result;
 }
 
-static void run(void *context)
+/* The first check keeps a request that is wrong or repeated from restarting the pods. */
+static void run_reservation(void *context)
+{
+    struct adoption *adoption = context;
+    if (lock_and_check(adoption) == 0 &&
+        volume_reservation_begin(adoption->agent, adoption->reserving, &adoption->error) == 0)
+        (void)lock_and_check(adoption);
+}
+
+static void run_assignment(void *context)
 {
     struct adoption *adoption = context;
     struct api_volume_assignment *wanted = &adoption->wanted;
@@ -108,10 +125,7 @@ static void run(void *context)
     struct volume_inquiry inquiry = {.name = NULL};
     uv_mutex_lock(volume_review_lock(agent));
     if (check(adoption, &inquiry) == 0) {
-        /* Stop the pods first, so that none runs on with the old data if the agent crashes. */
-        if (adoption->displaced)
-            jobs_call(agent->jobs, stop_users_on_loop, wanted->name);
-        if (adoption->displaced && wanted->exchange)
+        if (wanted->is_in_place)
             (void)volume_exchange(agent->options->data_dir, wanted->volume, wanted->name,
                                   &adoption->error);
         else
@@ -141,20 +155,36 @@ static void delete_old_volume(struct agent *agent, const char *name)
                     on_volume_deleted, agent);
 }
 
-static void on_ended(void *context)
+static bool has_succeeded(struct adoption *adoption)
+{
+    const struct agent *agent = adoption->agent;
+    if (agent->closing)
+        (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
+    return adoption->error.code == ERROR_NONE;
+}
+
+static void on_reservation_ended(void *context)
+{
+    struct adoption *adoption = context;
+    bool is_reserved = has_succeeded(adoption);
+    adoption->reserving->is_in_place = adoption->displaced && adoption->wanted.exchange;
+    if (is_reserved)
+        volume_reservation_seal(adoption->agent, adoption->reserving);
+    else
+        volume_reservation_end(adoption->agent, adoption->reserving);
+    adoption->done(adoption->user, is_reserved ? NULL : &adoption->error);
+    mem_free(adoption);
+}
+
+static void on_assignment_ended(void *context)
 {
     struct adoption *adoption = context;
     struct agent *agent = adoption->agent;
     const struct api_volume_assignment *wanted = &adoption->wanted;
-    if (agent->closing)
-        (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
-    bool assigned = adoption->error.code == ERROR_NONE;
-    /* A pod may have started with the old directory in the meantime. */
-    if (assigned && wanted->is_bound_here) {
+    bool assigned = has_succeeded(adoption);
+    /* The data may have been replaced even if a later step, such as fsync(2), has failed. */
+    if (wanted->is_bound_here && !agent->closing)
         core_volume_replaced(agent->core, wanted->pvc);
-        volume_facts_stop_users(agent, wanted->name);
-        pods_try_waiting(agent);
-    }
     if (assigned && adoption->released && strcmp(wanted->volume, wanted->name) != 0)
         delete_old_volume(agent, wanted->volume);
     volume_review_soon(agent);
@@ -162,17 +192,41 @@ static void on_ended(void *context)
     mem_free(adoption);
 }
 
-void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
-                        void (*done)(void *user, const struct error *error), void *user)
+static void start_adoption_job(const struct adoption *fields, void (*run)(void *context),
+                               void (*ended)(void *context))
 {
-    struct agent *agent = context;
-    struct adoption *adoption = MEM_NEW(struct adoption);
-    *adoption = (struct adoption){
-        .agent = agent, .wanted = *assignment, .error = ERROR_INIT, .done = done, .user = user};
+    struct adoption *adoption = mem_dup(fields, sizeof(*fields));
+    struct agent *agent = adoption->agent;
+    adoption->error = ERROR_INIT;
     if (volume_review_lock(agent) != NULL && !agent->closing &&
-        jobs_start(agent->jobs, run, on_ended, adoption))
+        jobs_start(agent->jobs, run, ended, adoption))
         return;
     (void)error_set(&adoption->error, ERROR_UNAVAILABLE, "node %s is not ready; try again",
                     agent->name);
-    on_ended(adoption);
+    ended(adoption);
+}
+
+void volume_adopt_reserve(void *context, struct api_volume_assignment *assignment,
+                          void (*done)(void *user, const struct error *error), void *user)
+{
+    const struct adoption adoption = {.agent = context,
+                                      .wanted = *assignment,
+                                      .reserving = assignment,
+                                      .done = done,
+                                      .user = user};
+    start_adoption_job(&adoption, run_reservation, on_reservation_ended);
+}
+
+void volume_adopt_release(void *context, const struct api_volume_assignment *assignment)
+{
+    volume_reservation_end(context, assignment);
+}
+
+void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
+                        void (*done)(void *user, const struct error *error), void *user)
+{
+    const struct adoption adoption = {
+        .agent = context, .wanted = *assignment, .done = done, .user = user};
+    ASSERT(!assignment->is_bound_here || volume_is_sealed(context, assignment->pvc));
+    start_adoption_job(&adoption, run_assignment, on_assignment_ended);
 }

@@ -4,7 +4,10 @@
 
 #include "api/adopt.h"
 
-/* Implements `struct api_host_volumes`. `context` is the agent. */
+/* These implement `struct api_host_volumes`. `context` is the agent. */
+void volume_adopt_reserve(void *context, struct api_volume_assignment *assignment,
+                          void (*done)(void *user, const struct error *error), void *user);
+void volume_adopt_release(void *context, const struct api_volume_assignment *assignment);
 void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
                         void (*done)(void *user, const struct error *error), void *user);
 

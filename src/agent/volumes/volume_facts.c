@@ -203,7 +203,9 @@ static void stop_user(void *context, const char *id, uint32_t grace_ms)
 void volume_facts_stop_users(struct agent *agent, const char *name)
 {
     struct buf path = BUF_INIT;
-    if (!agent->closing && volume_find(agent->options->data_dir, name, &path))
+    /* A pod may still run in a directory that was removed. */
+    volume_data_path(agent->options->data_dir, name, &path);
+    if (!agent->closing)
         runtime_each_pod_using_path(agent->runtime, buf_text(&path), stop_user, agent);
     buf_fini(&path);
 }

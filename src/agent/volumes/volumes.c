@@ -63,6 +63,8 @@ const struct api_host_volumes host_volumes = {
     .copy = volume_receive_begin,
     .copied_bytes = volume_receive_bytes,
     .copy_cancel = volume_receive_cancel,
+    .reserve = volume_adopt_reserve,
+    .release = volume_adopt_release,
     .assign = volume_adopt_begin,
     .snapshots = snapshots_list,
 };

@@ -21,6 +21,8 @@ struct volumes {
     bool reviewing;
     boot_ms_t synced_boot_ms; /* When this agent first reconciled its volumes. */
 
+    LIST_HEAD(, volume_reservation) reservations; /* Volumes whose data is being replaced. */
+
     struct captures *captures;
     LIST_HEAD(, capture_failure) capture_failures; /* The latest comes first. */
     struct api_snapshot_stats snapshot_stats;

@@ -1,6 +1,9 @@
 /* Binds a PVC to a volume that already exists on this node's disk (docs/adr/0061). There are two
  * steps: rename the volume to the PVC's volume name, and point the binding at this node. The PVC
- * sees different data only once both are done. */
+ * sees different data only once both are done.
+ *
+ * If the binding already names this node, the rename is what takes effect, so it comes last. The
+ * pods have exited by then, and the binding has a new epoch (docs/adr/0165). */
 #include "adopt.h"
 
 #include <string.h>
@@ -18,6 +21,7 @@ struct adoption {
     struct api_connection *connection; /* NULL if there is no client or it disconnected. */
     struct api_volume_assignment assignment;
     bool is_bound; /* The PVC was bound before the adoption. */
+    bool is_reserved;
     /* Arguments of `api_recover_volume`. */
     struct api_volume_recovery recovery;
     void (*done)(void *user, const char *pvc_key, const struct error *error);
@@ -38,6 +42,7 @@ static void finish(struct binding_change *change, enum error_code code, const ch
 {
     struct adoption *adoption = (struct adoption *)change;
     struct api_connection *connection = adoption->connection;
+    const struct api_host *host = &change->api->host;
     struct error error = ERROR_INIT;
     if (code != ERROR_NONE)
         (void)error_set(&error, code, "%s", message);
@@ -48,7 +53,11 @@ static void finish(struct binding_change *change, enum error_code code, const ch
     if (connection != NULL && code != ERROR_NONE)
         respond_error(connection, code, error.message);
     else if (connection != NULL)
-        respond_json(connection, 200, json_pack("{s:s}", "volume", adoption->assignment.name));
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:I}", "volume", adoption->assignment.name, "epoch",
+                               (json_int_t)change->binding.epoch));
+    if (adoption->is_reserved)
+        host->volumes->release(host->context, &adoption->assignment);
     mem_free(adoption);
 }
 
@@ -112,22 +121,32 @@ static void on_bound(struct binding_change *change, enum error_code code, const 
     finish(change, code, error.message);
 }
 
+/* Replicas of the previous data are now from an earlier epoch, so none is promoted automatically.
+ * After an adoption, they become orphaned. */
+static void begin_epoch(struct adoption *adoption)
+{
+    struct model_binding *binding = &adoption->change.binding;
+    binding->epoch = adoption->is_bound ? binding->revision + 1 : 0;
+    if (adoption->assignment.is_in_place)
+        binding->restored_epoch = binding->epoch;
+    else
+        binding->adopted_epoch = binding->epoch;
+}
+
 static void on_assigned(void *user, const struct error *error)
 {
     struct adoption *adoption = user;
     struct binding_change *change = &adoption->change;
     if (error != NULL) {
         finish(change, error->code, error->message);
-    } else if (adoption->assignment.is_bound_here && !change->binding.promoting) {
-        binding_publish(change, on_bound);
+    } else if (adoption->is_reserved && !change->binding.promoting) {
+        finish(change, ERROR_NONE, "");
     } else {
         set_local_node(change);
         /* Adoption is not a move, so clear the fields that would let the previous node delete its
          * data. */
         change->binding.moved_from = change->binding.moved_digest = 0;
-        /* Replicas of the previous data are now from an earlier epoch, and become orphaned. */
-        change->binding.epoch = adoption->is_bound ? change->binding.revision + 1 : 0;
-        change->binding.adopted_epoch = change->binding.epoch;
+        begin_epoch(adoption);
         change->binding.promoting = false;
         if (adoption->is_bound)
             binding_write(change, on_bound);
@@ -139,9 +158,48 @@ static void on_assigned(void *user, const struct error *error)
 static void assign(struct adoption *adoption)
 {
     const struct api_host *host = &adoption->change.api->host;
-    memcpy(adoption->assignment.name, adoption->change.binding.volume,
-           sizeof(adoption->assignment.name));
     host->volumes->assign(host->context, &adoption->assignment, on_assigned, adoption);
+}
+
+static void on_epoch_begun(struct binding_change *change, enum error_code code, const char *message)
+{
+    if (code == ERROR_NONE)
+        assign((struct adoption *)change);
+    else
+        finish(change, code,
+               code == ERROR_CONFLICT ? "the PVC's binding has changed; try again" : message);
+}
+
+static void on_reserved(void *user, const struct error *error)
+{
+    struct adoption *adoption = user;
+    struct binding_change *change = &adoption->change;
+    adoption->is_reserved = error == NULL;
+    if (error != NULL) {
+        finish(change, error->code, error->message);
+    } else if (adoption->connection == NULL) { /* The client gave up while the pods stopped. */
+        finish(change, ERROR_UNAVAILABLE, "the request was canceled");
+    } else if (change->binding.promoting) {
+        assign(adoption);
+    } else {
+        begin_epoch(adoption);
+        binding_write(change, on_epoch_begun);
+    }
+}
+
+static void begin_assignment(struct adoption *adoption)
+{
+    const struct api_host *host = &adoption->change.api->host;
+    struct api_volume_assignment *assignment = &adoption->assignment;
+    memcpy(assignment->name, adoption->change.binding.volume, sizeof(assignment->name));
+    if (!assignment->is_bound_here) {
+        assign(adoption);
+        return;
+    }
+    /* The pods may take their whole grace period, which limits the wait instead. */
+    if (adoption->connection != NULL)
+        pending_wait(adoption->connection, &adoption->connection, false);
+    host->volumes->reserve(host->context, assignment, on_reserved, adoption);
 }
 
 /* Returns true if Shoal provisioned the volume, rather than a user. */
@@ -173,7 +231,7 @@ static void on_read(struct binding_change *change, enum error_code code, const c
     if (error.code != ERROR_NONE)
         finish(change, error.code, error.message);
     else
-        assign(adoption);
+        begin_assignment(adoption);
 }
 
 static void on_read_unbound(struct binding_change *change, enum error_code code,
@@ -182,7 +240,7 @@ static void on_read_unbound(struct binding_change *change, enum error_code code,
     if (code != ERROR_NONE)
         finish(change, code, message);
     else
-        assign((struct adoption *)change);
+        begin_assignment((struct adoption *)change);
 }
 
 static void adopt_unbound(struct adoption *adoption, const struct core_object *object)

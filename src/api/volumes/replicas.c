@@ -40,6 +40,8 @@ static bool add_replica(void *context, const struct core_object *object)
         listing->plan->node == listing->binding->node &&
         listing->plan->epoch == listing->binding->epoch)
         (void)json_object_set_new(item, "complete", json_true());
+    if (replica.instant_wall_ms != 0 && model_binding_has_replaced(listing->binding, replica.epoch))
+        (void)json_object_set_new(item, "replaced", json_true());
     if (replica.withheld[0] != '\0')
         (void)json_object_set_new(item, "withheld", json_string(replica.withheld));
     field_set_time(item, "time", replica.instant_wall_ms);

@@ -30,6 +30,7 @@ struct replacement {
     json_t *temporary; /* The temporary PVC, once it exists. */
     json_t *pods;      /* The pods that used the PVC just before the exchange. */
     const char *node;  /* Where the new data is. */
+    int64_t epoch;     /* The epoch of the binding that the last adoption began. */
 };
 
 static const char *option(const struct replacement *replacement, const char *name)
@@ -107,14 +108,18 @@ static int check_node(struct replacement *replacement, struct error *error)
 
 /* ---- The temporary PVC */
 
-static int adopt_volume(const struct replacement *replacement, const char *claim, const char *node,
+static int adopt_volume(struct replacement *replacement, const char *claim, const char *node,
                         const char *volume, const char *flags, struct error *error)
 {
     struct buf url = BUF_INIT;
+    json_t *response = NULL;
     buf_printf(&url, "/shoal/v1/volumes/adopt?namespace=%s&claim=%s&volume=%s&discard=true%s&node=",
                replacement->namespace_name, claim, volume, flags);
     resource_escape(&url, node);
-    int result = access_request(replacement->client, "POST", buf_text(&url), NULL, NULL, error);
+    int result = volume_await_adoption(replacement->client, buf_text(&url), replacement->timeout_ms,
+                                       &response, error);
+    replacement->epoch = field_number(response, "epoch", 0);
+    json_decref(response);
     buf_fini(&url);
     return result;
 }
@@ -172,7 +177,7 @@ static int create_temporary(struct replacement *replacement, struct error *error
     return result;
 }
 
-static int download(const struct replacement *replacement, const char *name, struct error *error)
+static int download(struct replacement *replacement, const char *name, struct error *error)
 {
     const char *node = option(replacement, "node") != NULL ? option(replacement, "node")
                                                            : node_of(replacement->claim);
@@ -222,7 +227,7 @@ static int exchange(struct replacement *replacement, struct error *error)
     if (delete_leftovers(replacement, error) < 0 || create_temporary(replacement, error) < 0)
         return -1;
     int result = fill_temporary(replacement, error);
-    output_progress_end(replacement->offsite.cli);
+    output_progress(replacement->offsite.cli, "stopping its pods");
     if (result < 0)
         (void)error_prefix(error, "its data is unchanged");
     else if ((result = adopt_volume(replacement, replacement->name, replacement->node,
@@ -230,6 +235,7 @@ static int exchange(struct replacement *replacement, struct error *error)
                                     "&replace=true&exchange=true", error)) < 0)
         (void)error_prefix(error,
                            "it may have either the old or the new data; run the command again");
+    output_progress_end(replacement->offsite.cli);
     struct error failure = ERROR_INIT;
     if (delete_claim(replacement, replacement->temporary, &failure) < 0) {
         (void)error_prefix(&failure, "cannot delete the temporary pvc/%s",
@@ -334,7 +340,11 @@ static int replace_data(struct replacement *replacement, struct error *error)
     if (exchange(replacement, error) < 0)
         return -1;
     print_outcome(replacement);
-    return await_pods(replacement, error);
+    int result = await_pods(replacement, error);
+    if (volume_replicas(replacement->claim) != NULL)
+        volume_await_replicas(replacement->offsite.cli, replacement->client, replacement->claim,
+                              replacement->epoch, result == 0 ? replacement->timeout_ms : 0);
+    return result;
 }
 
 static const struct cli_option options[] = {
@@ -352,7 +362,7 @@ static const struct cli_option options[] = {
     OFFSITE_OPTIONS_ACCESS,
     {.name = "timeout",
      .value = "DURATION",
-     .help = "Time to wait for a copy, and for the pods (default: " TIMEOUT_TEXT ")"},
+     .help = "Time to wait for a copy, the pods and the replicas (default: " TIMEOUT_TEXT ")"},
     {.name = NULL},
 };
 
@@ -393,9 +403,9 @@ const struct cli_command command_volume_restore = {
     .summary = "Replace the data of a PVC with a backup or a snapshot",
     .description =
         "Restores the data next to the volume while its pods keep running. Then stops the pods,\n"
-        "puts the data in place, and waits until the pods are ready again. The replaced data "
-        "stays\n"
-        "in the node's trash for a day. If the command fails or is interrupted, run it again.",
+        "puts the data in place, and waits until the pods are ready again and the replicas have\n"
+        "the data. The replaced data stays in the node's trash for a day. If the command fails or\n"
+        "is interrupted, run it again.",
     .examples =
         "shoal volume restore data --backup latest --replace -n shop\n"
         "shoal volume restore data --snapshot 5c1e07ab --replace\n"

@@ -38,6 +38,14 @@ int volume_await_deletion(struct cli *cli, struct client *client, const json_t *
 /* Waits until the node would move the volume to its trash if its PVC were deleted. */
 int volume_await_discardable(struct client *client, const char *node, const char *volume,
                              struct error *error);
+/* Sends the POST request `path` that adopts a volume. The node responds once the PVC's pods have
+ * stopped. `ret_response` may be NULL. */
+int volume_await_adoption(struct client *client, const char *path, uint64_t timeout_ms,
+                          json_t **ret_response, struct error *error);
+/* Waits until the PVC's replicas have the data of `epoch`, which has replaced its earlier data.
+ * Prints a warning for each replica that does not get it. */
+void volume_await_replicas(struct cli *cli, struct client *client, const json_t *claim,
+                           int64_t epoch, uint64_t timeout_ms);
 
 /* ---- volume_snapshot.c */
 

@@ -13,6 +13,9 @@
  * in it could read the volume. */
 #define DISCARD_NAMESPACE "kube-system"
 
+/* The node responds once the PVC's pods have stopped. */
+#define ADOPTION_TIMEOUT_MS 600000
+
 struct adoption {
     struct client *client;
     const char *namespace_name, *claim;
@@ -120,7 +123,8 @@ static int bind_claim(struct adoption *adoption, struct error *error)
         buf_printf(&path, "%c%s=", i == 0 ? '?' : '&', parameters[i][0]);
         resource_escape(&path, parameters[i][1]);
     }
-    int result = access_request(adoption->client, "POST", buf_text(&path), NULL, &response, error);
+    int result = volume_await_adoption(adoption->client, buf_text(&path), ADOPTION_TIMEOUT_MS,
+                                       &response, error);
     (void)snprintf(adoption->name, sizeof(adoption->name), "%s", field_text(response, "volume"));
     json_decref(response);
     buf_fini(&path);

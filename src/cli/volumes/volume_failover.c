@@ -51,6 +51,9 @@ static int explain(const struct failover *failover, struct error *error)
                       field_text(failover->plan, "nodeName"),
                       timestamp_format((wall_ms_t)instant_ms, time),
                       duration_format(age_ms > 0 ? (uint64_t)age_ms : 0, age));
+        if (field_true(claim, "replaced"))
+            (void)fputs(
+                "  The data was restored or adopted after that. The failover undoes this.\n", out);
         if (!field_true(claim, "fenced"))
             unfenced = field_text(claim, "from");
     }

@@ -1,4 +1,5 @@
 /* Waits for changes of PVCs and their volumes. */
+#include <stdio.h>
 #include <string.h>
 
 #include "client/resource.h"
@@ -9,6 +10,9 @@
 #define POLL_MS 250
 /* How long to wait for the volume's node to see the PersistentVolume of a new PVC. */
 #define POLICY_WAIT_MS 30000
+/* How long to wait for a replica whose refresh fails. The first one after an adoption always does.
+ */
+#define FAILING_REPLICA_WAIT_MS 20000
 
 int volume_get_users(struct client *client, const json_t *claim, json_t **ret_pods,
                      struct error *error)
@@ -87,4 +91,94 @@ int volume_await_discardable(struct client *client, const char *node, const char
         if (client_now_ms(client) >= until_ms)
             return error_set(error, ERROR_TIMEOUT, "the volume's node did not respond");
     }
+}
+
+int volume_await_adoption(struct client *client, const char *path, uint64_t timeout_ms,
+                          json_t **ret_response, struct error *error)
+{
+    const struct client_request request = {.method = "POST",
+                                           .path = path,
+                                           .idle_timeout_ms = timeout_ms < UINT32_MAX
+                                                                  ? (uint32_t)timeout_ms
+                                                                  : CLIENT_IDLE_TIMEOUT_NEVER};
+    return client_call(client, &request, ret_response, error);
+}
+
+/* ---- Replicas after a restore */
+
+static bool has_new_data(const json_t *replica)
+{
+    return field_at(replica, "instantMs") != NULL && !field_true(replica, "replaced");
+}
+
+/* Returns a replica that is getting the new data, or NULL. Prefers one that is not failing. */
+static const json_t *find_refreshing(const json_t *replicas)
+{
+    const json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        const json_t *replica = json_array_get(replicas, i);
+        if (!has_new_data(replica) && field_true(replica, "nodeIsUp") &&
+            !field_true(replica, "surplus") && (found == NULL || field_at(found, "error") != NULL))
+            found = replica;
+    }
+    return found;
+}
+
+static void report_replicas(struct cli *cli, const json_t *replicas)
+{
+    struct buf text = BUF_INIT;
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        const json_t *replica = json_array_get(replicas, i);
+        const char *error = field_text(replica, "error");
+        count += has_new_data(replica);
+        if (has_new_data(replica) ||
+            (field_true(replica, "surplus") && !field_true(replica, "replaced")))
+            continue;
+        buf_clear(&text);
+        buf_printf(&text, "the replica on %s does not have the restored data: %s",
+                   field_text(replica, "node"),
+                   !field_true(replica, "nodeIsUp") ? "that node is down"
+                   : field_true(replica, "surplus") ? "it is no longer refreshed"
+                   : error[0] != '\0'               ? error
+                                                    : "its refresh has not finished");
+        buf_append_text(&text, ". Until it does, it is not promoted automatically");
+        output_warning(cli, buf_text(&text));
+    }
+    if (count > 0)
+        (void)fprintf(cli->io.out, "%zu replica%s the restored data\n", count,
+                      count == 1 ? " has" : "s have");
+    buf_fini(&text);
+}
+
+void volume_await_replicas(struct cli *cli, struct client *client, const json_t *claim,
+                           int64_t epoch, uint64_t timeout_ms)
+{
+    const uint64_t began_ms = client_now_ms(client);
+    uint64_t progressed_ms = began_ms;
+    struct error error = ERROR_INIT;
+    json_t *current = NULL;
+    bool is_known = false; /* The node that responds has the binding of `epoch`. */
+    while (resource_get(client, &model_kind_persistentvolumeclaim,
+                        field_text(claim, "metadata.namespace"), field_text(claim, "metadata.name"),
+                        &current, &error) == 0) {
+        const json_t *refreshing = find_refreshing(volume_replicas(current));
+        const uint64_t now_ms = client_now_ms(client);
+        is_known = field_number(current, "status.shoal.replication.epoch", epoch) >= epoch;
+        if (refreshing != NULL && field_at(refreshing, "error") == NULL)
+            progressed_ms = now_ms;
+        if ((is_known && refreshing == NULL) || client_is_interrupted(client) ||
+            now_ms >= began_ms + timeout_ms || now_ms >= progressed_ms + FAILING_REPLICA_WAIT_MS)
+            break;
+        output_progress(cli, "refreshing its replicas");
+        json_decref(current);
+        current = NULL;
+        client_sleep(client, POLL_MS);
+    }
+    output_progress_end(cli);
+    if (current != NULL && is_known)
+        report_replicas(cli, volume_replicas(current));
+    else
+        output_warning(cli, "its replicas may not have the restored data; see `shoal volume list`");
+    json_decref(current);
 }

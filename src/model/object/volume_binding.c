@@ -72,6 +72,8 @@ json_t *model_binding_encode(const struct model_binding *binding)
         (void)json_object_set_new(json, "epoch", json_integer(binding->epoch));
     if (binding->adopted_epoch != 0)
         (void)json_object_set_new(json, "adopted", json_integer(binding->adopted_epoch));
+    if (binding->restored_epoch != 0)
+        (void)json_object_set_new(json, "restored", json_integer(binding->restored_epoch));
     if (binding->promoting)
         (void)json_object_set_new(json, "promoting", json_true());
     if (binding->leased)
@@ -100,6 +102,7 @@ bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
     ret_binding->revision = (uint32_t)field_number(spec, "revision", 0);
     ret_binding->epoch = (uint32_t)field_number(spec, "epoch", 0);
     ret_binding->adopted_epoch = (uint32_t)field_number(spec, "adopted", 0);
+    ret_binding->restored_epoch = (uint32_t)field_number(spec, "restored", 0);
     ret_binding->promoting = field_true(spec, "promoting");
     ret_binding->leased = field_true(spec, "leased");
     if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
@@ -130,6 +133,11 @@ bool model_binding_is_current(const struct model_binding *stored, const struct m
     /* Compare the nodes, because earlier versions of Shoal moved volumes without incrementing the
      * revision. */
     return stored->node == known->node || stored->node == known->moving_to;
+}
+
+bool model_binding_has_replaced(const struct model_binding *binding, uint32_t epoch)
+{
+    return epoch < binding->adopted_epoch || epoch < binding->restored_epoch;
 }
 
 bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,

@@ -78,49 +78,49 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
 
 /* ---- Exchanges */
 
-/* The contents of ORIGIN. Replicas reject a directory that was replaced by accident. This record
- * makes them treat both directories of an exchange as the one that they have been following. */
-struct origin_record {
-    uint64_t directories[2];
-    uint64_t origin;
-};
+#define EXCHANGED "exchanged"
 
 /* Includes the birth time, because inode numbers are reused. */
-static uint64_t identify_directory(int dir_fd, const char *name)
+uint64_t volume_identify_directory(int dir_fd, const char *path)
 {
     struct statx status = {.stx_mask = 0};
-    (void)statx(dir_fd, name, AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &status);
+    (void)statx(dir_fd, path, 0, STATX_INO | STATX_BTIME, &status);
     return hash64_pair(status.stx_ino,
                        hash64_pair((uint64_t)status.stx_btime.tv_sec, status.stx_btime.tv_nsec));
 }
 
-static uint64_t origin_of(int dir_fd, const char *path, uint64_t directory)
+/* EXCHANGED identifies the directory that the volume had before the exchange. A crash between
+ * writing it and the exchange therefore leaves a volume that can still be exchanged. */
+static bool is_exchanged(int volume_fd)
 {
-    struct origin_record record;
-    int fd = openat(dir_fd, path, O_RDONLY | O_CLOEXEC);
-    bool is_recorded = fd >= 0 && read(fd, &record, sizeof(record)) == (ssize_t)sizeof(record) &&
-                       (record.directories[0] == directory || record.directories[1] == directory);
+    uint64_t before = 0;
+    int fd = openat(volume_fd, EXCHANGED, O_RDONLY | O_CLOEXEC);
+    bool is_unused = fd < 0 ? errno == ENOENT
+                            : read(fd, &before, sizeof(before)) == (ssize_t)sizeof(before) &&
+                                  before == volume_identify_directory(volume_fd, DATA);
     fd_close(fd);
-    return is_recorded ? record.origin : directory;
+    return !is_unused;
 }
 
-uint64_t volume_origin(int dir_fd, const char *path, int data_fd)
+bool volume_was_exchanged(const char *data_dir, const char *name)
 {
-    return origin_of(dir_fd, path, identify_directory(data_fd, ""));
+    int volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
+    int fd = volumes_fd < 0 ? -1 : volume_open_directory(volumes_fd, name, false);
+    bool was_exchanged = fd >= 0 && is_exchanged(fd);
+    fd_close(fd);
+    fd_close(volumes_fd);
+    return was_exchanged;
 }
 
-/* The marker keeps a repeated request from exchanging the data back. */
 static int exchange_data(int from_fd, int to_fd)
 {
-    struct origin_record record = {
-        .directories = {identify_directory(to_fd, DATA), identify_directory(from_fd, DATA)}};
-    record.origin = origin_of(to_fd, ORIGIN, record.directories[0]);
-    int marker_fd = openat(from_fd, "exchanged", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (marker_fd < 0)
+    const uint64_t before = volume_identify_directory(from_fd, DATA);
+    if (is_exchanged(from_fd)) {
+        errno = EEXIST;
         return -1;
-    (void)close(marker_fd);
-    if (volume_write_file(to_fd, ORIGIN, (struct bytes){(const uint8_t *)&record, sizeof(record)}) <
-            0 ||
+    }
+    if (volume_write_file(from_fd, EXCHANGED,
+                          (struct bytes){(const uint8_t *)&before, sizeof(before)}) < 0 ||
         renameat2(from_fd, DATA, to_fd, DATA, RENAME_EXCHANGE) < 0)
         return -1;
     return fsync(from_fd) < 0 ? -1 : fsync(to_fd);
@@ -137,7 +137,7 @@ int volume_exchange(const char *data_dir, const char *from, const char *to, stru
     int to_fd = from_fd < 0 ? -1 : openat(fd, to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = to_fd < 0 ? -1 : exchange_data(from_fd, to_fd);
     if (result < 0 && errno == EEXIST)
-        (void)error_set(error, ERROR_CONFLICT, "the data of volume %s was exchanged already", from);
+        (void)error_set(error, ERROR_CONFLICT, VOLUME_EXCHANGED, from);
     else if (result < 0)
         (void)error_set_errno(error, errno, "cannot exchange the data of volumes %s and %s", from,
                               to);

@@ -205,7 +205,10 @@ int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volu
         dirtree_index_open(sender->index_fd, sender->indexes_fd, &sender->index, error) < 0)
         return -1;
     const struct dirtree_summary summary = dirtree_index_summary(sender->index);
-    delta->origin = volume_origin(sender->indexes_fd, "../" ORIGIN, sender->data_fd);
+    /* A capture may be of a directory that a restore has put in place since `data_fd` was opened.
+     */
+    delta->origin = capture_fd >= 0 ? volume_identify_directory(sender->indexes_fd, "../" DATA)
+                                    : volume_identify_directory(sender->data_fd, ".");
     delta->base_digest = dirtree_index_summary(sender->base).digest;
     delta->digest = summary.digest;
     delta->metadata_digest = summary.metadata_digest;

@@ -142,11 +142,16 @@ int volume_create(const char *data_dir, const char *name, struct bytes about, st
     return result < 0 || created ? result : volume_note_created(data_dir, name, error);
 }
 
+void volume_data_path(const char *data_dir, const char *name, struct buf *path)
+{
+    buf_printf(path, "%s/" VOLUMES "/%s/" DATA, data_dir, name);
+}
+
 bool volume_find(const char *data_dir, const char *name, struct buf *path)
 {
     struct stat status;
     struct buf text = BUF_INIT;
-    buf_printf(&text, "%s/" VOLUMES "/%s/" DATA, data_dir, name);
+    volume_data_path(data_dir, name, &text);
     bool exists =
         volume_is_name(name) && stat(buf_text(&text), &status) == 0 && S_ISDIR(status.st_mode);
     if (exists)

@@ -13,7 +13,6 @@
 #define INCOMING    ".incoming"
 #define REPLICAS    ".replicas"
 #define ABOUT       "about"
-#define ORIGIN      "origin"
 #define DATA        "data"
 
 /* ---- volume.c */
@@ -47,8 +46,8 @@ int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const cha
 /* Frees up `name` by renaming the volume that has it, if any. That volume becomes orphaned. */
 int volume_vacate(int volumes_fd, const char *name);
 bool volume_has_data(int dir_fd, const char *name);
-/* Returns `volume_delta.origin` for a data directory. `path` is its volume's ORIGIN file. */
-uint64_t volume_origin(int dir_fd, const char *path, int data_fd);
+/* Returns a number that changes when the directory is replaced by another one. */
+uint64_t volume_identify_directory(int dir_fd, const char *path);
 
 /* ---- state.c: the two conditions for a deletion */
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts);

@@ -309,6 +309,29 @@ START_TEST(a_failover_that_loses_too_much_is_withheld_with_one_event)
 }
 END_TEST
 
+START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    struct model_binding *binding = &volume->claim.binding;
+    struct replica_event event;
+    binding->node = 2;
+    binding->epoch = 5;
+    *(_i % 2 == 0 ? &binding->restored_epoch : &binding->adopted_epoch) = 5;
+    volume->stored_idle_id = _i / 2 == 0 ? 0 : 7;
+    volume->replica = (struct local_replica){
+        .exists = true, .epoch = 4, .knows_age = true, .idle_id = volume->stored_idle_id};
+    const struct volume_group group = {
+        .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
+    ck_assert(failover_withhold(&ctx, &group));
+    ck_assert_ptr_nonnull(strstr(volume->withheld, "before its data was restored"));
+    failover_announce(&ctx, volume); /* An administrator promotes it anyway. */
+    ck_assert(control_replica_event_take(ctx.control, &event));
+    ck_assert_ptr_nonnull(strstr(event.message, "is undone"));
+    volume->replica.epoch = 5;
+    ck_assert(!failover_withhold(&ctx, &group));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_nodes");
@@ -325,6 +348,7 @@ int main(void)
                         2);
     tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
                         sizeof(loss_examples) / sizeof(loss_examples[0]));
+    tcase_add_loop_test(tcase, a_replica_of_replaced_data_is_withheld_until_it_is_refreshed, 0, 4);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -401,6 +401,8 @@ START_TEST(the_replica_follows_an_exchange)
         shell(i == 0 ? "mkdir -p a/volumes/first/data && echo restored >a/volumes/first/data/file"
                      : "mkdir -p a/volumes/second/data");
         OK(volume_exchange("a", names[i], "v", &error));
+        header.epoch++;
+        OK(transfer());
         OK(transfer());
         ck_assert_uint_eq(verified().digest, digest_of(VOLUME));
     }

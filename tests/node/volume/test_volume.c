@@ -201,7 +201,13 @@ START_TEST(data_is_exchanged_once_and_snapshots_stay)
     add_directory("b/data/new");
     ck_assert_int_eq(volume_exchange(place, "b", "missing", &error), -1);
     error = ERROR_INIT;
+    /* This attempt fails after it has written its record, as if the agent had crashed. */
+    move("a/data", "a/away");
+    ck_assert_int_eq(volume_exchange(place, "b", "a", &ERROR_INIT), -1);
+    move("a/away", "a/data");
+    ck_assert(exists("b/exchanged") && !volume_was_exchanged(place, "b"));
     ck_assert_int_eq(volume_exchange(place, "b", "a", &error), 0);
+    ck_assert(volume_was_exchanged(place, "b") && !volume_was_exchanged(place, "a"));
     ck_assert_int_eq(volume_exchange(place, "b", "a", &error), -1);
     ck_assert_int_eq(error.code, ERROR_CONFLICT);
     ck_assert(exists("a/data/new") && exists("a/snapshots") && exists("b/data/old"));

@@ -13,6 +13,7 @@
 #include "volume/volume.h"
 #include "volume_stream.h"
 #include "volumes/pvc.h"
+#include "volumes/volume_reservation.h"
 
 static int check_data(struct agent *agent, const char *claim_key,
                       const struct model_binding *binding, bool is_moving, struct error *error)
@@ -25,6 +26,8 @@ static int check_data(struct agent *agent, const char *claim_key,
     if (result == 0 && is_moving && runtime_uses_path(agent->runtime, buf_text(&path)))
         result =
             error_set(error, ERROR_UNAVAILABLE, "a pod on %s still uses the volume", agent->name);
+    if (result == 0 && is_moving && volume_is_sealed(agent, claim_key))
+        result = error_set(error, ERROR_UNAVAILABLE, "the volume's data is being replaced");
     buf_fini(&path);
     return result;
 }

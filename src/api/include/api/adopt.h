@@ -23,6 +23,8 @@ struct api_volume_assignment {
     /* The volume belongs to a temporary PVC, which gets the PVC's current data in exchange. */
     bool exchange;
     bool discard; /* Clears the volume's earlier Retain reclaim policy. */
+    /* Set by `api_host_volumes.reserve` if `exchange` applies, because the PVC has data here. */
+    bool is_in_place;
 };
 
 /* What this node's disk knows about a PVC's binding. */

@@ -8,9 +8,15 @@
 #include "model/units/timestamp.h"
 #include "replication.h"
 
+static bool has_replaced_data(const struct tracked_volume *volume)
+{
+    return model_binding_has_replaced(&volume->claim.binding, volume->replica.epoch);
+}
+
 static bool has_every_write(const struct tracked_volume *volume)
 {
-    return volume->stored_idle_id != 0 && volume->stored_idle_id == volume->replica.idle_id;
+    return volume->stored_idle_id != 0 && volume->stored_idle_id == volume->replica.idle_id &&
+           !has_replaced_data(volume);
 }
 
 /* Returns true, with the reason, if the replica may not be promoted automatically. */
@@ -22,7 +28,11 @@ static bool loses_too_much(const struct tracked_volume *volume, uint64_t age_ms_
     char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];
     if (has_every_write(volume))
         return false;
-    if (volume->stored_idle_id != 0)
+    if (has_replaced_data(volume))
+        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                       "the replica of PVC %.63s is from before its data was restored or adopted",
+                       name);
+    else if (volume->stored_idle_id != 0)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
                        "the replica of PVC %.63s was not refreshed after its pod stopped", name);
     else if (!volume->replica.knows_age)
@@ -77,4 +87,6 @@ void failover_announce(const struct reconcile_context *ctx, struct tracked_volum
     else if (volume->replica.exists)
         buf_printf(message, "; writes since %s may be lost",
                    timestamp_format(volume->replica.instant_wall_ms, time));
+    if (volume->replica.exists && has_replaced_data(volume))
+        buf_append_text(message, ", and a later restore or adoption is undone");
 }

@@ -204,6 +204,7 @@ void control_volume_replaced(struct control *control, const char *claim_key)
          volume != NULL && strcmp(volume->claim.key, claim_key) == 0;
          volume = tracked_after(volume)) {
         volume->idle_id = 0;
+        volume->survey_boot_ms = 0; /* The plan must name the new epoch. */
         tracked_schedule(control, volume, 0);
     }
 }

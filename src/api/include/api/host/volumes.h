@@ -71,8 +71,15 @@ struct api_host_volumes {
     /* Returns a new array of the PVC's retained snapshots, {"id", "timeMs", "sizeBytes",
      * "addedBytes"}, oldest first. Returns NULL unless the PVC is bound to this node. */
     json_t *(*snapshots)(void *context, const char *pvc);
-    /* Attaches an existing volume to a PVC. Calls `done` exactly once, possibly before returning,
-     * with a NULL `error` on success. */
+    /* Checks an assignment to a PVC that is bound to this node, stops the PVC's pods, and waits
+     * until they have exited. Calls `done` as `assign` does. After a success, no pod starts with
+     * the PVC and nothing copies its data until `release`. `assignment` must stay valid until then.
+     */
+    void (*reserve)(void *context, struct api_volume_assignment *assignment,
+                    void (*done)(void *user, const struct error *error), void *user);
+    void (*release)(void *context, const struct api_volume_assignment *assignment);
+    /* Attaches an existing volume to a PVC, which must be reserved if it is bound to this node.
+     * Calls `done` exactly once, possibly before returning, with a NULL `error` on success. */
     void (*assign)(void *context, const struct api_volume_assignment *assignment,
                    void (*done)(void *user, const struct error *error), void *user);
 };

@@ -49,9 +49,13 @@ struct model_binding {
      * arrived on `node`. Both are 0 if there was no move. */
     uint64_t moved_from, moved_digest;
     /* The revision at which the PVC last got data that does not continue its earlier data, by a
-     * failover or an adoption; 0 if it never did. Epochs only rise, and a move keeps the epoch. */
+     * failover, an adoption or a restore; 0 if it never did. Epochs only rise, and a move keeps the
+     * epoch. */
     uint32_t epoch;
     uint32_t adopted_epoch; /* The last epoch that began with an adoption, or 0. */
+    /* The last epoch that began with a restore in place, or 0. Unlike after an adoption, the
+     * replicas are overwritten, because the volume's node keeps the replaced data. */
+    uint32_t restored_epoch;
     /* `node` has taken over by a failover, but has not turned its replica into the volume yet. Any
      * data that it has under the volume's name is an old copy, which nothing may use. */
     bool promoting;
@@ -65,6 +69,9 @@ struct model_binding {
  * (proto/registers.md 4.6) and must be restored from `known`. */
 bool model_binding_is_current(const struct model_binding *stored,
                               const struct model_binding *known);
+/* Returns true if an administrator has replaced the data of `epoch`, by an adoption or a restore.
+ */
+bool model_binding_has_replaced(const struct model_binding *binding, uint32_t epoch);
 /* Returns true if the binding confirms that the data arrived, and is not being moved back. `node`
  * sent the data at `revision`, with `digest`. */
 bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,

@@ -15,7 +15,7 @@ struct volume_delta {
     wall_ms_t instant_wall_ms;
     uint64_t sender; /* The ID of the bound node. */
     /* Identifies the volume's data directory on that node. It changes if the directory is
-     * replaced, except by `volume_exchange`. */
+     * replaced. */
     uint64_t origin;
     /* The digests before and after the delta. If they are equal, the header is the whole delta. */
     uint64_t base_digest, digest;

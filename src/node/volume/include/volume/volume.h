@@ -4,7 +4,6 @@
  * - volumes/NAME/data: what pods mount
  * - volumes/NAME/about: the manifest (volume/manifest.h)
  * - volumes/NAME/exchanged: a record that `volume_exchange` has taken the data
- * - volumes/NAME/origin: lets replicas follow the data that `volume_exchange` has put in place
  * - volumes/NAME/indexes: what other nodes have received (volume/sender.h)
  * - volumes/.replicas/NAME: a replica of another node's volume (volume/replica.h)
  * - volumes/NAME/snapshots: retained snapshots (volume/snapshots.h)
@@ -29,8 +28,9 @@
 
 #define VOLUME_NAME_BYTES_MAX  256
 #define VOLUME_ABOUT_BYTES_MAX 4096
-/* A format string; %s is the volume name. */
-#define VOLUME_MISSING "the data of volume %s is missing from this node; see `shoal status`"
+/* Format strings; %s is the volume name. */
+#define VOLUME_MISSING   "the data of volume %s is missing from this node; see `shoal status`"
+#define VOLUME_EXCHANGED "the data of volume %s was exchanged already"
 /* A copy or move must leave this percentage of the disk free. Below 10%, a node evicts pods
  * (node/runtime/policy/evict.h). */
 #define VOLUME_FREE_PERCENT_MIN 12
@@ -38,6 +38,8 @@
 /* Appends the path of the volume's data. Returns false and appends nothing if it does not exist.
  * Fast. */
 bool volume_find(const char *data_dir, const char *name, struct buf *path);
+/* Like volume_find(), whether or not the data exists. Does not access the disk. */
+void volume_data_path(const char *data_dir, const char *name, struct buf *path);
 /* Returns true if `path` has the form that volume_find() returns. Does not access the disk. */
 bool volume_is_data_path(const char *data_dir, const char *path);
 /* Reads the volume's `about` file into `data`. The result is empty if it cannot be read. Fast. */
@@ -57,6 +59,8 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
 /* Exchanges the data of two volumes, durably and atomically. Each keeps its manifest and its
  * snapshots. Fails with ERROR_CONFLICT if `from` was used in this way before. */
 int volume_exchange(const char *data_dir, const char *from, const char *to, struct error *error);
+/* Returns true if the volume has been the `from` of an exchange that took effect. */
+bool volume_was_exchanged(const char *data_dir, const char *name);
 bool volume_is_name(const char *name);
 
 /* Returns true if the volume has had data on this node. `volume_create` never recreates such a

@@ -1,0 +1,130 @@
+#include "volume_reservation.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "api/adopt.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "jobs.h"
+#include "os/clock.h"
+#include "pods/pods.h"
+#include "runtime/active_pods.h"
+#include "volume/volume.h"
+#include "volume_facts.h"
+#include "volumes_internal.h"
+
+#define EXIT_POLL_MS 50
+/* How long after its grace period a pod may take to be killed and cleaned up. */
+#define EXIT_SLACK_MS 60000
+
+struct volume_reservation {
+    LIST_ENTRY(volume_reservation) link;
+    const struct api_volume_assignment *assignment;
+    bool is_sealed;
+};
+
+/* The pod with the longest grace period among those that have the volume. */
+struct last_user {
+    const struct api_volume_assignment *assignment;
+    const char *path;
+    char name[MODEL_NAME_CHARS_MAX + 1]; /* "" if there is none. */
+    uint32_t grace_ms;
+};
+
+static struct volume_reservation *find_reservation(const struct agent *agent,
+                                                   const struct api_volume_assignment *assignment)
+{
+    struct volume_reservation *reservation;
+    LIST_FOREACH (reservation, &agent->volumes->reservations, link)
+        if (reservation->assignment == assignment)
+            break;
+    return reservation;
+}
+
+static bool note_last_user(void *context, const struct runtime_pod *pod)
+{
+    struct last_user *user = context;
+    for (size_t i = 0; i < pod->volumes_count; i++)
+        if (pod->volumes[i].host_path != NULL && pod->grace_ms >= user->grace_ms &&
+            strcmp(pod->volumes[i].host_path, user->path) == 0) {
+            (void)snprintf(user->name, sizeof(user->name), "%s", pod->name);
+            user->grace_ms = pod->grace_ms;
+        }
+    return true;
+}
+
+static void reserve_and_stop(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct last_user *user = context;
+    struct buf path = BUF_INIT;
+    if (find_reservation(agent, user->assignment) == NULL) {
+        struct volume_reservation *reservation = MEM_NEW(struct volume_reservation);
+        reservation->assignment = user->assignment;
+        LIST_INSERT_HEAD(&agent->volumes->reservations, reservation, link);
+    }
+    volume_facts_stop_users(agent, user->assignment->name);
+    volume_data_path(agent->options->data_dir, user->assignment->name, &path);
+    user->path = buf_text(&path);
+    if (!agent->closing)
+        runtime_each_active_pod(agent->runtime, note_last_user, user);
+    buf_fini(&path);
+}
+
+int volume_reservation_begin(struct agent *agent, const struct api_volume_assignment *assignment,
+                             struct error *error)
+{
+    const uint64_t began_ms = monotonic_ms();
+    while (!atomic_load(jobs_closing(agent->jobs))) {
+        struct last_user user = {.assignment = assignment};
+        jobs_call(agent->jobs, reserve_and_stop, &user);
+        if (user.name[0] == '\0')
+            return 0;
+        if (monotonic_ms() > began_ms + user.grace_ms + EXIT_SLACK_MS)
+            return error_set(error, ERROR_TIMEOUT,
+                             "pod %.100s has not stopped; see `shoal describe pod`", user.name);
+        (void)usleep(EXIT_POLL_MS * 1000);
+    }
+    return error_set(error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
+}
+
+void volume_reservation_seal(struct agent *agent, const struct api_volume_assignment *assignment)
+{
+    struct volume_reservation *reservation = find_reservation(agent, assignment);
+    ASSERT(reservation != NULL);
+    reservation->is_sealed = true;
+}
+
+void volume_reservation_end(struct agent *agent, const struct api_volume_assignment *assignment)
+{
+    struct volume_reservation *reservation = find_reservation(agent, assignment);
+    if (reservation == NULL)
+        return;
+    LIST_REMOVE(reservation, link);
+    mem_free(reservation);
+    if (!agent->closing)
+        pods_try_waiting(agent);
+}
+
+static bool has_reservation(const struct agent *agent, const char *claim_key, bool must_be_sealed)
+{
+    const struct volume_reservation *reservation;
+    LIST_FOREACH (reservation, &agent->volumes->reservations, link)
+        if (strcmp(reservation->assignment->pvc, claim_key) == 0 &&
+            (reservation->is_sealed || !must_be_sealed))
+            return true;
+    return false;
+}
+
+bool volume_is_reserved(const struct agent *agent, const char *claim_key)
+{
+    return has_reservation(agent, claim_key, false);
+}
+
+bool volume_is_sealed(const struct agent *agent, const char *claim_key)
+{
+    return has_reservation(agent, claim_key, true);
+}
