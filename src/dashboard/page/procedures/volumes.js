@@ -72,6 +72,16 @@ const awaitRestart = (report, claim, before) => waitFor(report, async () => {
   return restarted.length < before.length && `${counted(before.length - restarted.length, 'pod')} to become ready with the restored data`;
 });
 
+// Waits until the replicas have the data of `epoch`. Until then, a failover would undo the restore.
+const awaitReplicas = (report, claim, epoch) => waitFor(report, async () => {
+  const { replication } = (await request(objectPath({ kind: 'PersistentVolumeClaim', metadata: claim.metadata }))).status.shoal;
+  const lacking = replication?.replicas.filter(({ surplus, instantMs, replaced }) => !surplus && (!instantMs || replaced)) ?? [];
+  const refreshing = lacking.find(({ nodeIsUp }) => nodeIsUp);
+  if (replication?.epoch < epoch) return 'the replicas';
+  if (refreshing) return `the replica on ${refreshing.node} to get the restored data${refreshing.error ? ` (${refreshing.error})` : ''}`;
+  if (lacking.length > 0) throw new Error(`The data was restored, but not to the replica on ${lacking[0].node}, which is down. Until it is refreshed, it is not promoted automatically.`);
+});
+
 // A temporary PVC gets the data while the pods run. The node then stops them and exchanges the data of the two PVCs.
 // `source` is { time, snapshot } with the ID of a scheduled snapshot, or { time, backup } with an item of `listBackups`.
 export async function restore(report, claim, { time, snapshot, backup }) {
@@ -80,26 +90,27 @@ export async function restore(report, claim, { time, snapshot, backup }) {
   await Promise.all((await list('persistentvolumeclaims', namespace, { labelSelector: `${RESTORE_OF}=${uid}` })).map(deleteClaim)); // Those of interrupted restores.
   const temporary = await (backup ? createTemporary(claim, { 'shoal.dev/adopting': 'true' })
     : createTemporary(claim, { 'shoal.dev/restore-snapshot': snapshot }, { kind: 'PersistentVolumeClaim', name }));
-  let pods, outcome = 'The data is unchanged';
+  let pods, epoch, outcome = 'The data is unchanged';
   try {
     if (backup) await download(report, claim, temporary, backup);
     const data = await awaitData(report, temporary);
     pods = (await usersOf([claim])).filter(keepsRunning);
     report('Stopping the pods and replacing the data');
     outcome = 'The volume may have either the old or the new data, so restore it again';
-    await adopt(claim, { ...data, replace: true, exchange: true }); // This is never retried, because that would undo it.
+    ({ epoch } = await adopt(claim, { ...data, replace: true, exchange: true }));
   } catch ({ message }) {
     await deleteClaim(temporary).catch(() => {}); // The next restore deletes it otherwise.
     throw new Error(`${outcome}: ${message}`);
   }
   await deleteClaim(temporary);
   await awaitRestart(report, claim, pods);
+  await awaitReplicas(report, claim, epoch);
 }
 
 export async function failOver(report, claim) {
   const plan = await request(volumesPath('failover', claim));
   const unfenced = plan.claims.find(({ fenced }) => !fenced);
-  ask([...plan.claims.map(({ name, instantMs }) => `the writes to ${name} of the last ${duration(plan.nowMs - instantMs)} may be lost`),
+  ask([...plan.claims.map(({ name, instantMs, replaced }) => `the writes to ${name} of the last ${duration(plan.nowMs - instantMs)} may be lost${replaced ? ', and a restore or adoption in that time is undone' : ''}`),
     plan.unfit && `the pod cannot run on ${plan.nodeName}: ${plan.unfit}`,
     unfenced && `the pod may still be running on ${unfenced.from}. Continue only if that node is powered off`].filter(Boolean), `Fail over to the replica on ${plan.nodeName}?`);
   await waitFor(report, async () => {
