@@ -5,6 +5,7 @@
 
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "shoal/problems.h"
 
 #define PROBLEMS "/shoal/v1/problems"
 #define WEB_KEY  "namespace/default/deployment/web/"

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "control_internal.h"
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
@@ -25,7 +26,7 @@ WRAP(usage_open);
 
 /* An object that crashes the node during its write request is never stored. The faults below wait
  * until the request completes, so that their objects reach all nodes. */
-static bool in_request;
+static const struct request *in_request;
 /* A coordinated write outlasts `route`. The trail shows which later steps belong to it. */
 static const struct trail *trail;
 
@@ -36,20 +37,22 @@ static bool contains(struct bytes body, const char *word)
 
 static bool has(struct bytes body, const char *word)
 {
-    return !in_request && (trail == NULL || trail_request(trail) == NULL) && contains(body, word);
+    return in_request == NULL && (trail == NULL || trail_request(trail) == NULL) &&
+           contains(body, word);
 }
 
 void __wrap_route(struct api_connection *connection)
 {
-    in_request = true;
+    in_request = &connection->request;
     __real_route(connection);
-    in_request = false;
+    in_request = NULL;
 }
 
 void __wrap_core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms)
 {
     trail = core_trail(core);
     __real_core_enter_request(core, key, wall_ms);
+    ASSERT(in_request == NULL || !contains(bytes_of_buf(&in_request->body), "planted-in-request"));
 }
 
 static void fail_in_core(struct bytes body)
@@ -63,7 +66,6 @@ static void fail_in_core(struct bytes body)
 
 int __wrap_model_workload_decode(struct bytes body, struct model_workload *ret, struct error *error)
 {
-    ASSERT(!contains(body, "planted-in-request"));
     fail_in_core(body);
     return __real_model_workload_decode(body, ret, error);
 }
