@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "constraints.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
@@ -81,7 +82,8 @@ static bool may_mount(struct user_search *search, const struct wire_assignment *
         workload->template_hash != assignment->template_hash)
         return true;
     search->cost_bytes += POD_SEARCH_BYTES;
-    return strstr(search->pvc.name, strrchr(object->key, '/') + 1) != NULL ||
+    return model_json_contains(bytes_of_string(search->pvc.name), strrchr(object->key, '/') + 1,
+                               0) ||
            model_json_contains(object->body, search->pvc.name, 0);
 }
 
