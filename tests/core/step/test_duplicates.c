@@ -130,6 +130,9 @@ START_TEST(a_recreated_claim_gets_a_new_volume)
     expect_only(&first);
     put(1, WORKLOAD, "");
     put(1, CLAIM, "");
+    struct core_object claim;
+    for (int i = 0; i < 500 && core_object(c.peers[1].core, CLAIM, &claim); i++)
+        cluster_run(&c, 10); /* The PVC stays until its pod has stopped. */
     apply(1);
     cluster_run(&c, 8000);
     const struct model_binding second = binding_at(0);
