@@ -217,7 +217,7 @@ int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
 {
     if (!kind->scalable || kind->is_custom)
         return -1;
-    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    json_t *json = model_outline_parse(body);
     int64_t replicas = field_number(json, "spec.replicas", -1);
     json_decref(json);
     return replicas;

@@ -7,6 +7,7 @@
 #include "custom/conversion.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
+#include "model/encoding/json_slice.h"
 #include "server/media_types.h"
 #include "server/pending.h"
 #include "write/delete.h"
@@ -29,7 +30,7 @@ json_t *object_find(struct api *api, const struct resource_path *path)
     return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
 }
 
-json_t *object_stored(struct api *api, const char *key)
+static json_t *read_stored(struct api *api, const char *key, bool needs_managers)
 {
     struct core_object object;
     char version[24];
@@ -41,11 +42,20 @@ json_t *object_stored(struct api *api, const char *key)
             model_key_parse(key, &parsed) ? api_kind(model_kind_info(parsed.kind)) : NULL;
         return kind != NULL && kind->unstored != NULL ? kind->unstored(api, &parsed) : NULL;
     }
-    json_t *json = present_body(api, &object);
+    json_t *json = needs_managers || model_key_kind(key)->sealed
+                       ? NULL
+                       : slice_parse_hollow(object.body, true);
+    if (json == NULL)
+        json = present_body(api, &object);
     (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);
     (void)json_object_set_new(json_object_get(json, "metadata"), "resourceVersion",
                               json_string(version));
     return json;
+}
+
+json_t *object_stored(struct api *api, const char *key)
+{
+    return read_stored(api, key, true);
 }
 
 json_t *object_stored_at(struct api *api, const struct resource_path *path)
@@ -55,7 +65,7 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
     return path->name != NULL &&
                    model_key_of(&key, path->kind,
                                 path->kind->namespaced ? path->namespace_name : "", path->name)
-               ? object_stored(api, model_key_format(&key, text))
+               ? read_stored(api, model_key_format(&key, text), false)
                : NULL;
 }
 

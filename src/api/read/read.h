@@ -13,6 +13,7 @@ json_t *object_find(struct api *api, const struct resource_path *path); /* NULL 
 /* Returns a new reference to the object as stored, plus its resourceVersion, or NULL if not
  * found. */
 json_t *object_stored(struct api *api, const char *key);
+/* The same for a path, but the managedFields may be left out. */
 json_t *object_stored_at(struct api *api, const struct resource_path *path);
 
 /* ---- computed_fields.c: fields that the server adds when it returns an object, such as a

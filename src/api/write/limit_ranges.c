@@ -40,8 +40,6 @@ static void visit_ranges(struct api *api, const char *namespace_name, struct vis
 
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     const char *namespace_name = path->namespace_name[0] != '\0'
                                      ? path->namespace_name
                                      : field_text(json, "metadata.namespace");
@@ -49,9 +47,11 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
         return;
     /* Keep the defaults that existing pods already have, because changing them would replace the
      * pods. */
-    if (!path->kind->has_rollouts && !path->kind->has_indirect_pods &&
-        model_key_of(&key, path->kind, namespace_name, field_text(json, "metadata.name"))) {
-        json_t *before = object_stored(api, model_key_format(&key, text));
+    if (!path->kind->has_rollouts && !path->kind->has_indirect_pods) {
+        json_t *before = object_stored_at(
+            api, &(struct resource_path){.kind = path->kind,
+                                         .namespace_name = namespace_name,
+                                         .name = field_text(json, "metadata.name")});
         if (before != NULL)
             model_limitrange_keep(before, path->kind, json);
         json_decref(before);

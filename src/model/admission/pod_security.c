@@ -6,7 +6,7 @@
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/decode/priority.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "pod_security.h"
 #include "validation/checker.h"
 
@@ -355,7 +355,7 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
     if (security->level == MODEL_POD_SECURITY_PRIVILEGED)
         return 0;
     model_json_prepare();
-    json_t *root = model_body_parse(canonical);
+    json_t *root = slice_parse_hollow(canonical, true);
     const char *api_version = model_json_text(root, "apiVersion");
     const char *kind = model_json_text(root, "kind");
     const struct model_kind_info *info =
@@ -401,7 +401,7 @@ static const json_t *pod_of(json_t *root)
 
 model_privileges_t model_privileges_of(struct bytes canonical)
 {
-    json_t *root = model_body_parse(canonical);
+    json_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root);
     model_privileges_t privileges = pod != NULL ? model_pod_privileges(pod) : 0;
     json_decref(root);
@@ -419,7 +419,7 @@ static bool has_nfs_volume(const json_t *spec)
 
 bool model_needs_administrator(struct bytes canonical, struct buf *reason)
 {
-    json_t *root = model_body_parse(canonical);
+    json_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
     const char *priority = model_json_text(spec, "priorityClassName");
     model_privileges_t privileges =

@@ -6,7 +6,7 @@
 
 #include "base/json_text.h"
 #include "encoding/json/json.h"
-#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/units/quantity.h"
 #include "validation/formats.h"
 
@@ -240,7 +240,7 @@ int model_decode_begin(struct bytes canonical, struct model_decoder *ret_decoder
                        enum model_kind *ret_kind, json_t **ret_template, struct error *error)
 {
     model_json_prepare();
-    json_t *root = model_body_parse(canonical);
+    json_t *root = slice_parse_hollow(canonical, true);
     if (root == NULL)
         return error_set(error, ERROR_CORRUPT, "the stored object is not valid JSON");
     const char *api_version = model_json_text(root, "apiVersion");

@@ -225,6 +225,26 @@ static void renew_last_applied(json_t *merged, json_t *config, const struct mode
     buf_fini(&text);
 }
 
+/* Returns false if the writer has not applied the object before, so that nothing can be pruned. */
+static bool has_applied(const json_t *stored, const struct model_writer *writer)
+{
+    for (size_t i = 0; i < json_array_size(stored); i++)
+        if (is_own(json_array_get(stored, i), writer))
+            return true;
+    return is_shoal(writer);
+}
+
+/* Copies all but the managers, which are computed after the merge. */
+static json_t *copy_fields(json_t *live)
+{
+    json_t *shallow = model_json_require(json_copy(live));
+    (void)json_object_set_new(shallow, "metadata", json_copy(json_object_get(live, "metadata")));
+    (void)json_object_del(json_object_get(shallow, "metadata"), "managedFields");
+    json_t *copy = model_json_copy(shallow);
+    json_decref(shallow);
+    return copy;
+}
+
 json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_info *kind,
                           const struct model_writer *writer)
 {
@@ -232,10 +252,11 @@ json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_
     model_json_prepare();
     if (live == NULL)
         return model_json_copy(config);
-    json_t *merged = model_json_copy(live);
-    json_t *entries = entries_load(entries_of(live), kind);
+    const bool may_prune = has_applied(entries_of(live), writer);
+    json_t *merged = copy_fields(live);
+    json_t *entries = entries_load(may_prune ? entries_of(live) : NULL, kind);
     config = converted(&type, config);
-    json_t *kept = listed_fields(&type, config);
+    json_t *kept = listed_fields(&type, may_prune ? config : NULL);
     const bool is_foreign = has_foreign_entries(entries, kind);
     if (!is_foreign)
         prune(merged, entries, kept, &type, writer);

@@ -179,6 +179,8 @@ static void substitute(struct bytes object, struct bytes managers, struct bytes 
 json_t *slice_parse_hollow(struct bytes canonical, bool keeps_spec)
 {
     struct buf text = BUF_INIT;
+    if (keeps_spec && managers_of(canonical).size_bytes == 0)
+        return model_body_parse(canonical);
     substitute(canonical, bytes_of_string("0"), bytes_of_string(keeps_spec ? "" : "0"), &text);
     json_t *hollow = model_body_parse(bytes_of_buf(&text));
     buf_fini(&text);

@@ -32,7 +32,7 @@ struct model_writer {
 
 /* Applies `config` to `live` (NULL if the object does not exist) and returns a new reference.
  * `config` takes precedence, and fields that the manager applied earlier but now omits are removed.
- * Both inputs are API objects. */
+ * Both inputs are API objects. The result lacks the managedFields of `live`. */
 json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_info *kind,
                           const struct model_writer *writer);
 
