@@ -11,6 +11,7 @@
 /* Each step relies on the ones before it, so no write may be accepted without its coordinator. */
 #define QUERY        "?fieldManager=" UP_MANAGER "&fieldValidation=Strict&force=true&coordinated=true"
 #define RESULT_BYTES sizeof(((struct client_response *)NULL)->result)
+#define ATTEMPTS_MAX 5
 
 static int prefix_title(const json_t *object, struct error *error)
 {
@@ -308,6 +309,26 @@ static int restart(const struct project *project, struct applied *applied, struc
     return result;
 }
 
+/* An apply merges two templates, so it must not join an editor's fields with privileges. */
+static int apply_rollout(const struct up *up, const struct up_service *service,
+                         struct applied *ret_applied, struct error *error)
+{
+    const json_t *workload = service->compose->workload;
+    if (up->is_rollback && up_needs_administrator(service->live) &&
+        !up_needs_administrator(workload) && up_replace_template(&up->project, workload, error) < 0)
+        return -1;
+    for (int attempt = 1;; attempt++) {
+        json_t *manifest = json_deep_copy(workload);
+        int result = up_drop_tenant_fields(&up->project, manifest, error);
+        if (result == 0)
+            result = apply(up, manifest, up->project.is_dry_run, ret_applied, error);
+        json_decref(manifest);
+        if (result == 0 || error->code != ERROR_CONFLICT || attempt == ATTEMPTS_MAX)
+            return result;
+        *error = ERROR_INIT;
+    }
+}
+
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)
 {
     const struct project *project = &up->project;
@@ -317,14 +338,13 @@ int up_apply_service(struct up *up, struct up_service *service, bool restarts, s
                       (restarts || must_run_again(up, service));
     int result = runs_again ? delete_job(up, service, error) : 0;
     if (result == 0 && project_kind(manifest)->has_rollouts)
-        result = up_drop_tenant_fields(project, manifest, error);
-    if (result == 0 && !(runs_again && project->is_dry_run))
+        result = apply_rollout(up, service, &applied, error);
+    else if (result == 0 && !(runs_again && project->is_dry_run))
         result = apply(up, manifest, project->is_dry_run, &applied, error);
     service->is_replaced = !json_equal(field_at(service->live, "spec.template"),
                                        field_at(applied.object, "spec.template"));
     if (service->is_replaced && strcmp(applied.result, "unchanged") == 0)
-        (void)snprintf(applied.result, RESULT_BYTES,
-                       "configured"); /* By up_drop_tenant_fields(). */
+        (void)snprintf(applied.result, RESULT_BYTES, "configured"); /* By up_replace_template(). */
     if (result == 0 && restarts && !service->is_replaced) {
         service->is_replaced = true;
         result = restart(project, &applied, error);

@@ -63,27 +63,46 @@ int up_reclaim_template(const struct up *up, const json_t *live, struct error *e
     return result;
 }
 
-/* Reads the workload again, because it may have changed during the builds. The next
- * up_reclaim_template() takes over the fields that this sets. */
+/* The next up_reclaim_template() takes over the fields that this sets. */
+int up_replace_template(const struct project *project, const json_t *manifest, struct error *error)
+{
+    json_t *patch = json_pack("[{s:s, s:s, s:O?}]", "op", "replace", "path", "/spec/template",
+                              "value", field_at(manifest, "spec.template"));
+    int result = project_write_as(project, UP_MANAGER, "PATCH", manifest, PATCH_JSON, patch, error);
+    json_decref(patch);
+    return result;
+}
+
+/* Replaces `*live` with the current workload, or with NULL if there is none. */
+static int read_again(const struct project *project, const json_t *manifest, json_t **live,
+                      struct error *error)
+{
+    json_decref(*live);
+    *live = NULL;
+    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
+                     project_name(manifest), live, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
+        return -1;
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* Reads the workload again, because it may have changed during the builds. */
 int up_drop_tenant_fields(const struct project *project, json_t *manifest, struct error *error)
 {
     json_t *live = NULL;
-    if (!up_needs_administrator(manifest))
+    if (project->is_dry_run || !up_needs_administrator(manifest))
         return 0;
-    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
-                     project_name(manifest), &live, error) < 0) {
-        if (error->code != ERROR_NOT_FOUND)
-            return -1;
-        *error = ERROR_INIT;
-        return 0;
-    }
-    json_t *patch = json_pack("[{s:s, s:s, s:O?}]", "op", "replace", "path", "/spec/template",
-                              "value", field_at(manifest, "spec.template"));
-    int result =
-        up_needs_administrator(live)
-            ? 0
-            : project_write_as(project, UP_MANAGER, "PATCH", manifest, PATCH_JSON, patch, error);
-    json_decref(patch);
+    int result = read_again(project, manifest, &live, error);
+    if (result == 0 && live != NULL && !up_needs_administrator(live) &&
+        (up_replace_template(project, manifest, error) < 0 ||
+         read_again(project, manifest, &live, error) < 0))
+        result = -1;
+    /* No object has the version 1, but an apply that creates the workload ignores it. */
+    (void)json_object_set_new(json_object_get(manifest, "metadata"), "resourceVersion",
+                              json_string(up_needs_administrator(live)
+                                              ? field_text(live, "metadata.resourceVersion")
+                                              : "1"));
     json_decref(live);
     return result;
 }
