@@ -216,6 +216,32 @@ START_TEST(a_later_writer_does_not_lend_its_rights_to_a_secret)
 }
 END_TEST
 
+#define WEB "/apis/apps/v1/namespaces/default/deployments/web"
+#define WEB_WITH(spec, container)                                                                  \
+    "{\"apiVersion\":\"apps/"                                                                      \
+    "v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"web\"},\"spec\":{"                      \
+    "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":"  \
+    "\"b\"}},\"spec\":{" spec "\"containers\":[{\"name\":\"" container "\",\"image\":\"i\"}]}}}}"
+#define APPLY "Content-Type: application/apply-patch+yaml\r\n"
+
+static const char *const later_applies[] = {
+    WEB_WITH("", "main"), WEB_WITH("\"hostPID\":true,", "main"), WEB_WITH(AS_ROBOT, "main")};
+
+START_TEST(an_apply_does_not_lend_privileges_to_a_container_of_a_tenant)
+{
+    again("POST", outside[0], BINDING("b", ROBOT, "view"), 201);
+    ck_assert_int_eq(ask_as(&rig, tenant, APPLY, "PATCH", WEB "?fieldManager=t",
+                            WEB_WITH("", "extra"), &response),
+                     201);
+    response_free(&response);
+    ask(&rig, "PATCH", WEB "?fieldManager=a", "application/apply-patch+yaml", later_applies[_i],
+        &response);
+    ck_assert_int_eq(response.status, 200);
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "spec.template.spec.containers")),
+                      _i == 0 ? 2 : 1);
+}
+END_TEST
+
 #define REVISIONS "/api/v1/namespaces/default/configmaps"
 #define REVISION(more)                                                                             \
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"r\"," more             \
@@ -527,6 +553,7 @@ int main(void)
     tcase_add_test(tcase, writing_a_role_requires_the_escalate_verb);
     tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
     tcase_add_loop_test(tcase, a_token_and_its_watches_expire_with_the_pod, 0, 2);
+    tcase_add_loop_test(tcase, an_apply_does_not_lend_privileges_to_a_container_of_a_tenant, 0, 3);
     tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);
     tcase_add_test(tcase, a_host_port_does_not_take_the_port_of_a_service);
     suite_add_tcase(suite, tcase);

@@ -1,9 +1,12 @@
 /* Server-side apply: merges the request into the stored object (model/patch/managed_fields.h). */
 #include <string.h>
 
+#include "auth/authorize.h"
+#include "base/bytes.h"
 #include "custom/custom.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
 #include "model/patch/patch.h"
 #include "pipeline.h"
 #include "read/read.h"
@@ -41,6 +44,56 @@ static enum core_commit commit_of(const struct request *request, const struct mo
                : CORE_COMMIT_PREFER_COORDINATED;
 }
 
+static json_t *template_of(const struct model_kind_info *kind, json_t *object)
+{
+    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
+        object = json_object_get(object, *key);
+    return object;
+}
+
+static bool is_complete(const json_t *template)
+{
+    const json_t *containers = field_at(template, "spec.containers");
+    for (size_t i = 0; i < json_array_size(containers); i++)
+        if (field_at(json_array_get(containers, i), "image") == NULL)
+            return false;
+    return json_array_size(containers) > 0;
+}
+
+static bool gains_privileges(struct api *api, const struct model_key *key, const json_t *live,
+                             const json_t *merged)
+{
+    struct buf before = BUF_INIT, after = BUF_INIT, reason = BUF_INIT;
+    model_json_write_sorted(live, &before);
+    model_json_write_sorted(merged, &after);
+    const bool gains =
+        escalation_is_gained(api, key, bytes_of_buf(&before), bytes_of_buf(&after), &reason);
+    buf_fini(&reason);
+    buf_fini(&after);
+    buf_fini(&before);
+    return gains;
+}
+
+/* A merge keeps the containers that a tenant has added to a pod template. They must not get the
+ * privileges that an administrator applies, so the applied template then replaces the merged one.
+ */
+static void drop_foreign_fields(struct api_connection *connection, const struct model_key *key,
+                                json_t *live, json_t *config, json_t *merged)
+{
+    const struct model_kind_info *kind = model_kind_info(key->kind);
+    if (kind->pod_keys == NULL || kind->standalone || !access_is_owner(&connection->user))
+        return;
+    json_t *applied = template_of(kind, config), *template = template_of(kind, merged);
+    if (!is_complete(applied) || json_equal(template, applied) ||
+        json_equal(template, template_of(kind, live)) ||
+        !gains_privileges(connection->api, key, live, merged))
+        return;
+    json_t *copy = json_deep_copy(applied);
+    (void)json_object_clear(template);
+    (void)json_object_update(template, copy);
+    json_decref(copy);
+}
+
 void apply_config(struct api_connection *connection, const struct resource_path *path,
                   json_t *config, struct core_request *request, json_t *(*present)(json_t *object))
 {
@@ -62,6 +115,8 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
     if (live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
+    else
+        drop_foreign_fields(connection, &key, live, config, merged);
     if (converter_succeeded(&author.converter))
         write_run(&(struct write){.connection = connection,
                                   .path = path,
