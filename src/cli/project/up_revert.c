@@ -191,11 +191,36 @@ static bool print_staying(const struct up *up, const json_t *before)
     return has_any;
 }
 
+/* Returns a new, ready service that may be a removed one under another name and with a new image.
+ * Reverting would start the old image on its data. */
+static const char *find_renamed_upgrade(const struct up *up, const json_t *before,
+                                        const json_t *orphans)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        const json_t *workload = up->services[i].compose->workload;
+        if (up->services[i].stage != UP_READY || project_find(before, workload) != NULL ||
+            !is_revertible(workload) || !up_writes_data(workload))
+            continue;
+        for (size_t at = 0; at < json_array_size(orphans); at++) {
+            const json_t *old = json_array_get(orphans, at);
+            if (up_writes_data(old) && strcmp(image_of(old), image_of(workload)) != 0)
+                return up->services[i].compose->name;
+        }
+    }
+    return NULL;
+}
+
 bool up_revert(const struct up *up, const json_t *before, const json_t *orphans)
 {
     struct cli *cli = up->project.cli;
     struct error error = ERROR_INIT;
-    if (!has_ready_service(before))
+    const char *renamed = find_renamed_upgrade(up, before, orphans);
+    if (renamed != NULL)
+        (void)fprintf(cli->io.err,
+                      "Nothing is reverted, because service %s may have upgraded the data of a "
+                      "removed service.\n",
+                      renamed);
+    if (renamed != NULL || !has_ready_service(before))
         return false;
     struct reversal reversal = {
         .failed = up, .snapshot = json_object(), .changed = json_array(), .added = json_array()};
