@@ -11,10 +11,15 @@
 /* Returns the offset after the string that starts at `at`. */
 static size_t skip_string(struct bytes text, size_t at)
 {
-    for (at++; at < text.size_bytes && text.data[at] != '"'; at++)
-        if (text.data[at] == '\\')
-            at++;
-    return at < text.size_bytes ? at + 1 : text.size_bytes;
+    const uint8_t *begin = text.data + at + 1, *end = text.data + text.size_bytes, *quote = NULL;
+    for (; (quote = memchr(begin, '"', (size_t)(end - begin))) != NULL; begin = quote + 1) {
+        const uint8_t *escapes = quote;
+        while (escapes > begin && escapes[-1] == '\\')
+            escapes--;
+        if ((quote - escapes) % 2 == 0)
+            return (size_t)(quote + 1 - text.data);
+    }
+    return text.size_bytes;
 }
 
 /* Returns the value that starts at `begin` and ends at a comma or its parent's closing bracket. */
