@@ -44,7 +44,8 @@ struct up {
     bool recreates; /* Replaces the pods even if nothing has changed. */
     struct up_service *services; /* In the order of `compose_project.services`. */
     size_t services_count;
-    json_t *warnings; /* Those already printed, as keys. */
+    uint64_t published_ms; /* When this run last changed a published port or a route, or 0. */
+    json_t *warnings;      /* Those already printed, as keys. */
 };
 
 /* up_deploy.c: creates the services from `project.compose`, which up_fini() frees. */
@@ -93,8 +94,8 @@ bool up_is_selected(const struct up *up, const json_t *manifest);
 /* Applies the objects that the selected services need, except workloads and `routes`. The
  * NetworkPolicies among the live `objects` keep their rules too, until up_apply_policies(). */
 int up_apply_supporting(struct up *up, const json_t *objects, struct error *error);
-int up_apply_policies(const struct up *up, struct error *error);
-int up_apply_routes(const struct up *up, const struct up_service *service, struct error *error);
+int up_apply_policies(struct up *up, struct error *error);
+int up_apply_routes(struct up *up, const struct up_service *service, struct error *error);
 /* Applies the service's workload. `restarts` replaces its pods even if nothing has changed. */
 int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error);
 

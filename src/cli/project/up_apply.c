@@ -169,7 +169,7 @@ int up_validate(struct up *up, struct error *error)
 
 /* ---- Applying */
 
-static int apply_and_print(const struct up *up, json_t *manifest, struct error *error)
+static int apply_and_print(struct up *up, json_t *manifest, struct error *error)
 {
     struct applied applied;
     if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
@@ -178,6 +178,10 @@ static int apply_and_print(const struct up *up, json_t *manifest, struct error *
     if (field_true(manifest, "immutable") ? strcmp(applied.result, "created") == 0
                                           : strcmp(applied.result, "unchanged") != 0)
         project_print(&up->project, manifest, applied.result);
+    if (strcmp(applied.result, "unchanged") != 0 &&
+        (strcmp(field_text(manifest, "spec.type"), "LoadBalancer") == 0 ||
+         field_at(manifest, "spec.rules") != NULL))
+        up->published_ms = client_now_ms(up->project.client);
     json_decref(applied.object);
     return 0;
 }
@@ -216,8 +220,7 @@ static json_t *unite_policies(const json_t *manifest, const json_t *live, const 
 
 /* The pods that run keep their connections until up_apply_policies(). A new service has none, and
  * must not start without its policy. */
-static int widen_policy(const struct up *up, json_t *manifest, const json_t *live,
-                        struct error *error)
+static int widen_policy(struct up *up, json_t *manifest, const json_t *live, struct error *error)
 {
     const struct up_service *service = up_service_of(up, manifest);
     struct applied proposed;
@@ -235,7 +238,7 @@ static int widen_policy(const struct up *up, json_t *manifest, const json_t *liv
     return result;
 }
 
-int up_apply_policies(const struct up *up, struct error *error)
+int up_apply_policies(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
     for (size_t i = 0; i < json_array_size(manifests); i++) {
@@ -265,7 +268,7 @@ int up_apply_supporting(struct up *up, const json_t *objects, struct error *erro
     return 0;
 }
 
-int up_apply_routes(const struct up *up, const struct up_service *service, struct error *error)
+int up_apply_routes(struct up *up, const struct up_service *service, struct error *error)
 {
     for (size_t i = 0; i < json_array_size(service->routes); i++)
         if (apply_and_print(up, json_array_get(service->routes, i), error) < 0)

@@ -14,6 +14,8 @@
 #define CERTIFICATE_WAIT_MS 60000
 /* A port or host that a deleted object had changes hands almost at once. */
 #define TAKEN_WAIT_MS 5000
+/* A node reports only that it cannot open a port. Its silence means nothing before this long. */
+#define REPORT_WAIT_MS 2000
 
 /* Returns the scheme, guessed from the container's port. Services that do not speak HTTP mostly use
  * the port that IANA has assigned to them. */
@@ -192,6 +194,8 @@ static int await_urls(const struct up *up, struct survey *ret_survey, struct err
     struct project_wait wait = {.printed = BUF_INIT};
     uint64_t start_ms = client_now_ms(project->client);
     int result = 0;
+    if (up->waits && up->published_ms != 0 && start_ms < up->published_ms + REPORT_WAIT_MS)
+        client_sleep(project->client, (uint32_t)(up->published_ms + REPORT_WAIT_MS - start_ms));
     while ((result = take_survey(up, ret_survey, error)) == 0 && ret_survey->state != REACH_OK) {
         uint64_t waited_ms = client_now_ms(project->client) - start_ms;
         if (waited_ms >= project->timeout_ms ||
