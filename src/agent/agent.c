@@ -484,8 +484,6 @@ int agent_run(const struct agent_options *options, struct error *error)
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
      * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
-    /* Merge freed blocks at once. Fastbins scatter the next large JSON document over the heap. */
-    (void)mallopt(M_MXFAST, 0);
 #ifndef __SANITIZE_ADDRESS__ /* The pool would hide a use after free. */
     json_pool_install();
 #endif
