@@ -550,6 +550,19 @@ START_TEST(a_volume_that_is_created_again_is_retained)
 }
 END_TEST
 
+START_TEST(a_volume_that_is_deleted_with_its_claim_stays_deleted)
+{
+    bind_claim();
+    const char *path = volume_path();
+    again("DELETE", CLAIMS "/data", NULL, 200);
+    again("DELETE", path, NULL, 200);
+    rebind(RIG_NODE, 0);
+    pass(1);
+    again("GET", CLAIMS "/data", NULL, 200);
+    again("GET", path, NULL, 404);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/volumes");
@@ -576,6 +589,7 @@ int main(void)
     tcase_add_test(tcase, a_newer_orphan_is_advised_instead_of_a_replica);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
+    tcase_add_test(tcase, a_volume_that_is_deleted_with_its_claim_stays_deleted);
     tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -5,6 +5,7 @@
 
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "objects/object_controller.h"
@@ -13,14 +14,21 @@
  * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */
 #define RECLAIM_DELAY_MS 2000
 
+static bool was_deleted(const struct store *store, const char *volume)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume) &&
+           store_last_deletion(store, model_key_format(&key, text)) != 0;
+}
+
 /* Returns the reclaim policy of the PVC's StorageClass, by default Delete. Returns Retain if the
  * PersistentVolume was deleted before, because its original policy is unknown. */
 static const char *reclaim_policy(const struct store *store, const json_t *pvc, const char *volume)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume) &&
-        store_last_deletion(store, model_key_format(&key, text)) != 0)
+    if (was_deleted(store, volume))
         return "Retain";
     const char *name = field_text(pvc, "spec.storageClassName");
     const struct store_object *object = model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name)
@@ -97,10 +105,11 @@ static boot_ms_t create_volume(const struct object_view *view, const struct obje
     model_binding_volume_name(binding.claim_uid, own);
     if (pvc == NULL || memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) != 0)
         return BOOT_MS_NEVER;
-    if (strcmp(binding.volume, own) == 0)
-        object_write_once(writer, volume_of(view->store, pvc, &binding));
-    else
+    /* A PVC outlasts its pods, so a user who deletes both objects may delete the volume first. */
+    if (strcmp(binding.volume, own) != 0)
         set_claim_ref(view, writer, pvc, &binding);
+    else if (!model_deletion_of(pvc->body).marked || !was_deleted(view->store, own))
+        object_write_once(writer, volume_of(view->store, pvc, &binding));
     return BOOT_MS_NEVER;
 }
 
