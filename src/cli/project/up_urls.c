@@ -192,10 +192,11 @@ static int await_urls(const struct up *up, struct survey *ret_survey, struct err
 {
     const struct project *project = &up->project;
     struct project_wait wait = {.printed = BUF_INIT};
+    const uint64_t age_ms = client_now_ms(project->client) - up->published_ms;
+    if (up->waits && up->published_ms != 0 && age_ms < REPORT_WAIT_MS)
+        client_sleep(project->client, (uint32_t)(REPORT_WAIT_MS - age_ms));
     uint64_t start_ms = client_now_ms(project->client);
     int result = 0;
-    if (up->waits && up->published_ms != 0 && start_ms < up->published_ms + REPORT_WAIT_MS)
-        client_sleep(project->client, (uint32_t)(up->published_ms + REPORT_WAIT_MS - start_ms));
     while ((result = take_survey(up, ret_survey, error)) == 0 && ret_survey->state != REACH_OK) {
         uint64_t waited_ms = client_now_ms(project->client) - start_ms;
         if (waited_ms >= project->timeout_ms ||
