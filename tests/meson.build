@@ -18,5 +18,7 @@ subdir('planted')
 subdir('bench')
 test('conformance/harness', find_program('python3'), args: [files('conformance/test_harness.py')],
   suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('lib/check_order', find_program('python3'), args: [files('lib/test_check_order.py')],
+  suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('lib/record', find_program('python3'), args: [files('lib/test_record.py')],
   suite: 'unit', timeout: 60, env: {'PYTHONDONTWRITEBYTECODE': '1'})
