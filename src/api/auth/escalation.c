@@ -258,10 +258,13 @@ bool escalation_allows_pinned_images(struct api_connection *connection,
                                      const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *after = model_stored_parse(object->canonical, object->size_bytes);
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes pinned = slice_annotation(body, MODEL_ANNOTATION_IMAGES);
+    if (pinned.size_bytes == 0 || access_is_owner(&connection->user))
+        return true;
+    json_t *after = slice_parse(pinned);
     json_t *before = object_stored(connection->api, model_key_format(&object->key, key));
-    bool allowed = access_is_owner(&connection->user) || pinned_images(after) == NULL ||
-                   json_equal(pinned_images(before), pinned_images(after));
+    bool allowed = json_equal(pinned_images(before), after);
     if (!allowed)
         respond_failure(
             connection, 403, "Forbidden", NULL,
