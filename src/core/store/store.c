@@ -39,26 +39,11 @@ struct store *store_new(const struct store_config *config)
     return store;
 }
 
-static void free_old(struct store *store)
-{
-    for (size_t i = 0; i < store->old_blobs_count; i++)
-        record_blob_free(store, store->old_blobs[i]);
-    store->old_blobs_count = 0;
-    for (size_t i = 0; i < store->old_statuses_count; i++)
-        intern_release(store->config.shared, store->old_statuses[i]);
-    store->old_statuses_count = 0;
-    while (store->retired_versions != NULL) {
-        struct version *next = store->retired_versions->next;
-        mem_free(store->retired_versions);
-        store->retired_versions = next;
-    }
-}
-
 void store_free(struct store *store)
 {
     if (store == NULL)
         return;
-    free_old(store);
+    store_free_replaced(store);
     entries_fini(store);
     serials_fini(store);
     set_aside_fini(store);
@@ -72,34 +57,6 @@ void store_free(struct store *store)
     mem_free(store->old_blobs);
     mem_free(store->old_statuses);
     mem_free(store);
-}
-
-void store_begin(struct store *store)
-{
-    free_old(store);
-    arena_clear(&store->scratch);
-    store->persists_count = 0;
-    record_reader_trim(store->reader);
-}
-
-struct store_change store_change_of(enum wire_message_type type)
-{
-    return (struct store_change){.type = type};
-}
-
-enum store_verdict store_count(struct store *store, struct store_change *change,
-                               enum store_verdict verdict)
-{
-    store->stats.verdicts[verdict]++;
-    change->verdict = verdict;
-    return verdict;
-}
-
-bool store_bytes_fit(const struct store *store, size_t more_bytes)
-{
-    size_t held_bytes = store->versions_bytes + store->records_bytes;
-    size_t max = store->config.total_bytes_max;
-    return held_bytes <= max && more_bytes <= max - held_bytes;
 }
 
 enum store_verdict store_apply(struct store *store, struct instant now, enum store_origin origin,
@@ -119,19 +76,6 @@ enum store_verdict store_apply(struct store *store, struct instant now, enum sto
         *ret_change = store_change_of(message->type);
         return store_count(store, ret_change, STORE_INVALID);
     }
-}
-
-void store_put_record(const struct store *store, const struct store_change *change, struct buf *out)
-{
-    uint32_t id = (uint32_t)change->record;
-    if ((change->record & RECORD_IS_STATUS) == RECORD_IS_STATUS)
-        record_reader_put_status(store, id & ~NUMBER_OF_STATUS, out);
-    else if ((change->record & RECORD_IS_ENTRY) != 0)
-        entry_put(store, id, out);
-    else if ((change->record & RECORD_IS_SERIALS) != 0)
-        serials_put_range(store, id, out);
-    else if ((change->record & RECORD_IS_T2) != 0)
-        record_reader_put(store, id, out);
 }
 
 void store_set_clock(struct store *store, struct store_clock clock)

@@ -7,7 +7,7 @@
 #include "containers/blobs.h"
 #include "containers/index.h"
 #include "containers/slab.h"
-#include "records/decode_cache.h"
+#include "encoding/decode_cache.h"
 #include "store/assignments.h"
 #include "store/hlc.h"
 #include "store/objects.h"
@@ -20,8 +20,10 @@
 #define UIDS_MAX 4
 /* The maximum total size of one UID's earlier versions. */
 #define HISTORY_BYTES_MAX ((size_t)256 << 10)
-/* Above this total size, T2 records are stored as deltas (records/delta.h). */
+/* Above this total size, T2 records are stored as deltas (encoding/delta.h). */
 #define PACK_ABOVE_BYTES ((size_t)1 << 20)
+/* The size of `store.recent`. A hash collision overwrites the entry. */
+#define RECENT_COUNT 4096u
 
 /* ---- Objects */
 
@@ -237,6 +239,8 @@ struct store {
     struct reader *reader;
 };
 
+/* ---- change.c */
+void store_free_replaced(struct store *store);
 /* Invalidates earlier results. Every public function that changes the store calls this first. */
 void store_begin(struct store *store);
 struct store_change store_change_of(enum wire_message_type type);
@@ -245,7 +249,7 @@ enum store_verdict store_count(struct store *store, struct store_change *change,
                                enum store_verdict verdict);
 bool store_bytes_fit(const struct store *store, size_t more_bytes);
 
-/* ---- sync/digest.c */
+/* ---- digest.c */
 uint64_t store_digest_item(uint64_t key_hash, uint64_t high, uint64_t low);
 void store_digest_add(struct store *store, uint64_t key_hash, uint64_t high, uint64_t low);
 void store_digest_subtract(struct store *store, uint64_t key_hash, uint64_t high, uint64_t low);

@@ -9,7 +9,7 @@
 #include "containers/blobs.h"
 #include "containers/index.h"
 #include "containers/slab.h"
-#include "records/delta.h"
+#include "encoding/delta.h"
 
 #define VALUES_MAX 5000
 

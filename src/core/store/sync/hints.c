@@ -10,9 +10,8 @@
  * response. Hints for one record keep arriving for about 100 ms. */
 #define REQUESTED_MS    20
 #define REQUESTED_TIMES 2
-/* Table sizes. A hash collision overwrites the entry, which only causes an extra request. */
+/* A hash collision overwrites the entry, which only causes an extra request. */
 #define REQUEST_SLOTS_COUNT 256u
-#define RECENT_COUNT        4096u
 
 struct requested {
     uint64_t item; /* Digest item: the hash of key and version. */
@@ -60,12 +59,6 @@ bool store_summary_of(const struct store *store, const struct store_change *chan
     *ret_summary =
         (struct wire_summary){.key_hash = item.key_hash, .high = item.high, .low = item.low};
     return true;
-}
-
-void hints_note(struct store *store, uint64_t item)
-{
-    if (store->recent != NULL)
-        store->recent[item % RECENT_COUNT] = item;
 }
 
 /* Returns true if the hinted record arrived recently, as most have. This avoids an index search. */

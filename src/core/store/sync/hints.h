@@ -9,8 +9,6 @@
  * recently. */
 void hints_take(struct store *store, struct instant now, const struct wire_summaries *summaries,
                 struct buf *datagram);
-/* Notes that the store now holds this digest item. */
-void hints_note(struct store *store, uint64_t item);
 void hints_free(struct store *store);
 
 #endif

@@ -3,7 +3,9 @@
 #include "base/integer.h"
 #include "base/memory.h"
 #include "objects/entries.h"
+#include "objects/serials.h"
 #include "records/records.h"
+#include "store/store.h"
 
 static struct item item_of_entry(const struct store *store, uint32_t id)
 {
@@ -132,4 +134,17 @@ int item_version_order(const struct item *a, const struct item *b)
 {
     int order = compare_u64(a->high, b->high);
     return order != 0 ? order : compare_u64(a->low, b->low);
+}
+
+void store_put_record(const struct store *store, const struct store_change *change, struct buf *out)
+{
+    uint32_t id = (uint32_t)change->record;
+    if ((change->record & RECORD_IS_STATUS) == RECORD_IS_STATUS)
+        record_reader_put_status(store, id & ~NUMBER_OF_STATUS, out);
+    else if ((change->record & RECORD_IS_ENTRY) != 0)
+        entry_put(store, id, out);
+    else if ((change->record & RECORD_IS_SERIALS) != 0)
+        serials_put_range(store, id, out);
+    else if ((change->record & RECORD_IS_T2) != 0)
+        record_reader_put(store, id, out);
 }

@@ -5,8 +5,8 @@
  * - n (0x01..0x7f): n literal bytes follow, and the reference position advances by n.
  * - 0x80|n (n is 1..63): copy n bytes from the reference position.
  * - 0xc0|n: move the position by the following big-endian int16, then copy n bytes. */
-#ifndef SHOAL_STORE_RECORDS_DELTA_H
-#define SHOAL_STORE_RECORDS_DELTA_H
+#ifndef SHOAL_STORE_ENCODING_DELTA_H
+#define SHOAL_STORE_ENCODING_DELTA_H
 
 #include <stdbool.h>
 

@@ -2,7 +2,7 @@
  * an assignment is stored without its head (node, version, pod and slot, which `struct record`
  * already has), as a delta against another assignment of its workload. The encoding is canonical
  * (proto/README.md), so unpacking restores the exact bytes, including unknown fields. */
-#include "records.h"
+#include "records/records.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* Maintains the digest: 64 sums of record hashes, selected by the top six bits of the key hash
  * (proto/state.md 6). Sums, unlike XOR, reveal a record that is counted twice. */
-#include "hints.h"
+#include "store_internal.h"
 
 #include <string.h>
 
@@ -16,7 +16,8 @@ void store_digest_add(struct store *store, uint64_t key_hash, uint64_t high, uin
     uint64_t item = store_digest_item(key_hash, high, low);
     store->buckets[digest_bucket(key_hash)] += item;
     store->leaves[digest_leaf(key_hash)] += item;
-    hints_note(store, item);
+    if (store->recent != NULL)
+        store->recent[item % RECENT_COUNT] = item;
 }
 
 void store_digest_subtract(struct store *store, uint64_t key_hash, uint64_t high, uint64_t low)

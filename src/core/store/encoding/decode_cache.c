@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "records.h"
+#include "records/records.h"
 
 struct decoded {
     union {

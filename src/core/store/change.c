@@ -1,0 +1,48 @@
+/* Begins a change of the store, and counts its verdict. */
+#include "base/memory.h"
+#include "records/records.h"
+#include "store/store.h"
+#include "store_internal.h"
+
+void store_free_replaced(struct store *store)
+{
+    for (size_t i = 0; i < store->old_blobs_count; i++)
+        record_blob_free(store, store->old_blobs[i]);
+    store->old_blobs_count = 0;
+    for (size_t i = 0; i < store->old_statuses_count; i++)
+        intern_release(store->config.shared, store->old_statuses[i]);
+    store->old_statuses_count = 0;
+    while (store->retired_versions != NULL) {
+        struct version *next = store->retired_versions->next;
+        mem_free(store->retired_versions);
+        store->retired_versions = next;
+    }
+}
+
+void store_begin(struct store *store)
+{
+    store_free_replaced(store);
+    arena_clear(&store->scratch);
+    store->persists_count = 0;
+    record_reader_trim(store->reader);
+}
+
+struct store_change store_change_of(enum wire_message_type type)
+{
+    return (struct store_change){.type = type};
+}
+
+enum store_verdict store_count(struct store *store, struct store_change *change,
+                               enum store_verdict verdict)
+{
+    store->stats.verdicts[verdict]++;
+    change->verdict = verdict;
+    return verdict;
+}
+
+bool store_bytes_fit(const struct store *store, size_t more_bytes)
+{
+    size_t held_bytes = store->versions_bytes + store->records_bytes;
+    size_t max = store->config.total_bytes_max;
+    return held_bytes <= max && more_bytes <= max - held_bytes;
+}
