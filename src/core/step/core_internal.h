@@ -8,7 +8,9 @@
 #include "gossip/duplicate_cache.h"
 #include "gossip/gossip.h"
 #include "keys/ring.h"
+#include "members/capacity.h"
 #include "membership/member.h"
+#include "model/kind.h"
 #include "register/register.h"
 #include "service/refresh.h"
 #include "shoal/core.h"
@@ -20,7 +22,6 @@
 #include "store/quarantine.h"
 #include "store/store.h"
 #include "store/sync.h"
-#include "writes/capacity.h"
 
 /* Anti-entropy timing. The STORM and FAST periods apply while state is known to differ. After
  * SYNC_ASSUMED_MS, a node counts as synchronized even if constant writes keep the digests
@@ -66,13 +67,13 @@ struct pending_reply {
     struct bytes payload; /* Owned. */
 };
 
-/* Defined in writes/acks.c, writes/deferred.c and cluster/endpoint_withdrawal.c. */
+/* Defined in writes/acks.c, writes/deferred.c and replication/endpoint_withdrawal.c. */
 struct ack;
 struct confirmation;
 struct deferred_write;
 struct withdrawal;
 
-/* See cluster/clock_samples.c. A "base" is a wall time minus this node's boot time. */
+/* See replication/clock_samples.c. A "base" is a wall time minus this node's boot time. */
 enum clock_trust { CLOCK_TRUST_NONE, CLOCK_TRUST_ASSUMED, CLOCK_TRUST_CONFIRMED };
 struct clock_sample {
     uint64_t node;
@@ -137,6 +138,7 @@ struct bans {
     uint64_t *nodes;
     size_t count, capacity;
     bool overflowed;
+    bool is_due; /* The list has changed since `bans_settle`. */
 };
 
 /* See cluster/leave.c. */
@@ -219,7 +221,7 @@ struct core {
     /* Readers were notified of a Service change and have not read it yet. */
     bool services_notified;
     boot_ms_t services_due_boot_ms; /* When to notify them; BOOT_MS_NEVER if nothing has changed. */
-    struct register_member *voter_candidates; /* Scratch space for cluster/registers.c. */
+    struct register_member *voter_candidates; /* Scratch space for registers/registers.c. */
     size_t voter_candidates_capacity;
     struct capacity capacity;
     struct prng prng;
@@ -306,6 +308,7 @@ struct core {
     size_t unknown_count; /* Members known from before the restart that have not responded yet. */
 
     struct buf devices; /* The capacity that the agent reported, as encoded `wire_resources`. */
+    bool resources_due; /* Clients have changed the extended resources of this node. */
     struct problems problems;
     struct bootstrap bootstrap;
     struct keys keys;
@@ -330,26 +333,15 @@ struct core {
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */
 
 /* ---- replication/relay.c */
-/* Returns true if writes belong in `core.batch_queue`. */
-bool relay_is_enabled(const struct core *core);
 void relay_flush(struct core *core); /* Sends the batches, hints and queries that are due. */
 /* Sends a batch to the members in its range, if it has one. */
 void relay_forward(struct core *core, const struct wire_batch *batch);
 void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_hint *hint);
 void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
 
-/* ---- cluster/floating.c */
-/* Adds this node's report to its status, which then points into the core. */
-void floating_publish(struct core *core, struct wire_node_status *status);
-
 /* ---- cluster/leave.c */
 void leaving_begin(struct core *core, const struct core_request *request);
 void leaving_tick(struct core *core); /* Runs after each step once leaving has begun. */
-void leaving_done(struct core *core); /* Called once the departure has been announced. */
-/* Receives the result of `strong_confirm_roster`. */
-void leaving_roster_confirmed(struct core *core, bool confirmed);
-/* `record` may be NULL, which yields false. */
-bool leaving_is_announced(const struct wire_member *record);
 boot_ms_t leaving_deadline(const struct core *core);
 
 /* ---- cluster/shutdown.c */
@@ -357,9 +349,7 @@ boot_ms_t leaving_deadline(const struct core *core);
 void shutdown_tick(struct core *core);
 boot_ms_t shutdown_deadline(const struct core *core);
 
-/* ---- records.c */
-struct control_view control_view_of(struct core *core);
-struct control_output control_output_of(struct core *core);
+/* ---- records/records.c */
 /* Propagates a store change to the disk, peers, readers and controllers. */
 void record_changed(struct core *core, const struct store_change *change);
 /* Applies a received record. Returns its key hash if further copies can be ignored, else 0. */
@@ -368,19 +358,8 @@ uint64_t records_apply(struct core *core, const struct wire_message *message, st
 void records_commit(struct core *core, const struct wire_object *record);
 void records_publish_status(struct core *core);
 void records_announce_complete(struct core *core);
-/* Notifies the controllers and Services that the object has changed. */
-void records_mark_object(struct core *core, const char *key);
-void records_mark_node(struct core *core, uint64_t node);
-/* Applies finalizer rules to a write. While finalizers remain, a deletion only marks the object,
- * and later writes keep the mark. The write that removes the last finalizer deletes it. `write` may
- * point into `body` afterward. */
-int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
-                              bool foreground, struct store_request *write, struct buf *body,
-                              struct error *error);
-bool is_workload(const struct store_object *object); /* Returns false if `object` is NULL. */
-/* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
- * unknown one. */
-void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* Implements `control_output.publish_status`. */
+void records_publish_allocated(void *context, const struct wire_resources *allocated);
 
 /* ---- problems.c */
 /* Like `core_set_problem`. The change is published at the end of the step. */
@@ -390,7 +369,7 @@ void problems_set(struct core *core, const char *reason, enum problem_level leve
 size_t problems_publish(struct core *core,
                         struct wire_problem ret_list[static WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX]);
 
-/* ---- notify.c */
+/* ---- records/notify.c */
 void notify_change(struct core *core, const struct store_change *change);
 /* Implements `control_output.await_assignment`. */
 void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
@@ -400,33 +379,20 @@ void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max, bool gone);
 /* Encodes a node ID as a big-endian key, as the member table does. */
 struct bytes node_key(uint64_t node, uint8_t key[static 8]);
+bool is_workload(const struct store_object *object); /* Returns false if `object` is NULL. */
+/* Notifies the controllers and Services that the object has changed. */
+void records_mark_object(struct core *core, const char *key);
+void records_mark_node(struct core *core, uint64_t node);
+/* Appends the object's wire record to `payload`. */
+void object_encode(const struct store_object *object, struct buf *payload);
 
 /* ---- cluster/membership.c */
 struct member_table *swim_new_table(const struct core_config *config, struct instant now);
 void swim_start(struct core *core);
-void swim_stats(const struct core *core, struct core_stats *stats);
-/* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
- * it is not waiting. */
-boot_ms_t swim_hold_deadline(const struct core *core);
 /* Changes the address at which peers reach this node. */
 void swim_moved(struct core *core, const struct address *address);
 void swim_pod_subnet(struct core *core, struct bytes subnet);
-void swim_set_metadata(struct core *core, struct bytes encoded);
 void swim_flush(struct core *core);
-void swim_refresh_candidates(struct core *core);
-/* Refreshes only the candidate whose status changed. */
-void swim_refresh_candidate(struct core *core, uint64_t node);
-/* Asserts that the refreshed candidates match the member table and the store. */
-void swim_validate_candidates(const struct core *core);
-struct address swim_address_of(const struct wire_address *address);
-/* Gets the member's address. Returns false if the member is unknown. */
-bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
-/* Returns true once this node has stopped waiting for the members it knew before its restart. */
-bool swim_start_hold_over(const struct core *core);
-/* Returns true if another member has the name and address of `down` and has been alive for
- * `alive_ms`. In that case `down` was replaced and will not return. O(members). */
-bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
-bool swim_may_heal(const struct core *core);
 
 /* ---- replication/bootstrap.c */
 /* Notes a record that is read from the disk. */
@@ -445,7 +411,7 @@ void rounds_assume_synced(struct core *core);
 void rounds_due(struct core *core);
 boot_ms_t rounds_deadline(const struct core *core);
 
-/* ---- cluster/registers.c */
+/* ---- registers/registers.c */
 struct registers *strong_new(const struct core_config *config);
 bool strong_restore(struct core *core, struct bytes key, struct bytes payload);
 void strong_start(struct core *core);
@@ -479,7 +445,7 @@ void keys_ring_changed(struct core *core);
 /* Handles CORE_KEY_INSTALL, CORE_KEY_USE and CORE_KEY_REMOVE. */
 int keys_change(struct core *core, const struct core_request *request, struct error *error);
 
-/* ---- quarantine.c */
+/* ---- records/quarantine.c */
 bool quarantine_is_record(const char *key);
 /* Hides the objects that have a quarantine record or crashed this node. Runs at startup and when a
  * record changes. */
@@ -500,24 +466,16 @@ bool archive_is_busy(const struct core *core);
 /* Handles an archive_query, archive_page or deleted_serials message. */
 void archive_take(struct core *core, uint64_t node, const struct address *address,
                   const struct wire_message *message);
-/* Handles a request about set-aside objects. Returns false for any other request. */
-bool archive_take_request(struct core *core, const struct core_request *request);
 void archive_settle(struct core *core);
 boot_ms_t archive_deadline(const struct core *core);
 
 /* ---- cluster/bans.c */
-/* Parses a key that consists of `prefix` and a node ID in 16 hex digits. Returns 0 for others. */
-uint64_t node_of_key(const char *key, const char *prefix);
-/* Rebuilds the ban list after a ban object has changed. */
-void bans_apply(struct core *core);
+/* Expels the banned nodes, if the list has changed. */
+void bans_settle(struct core *core);
 /* Returns true, and counts the message, if it is a banned node's record and must be dropped. */
 bool bans_should_drop(struct core *core, const struct wire_message *message);
 
 /* ---- cluster/removals.c */
-/* Returns true if the node has a removal object. */
-bool removals_lists(const struct core *core, uint64_t node);
-/* Readmits a node whose removal was deleted. Ignores the keys of other objects. */
-void removals_object_changed(struct core *core, const char *key);
 /* Applies the removals. O(1) unless a removal or a member has changed, and then O(removals). */
 void removals_settle(struct core *core);
 
@@ -538,23 +496,19 @@ void protocol_trace_event(struct core *core, const struct event *event);
 void protocol_trace_effects(struct core *core, size_t first);
 
 /* ---- writes/requests.c */
-/* Appends the object's wire record to `payload`. */
-void object_encode(const struct store_object *object, struct buf *payload);
 void request_take(struct core *core, const struct core_request *request);
-void replies_release(struct core *core);
 
 /* ---- writes/deferred.c: writes based on a version that has not arrived yet */
 /* Defers the request if it depends on a version that has not arrived, and then returns true.
  * `current` is the stored object, or NULL. */
 bool deferred_take(struct core *core, const struct core_request *request,
                    const struct store_object *current);
-/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
-void deferred_fetch(struct core *core, uint64_t key_hash, uint64_t first);
 void deferred_settle(struct core *core);
 boot_ms_t deferred_deadline(const struct core *core);
 void deferred_fini(struct core *core);
 
-/* ---- cluster/endpoint_withdrawal.c: removing terminating pods from the endpoints on all nodes */
+/* ---- replication/endpoint_withdrawal.c: removing terminating pods from the endpoints on all nodes
+ */
 /* Implements `control_output.withdraw`. */
 void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
 /* Queries members, and notifies the controllers once all have confirmed. Runs after every step. */
@@ -570,7 +524,7 @@ void clones_respond(struct core *core, const struct wire_identity_query *query,
                     struct buf *response);
 void clones_tick(struct core *core);
 
-/* ---- cluster/clock_samples.c, cluster/clock_choice.c: the time that this node uses
+/* ---- replication/clock_samples.c, replication/clock_choice.c: the time that this node uses
  * (proto/state.md 2) */
 /* Chooses the time to use, from the peers' clock samples and the system clock. */
 void clock_choose(struct core *core);
@@ -586,9 +540,6 @@ bool clocks_query_due(const struct core *core);
 void clocks_respond(struct core *core, uint64_t node, const struct address *address,
                     const struct wire_clock_query *query);
 void clocks_take(struct core *core, uint64_t node, const struct wire_clock *clock);
-/* Checks whether a received record shows that its writer's clock is ahead of this node's. */
-void clocks_note(struct core *core, const struct store_change *change,
-                 const struct wire_message *message);
 /* Detects changes of the system clock and corrects `core->now`. Runs before every step. */
 void clocks_observe(struct core *core);
 
@@ -611,9 +562,81 @@ void acks_fini(struct core *core);
 
 /* ---- cluster/resources.c */
 void resources_note_devices(struct core *core, const struct wire_resources *capacity);
-/* Returns true if `key` holds the status that clients wrote to this node's Node. */
-bool resources_is_own_status(const struct core *core, const char *key);
 /* Updates the allocator and the member record if the extended resources have changed. */
 void resources_publish(struct core *core);
+void swim_set_metadata(struct core *core, struct bytes encoded);
+
+/* ---- members/peers.c */
+struct address swim_address_of(const struct wire_address *address);
+/* Gets the member's address. Returns false if the member is unknown. */
+bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
+/* Returns true if another member has the name and address of `down` and has been alive for
+ * `alive_ms`. In that case `down` was replaced and will not return. O(members). */
+bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
+/* Returns true once this node has stopped waiting for the members it knew before its restart. */
+bool swim_start_hold_over(const struct core *core);
+bool swim_may_heal(const struct core *core);
+/* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
+ * it is not waiting. */
+boot_ms_t swim_hold_deadline(const struct core *core);
+/* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
+ * unknown one. */
+void send_to_node(struct core *core, uint64_t node, struct bytes payload);
+/* `record` may be NULL, which yields false. */
+bool leaving_is_announced(const struct wire_member *record);
+bool is_leaving_taint(const struct wire_taint *taint);
+/* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
+void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first);
+/* Returns true if writes belong in `core.batch_queue`. */
+bool relay_is_enabled(const struct core *core);
+static inline bool is_live_status(enum member_status status)
+{
+    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
+}
+const char *own_status_key(const struct core *core, char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* ---- members/candidates.c */
+void swim_refresh_candidates(struct core *core);
+/* Refreshes only the candidate whose status changed. */
+void swim_refresh_candidate(struct core *core, uint64_t node);
+/* Asserts that the refreshed candidates match the member table and the store. */
+void swim_validate_candidates(const struct core *core);
+
+/* ---- members/exclusions.c */
+/* Parses a key that consists of `prefix` and a node ID in 16 hex digits. Returns 0 for others. */
+uint64_t node_of_key(const char *key, const char *prefix);
+/* Returns true if the node has a removal object. */
+bool removals_lists(const struct core *core, uint64_t node);
+/* Rebuilds the ban list after a ban object has changed, and makes `bans_settle` due. */
+void bans_load(struct core *core);
+
+/* ---- controllers.c */
+struct control_view control_view_of(struct core *core);
+struct control_output control_output_of(struct core *core);
+
+/* ---- records/finalizers.c */
+/* Applies finalizer rules to a write. While finalizers remain, a deletion only marks the object,
+ * and later writes keep the mark. The write that removes the last finalizer deletes it. `write` may
+ * point into `body` afterward. */
+int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
+                              bool foreground, struct store_request *write, struct buf *body,
+                              struct error *error);
+
+/* ---- writes/waiting_pods.c */
+/* Handles the deletion of a waiting pod. Returns false, without replying, for any other key. */
+bool pods_delete_waiting(struct core *core, const struct core_request *request);
+
+/* ---- writes/set_aside.c */
+/* Handles a request about set-aside objects. Returns false for any other request. */
+bool archive_take_request(struct core *core, const struct core_request *request);
+
+/* ---- writes/local_write.c */
+void request_reply_error(struct core *core, uint64_t request, const struct error *error);
+bool request_queue_is_full(const struct core *core, const struct core_request *request,
+                           struct error *error);
+/* Replies once all writes so far are durable. Takes ownership of `payload`. */
+void reply_when_durable(struct core *core, uint64_t request, struct buf *payload);
+bool request_evict_pod(struct core *core, const struct core_request *request);
+void replies_release(struct core *core);
 
 #endif

@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "base/assert.h"
 #include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "controllers/successors.h"
@@ -16,7 +15,6 @@
 #include "shoal/volume_moves.h"
 #include "store/deleted_version.h"
 #include "store/revision.h"
-#include "writes/commits.h"
 
 /* Objects are copied as they are, so both structs must have the same layout. */
 _Static_assert(sizeof(struct core_object) == sizeof(struct store_object),
@@ -426,58 +424,6 @@ struct wire_coordinate core_coordinate(const struct core *core)
 }
 
 /* ---- Statistics */
-
-static void copy_store_stats(const struct core *core, struct core_stats *stats)
-{
-    struct store_stats store;
-    store_stats(core->store, &store);
-    stats->objects = store.objects;
-    stats->assignments = store.assignments;
-    stats->conflicts_lost = store.conflicts_lost;
-    stats->declines = store.declines;
-    stats->tombstones = store.tombstones_young + store.tombstones_old;
-    stats->versions = store.versions;
-    stats->records_bytes = store.encoded_bytes;
-    stats->anti_entropy_rounds = store.exchanges;
-    stats->anti_entropy_equal = store.exchanges_equal;
-    stats->anti_entropy_repairs = store.records_sent;
-    stats->digest_root = store.digest_root;
-}
-
-void core_stats(const struct core *core, struct core_stats *ret_stats)
-{
-    *ret_stats = core->stats;
-    ret_stats->versions_ahead = core->clocks.versions_ahead;
-    ret_stats->versions_ahead_rejected = core->clocks.versions_rejected;
-    copy_store_stats(core, ret_stats);
-    swim_stats(core, ret_stats);
-    ret_stats->workload_reconciles = control_reconciles_count(core->control);
-    ret_stats->writes_unpersisted = core->persist_sequence - core->persisted_sequence;
-    ret_stats->replies_queued = core->replies_count;
-}
-
-void core_validate(struct core *core)
-{
-    struct control_view view = control_view_of(core);
-    member_validate(core->members);
-    swim_validate_candidates(core);
-    gossip_validate(core->gossip);
-    gossip_validate(core->batch_queue);
-    batches_validate(core->batches);
-    store_validate(core->store);
-    control_validate(core->control, &view);
-    registers_validate(core->registers);
-    services_validate(core->services);
-    if (core->keys.ring.count > 0)
-        ring_validate(&core->keys.ring);
-    ASSERT(core->persisted_sequence <= core->persist_sequence);
-    ASSERT(core->replies_count <= REPLIES_MAX);
-    for (size_t i = 0; i < core->replies_count; i++)
-        ASSERT(core->replies[i].sequence > core->persisted_sequence &&
-               core->replies[i].sequence <= core->persist_sequence);
-    acks_validate(core);
-    commits_validate(core);
-}
 
 int32_t core_priority(const struct core *core, const char *class_name)
 {

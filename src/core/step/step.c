@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core_internal.h"
-#include "pod_objects.h"
+#include "records/pod_objects.h"
 #include "store/archive.h"
 #include "writes/commits.h"
 
@@ -323,7 +323,8 @@ static void start(struct core *core)
     strong_start(core);
     quarantine_apply(core);
     store_each_object(core->store, "", mark_restored, core);
-    bans_apply(core);
+    bans_load(core);
+    bans_settle(core);
     resources_publish(core);
     if (core->config.safe_mode)
         note_pressure(core, bytes_of_string(CORE_SAFE_MODE_PRESSURE));
@@ -453,6 +454,9 @@ static void settle(struct core *core)
         records_announce_complete(core);
     rounds_assume_synced(core);
     commits_settle(core); /* Before the controllers, so that they see a write in the same step. */
+    bans_settle(core);
+    if (core->resources_due)
+        resources_publish(core);
     bool may_heal = swim_may_heal(core);
     if (may_heal != core->could_heal || core->members_changed)
         control_members_changed(core->control, core->now.boot_ms);
@@ -520,7 +524,8 @@ boot_ms_t core_deadline(const struct core *core)
 {
     if (!core->started)
         return BOOT_MS_NEVER;
-    if (core->status_unpublished)
+    if (core->status_unpublished || core->bans.is_due || core->resources_due ||
+        core->member_output.count > 0)
         return core->now.boot_ms;
     boot_ms_t deadline = member_deadline(core->members);
     deadline = earlier(deadline, gossip_deadline(core->gossip));

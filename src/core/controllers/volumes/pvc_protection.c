@@ -1,5 +1,5 @@
 /* Removes the protection finalizer from a deleted PVC once no pod uses it. The deletion adds that
- * finalizer (step/writes/finalizers.c), and constraints.c keeps new pods from using the PVC. */
+ * finalizer (step/records/finalizers.c), and constraints.c keeps new pods from using the PVC. */
 #include "controllers/pvc_protection.h"
 
 #include <stdio.h>

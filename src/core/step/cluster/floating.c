@@ -41,19 +41,6 @@ bool core_report_floating(struct core *core, const struct floating_report *repor
     return true;
 }
 
-void floating_publish(struct core *core, struct wire_node_status *status)
-{
-    struct floating_report *report = &core->floating;
-    if (report->links_count == 0)
-        return;
-    status->links = report->links;
-    status->links_count = report->links_count;
-    status->conflicts = report->conflicts;
-    status->conflicts_count = report->conflicts_count;
-    status->draining = report->draining;
-    status->no_ingress = core->config.ingress_ports[0] == 0 && core->config.ingress_ports[1] == 0;
-}
-
 static bool is_drained(const struct wire_member *record)
 {
     return record->unschedulable || leaving_is_announced(record);

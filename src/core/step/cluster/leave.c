@@ -1,12 +1,10 @@
 /* Removes this node from the cluster in four phases. (1) It hands over its vote; if that fails, it
  * stays and no pod has moved. (2) Its pods start on other nodes. (3) The remaining pods stop. (4)
  * It announces its departure. A taint in its member record signals phases 1 and 2. */
-#include <string.h>
 
 #include "base/bytes.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
-#include "shoal/volume_moves.h"
 
 /* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
@@ -14,25 +12,6 @@
  * one roster change. */
 #define HANDOVER_MS       75000
 #define HANDOVER_CHECK_MS 250
-
-static bool is_leaving_taint(const struct wire_taint *taint)
-{
-    return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&
-           memcmp(taint->name.data, PLACE_TAINT_LEAVING, taint->name.size_bytes) == 0;
-}
-
-bool leaving_is_announced(const struct wire_member *record)
-{
-    for (size_t i = 0; record != NULL && i < record->taints_count; i++)
-        if (is_leaving_taint(&record->taints[i]))
-            return true;
-    return false;
-}
-
-bool core_is_leaving(const struct core_member *member)
-{
-    return leaving_is_announced(member->record);
-}
 
 /* Sets the effect of this node's leaving taint. NULL removes the taint. */
 static void set_taint(struct core *core, const char *effect)
@@ -126,17 +105,6 @@ static void stay(struct core *core, const char *obstacle)
     set_taint(core, NULL);
 }
 
-void leaving_roster_confirmed(struct core *core, bool confirmed)
-{
-    struct leave *leave = &core->leave;
-    leave->querying = false;
-    /* A node that never was a voter needs no majority; it queries only to learn the current
-     * roster. */
-    leave->confirmed = confirmed || !leave->voted;
-    if (leave->confirmed)
-        leave->check_boot_ms = core->now.boot_ms;
-}
-
 static void hand_over(struct core *core)
 {
     struct leave *leave = &core->leave;
@@ -208,14 +176,6 @@ void leaving_tick(struct core *core)
     leave->until_boot_ms = BOOT_MS_NEVER;
     member_leave(core->members, core->now, &core->member_output);
     swim_flush(core);
-}
-
-void leaving_done(struct core *core)
-{
-    if (core->leave.request != 0)
-        effects_reply(core->effects, core->leave.request, ERROR_NONE, (struct bytes){.data = NULL},
-                      "%s", "");
-    core->leave.request = 0;
 }
 
 boot_ms_t leaving_deadline(const struct core *core)

@@ -65,171 +65,6 @@ void swim_start(struct core *core)
     swim_flush(core);
 }
 
-struct address swim_address_of(const struct wire_address *address)
-{
-    struct address result = {.port = address->port};
-    memcpy(result.ip, address->ip, sizeof(result.ip));
-    return result;
-}
-
-bool swim_address(const struct core *core, uint64_t node, struct address *ret_address)
-{
-    struct member_view view;
-    if (!member_find(core->members, node, &view) || view.record == NULL)
-        return false;
-    *ret_address = swim_address_of(&view.record->address);
-    return address_is_set(ret_address);
-}
-
-/* Returns the oldest schema of the members that have neither left nor been banned. */
-static uint16_t oldest_schema(const struct core *core)
-{
-    uint16_t oldest = UINT16_MAX;
-    for (size_t i = 0, count = member_count(core->members); i < count; i++) {
-        enum member_status status;
-        const struct wire_member *record = member_record_at(core->members, i, &status);
-        if (record->schema < oldest && status != MEMBER_LEFT && !core_is_banned(core, record->node))
-            oldest = record->schema;
-    }
-    return oldest;
-}
-
-bool core_all_support(const struct core *core, uint16_t schema)
-{
-    return oldest_schema(core) >= schema;
-}
-
-/* ---- Candidates and failover */
-
-static bool is_live(enum member_status status)
-{
-    return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
-}
-
-static void read_allocated(const struct core *core, struct control_member *candidate)
-{
-    struct wire_node_status space;
-    const struct wire_node_status *status =
-        store_node_status_transient(core->store, candidate->node, &space);
-    candidate->allocated = (struct wire_resources){.pods = 0};
-    if (status == NULL)
-        return;
-    candidate->allocated = status->allocated;
-    candidate->allocated.devices = NULL;
-    candidate->allocated.devices_count = 0;
-    candidate->allocated.unknown = (struct bytes){.data = NULL};
-}
-
-/* Rebuilds the list. Nodes that stay in it keep their usage, which is costly to decode. */
-static void list_candidates(struct core *core)
-{
-    const size_t old_count = core->candidates_count;
-    struct control_member *old = mem_dup(core->candidates, old_count * sizeof(*old));
-    core->candidates_count = 0;
-    core->unknown_count = 0;
-    core->repelled = false;
-    core->expected_count = 0;
-    for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
-        enum member_status status;
-        const struct wire_member *record = member_record_at(core->members, i, &status);
-        core->unknown_count += status == MEMBER_UNKNOWN;
-        core->expected_count +=
-            status != MEMBER_LEFT && !core_is_banned(core, record->node) &&
-            (is_live(status) || !member_is_superseded(core->members, record->node));
-        if (!is_live(status))
-            continue;
-        MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
-        struct control_member *candidate = &core->candidates[core->candidates_count++];
-        *candidate = (struct control_member){.node = record->node, .record = record};
-        while (at < old_count && old[at].node < record->node)
-            at++;
-        if (at < old_count && old[at].node == record->node)
-            candidate->allocated = old[at].allocated;
-        else
-            read_allocated(core, candidate);
-        core->repelled = core->repelled || place_has_no_execute_taint(record);
-    }
-    mem_free(old);
-}
-
-void swim_refresh_candidates(struct core *core)
-{
-    if (!core->candidates_stale && core->candidates_revision == member_revision(core->members))
-        return;
-    core->candidates_stale = false;
-    core->candidates_revision = member_revision(core->members);
-    list_candidates(core);
-}
-
-void swim_refresh_candidate(struct core *core, uint64_t node)
-{
-    size_t low = 0;
-    size_t high = core->candidates_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (core->candidates[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low < core->candidates_count && core->candidates[low].node == node)
-        read_allocated(core, &core->candidates[low]);
-}
-
-void swim_validate_candidates(const struct core *core)
-{
-    ASSERT(core->candidates_count == member_live_count(core->members));
-    for (size_t i = 0; i < core->candidates_count; i++) {
-        const struct control_member *cached = &core->candidates[i];
-        struct control_member fresh = {.node = cached->node};
-        struct member_view view;
-        ASSERT(member_find(core->members, cached->node, &view));
-        ASSERT(is_live(view.status) && view.record == cached->record);
-        read_allocated(core, &fresh);
-        ASSERT(fresh.allocated.pods == cached->allocated.pods &&
-               fresh.allocated.cpu_milli == cached->allocated.cpu_milli);
-    }
-}
-
-bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms)
-{
-    const struct wire_member *old = down->record;
-    if (old == NULL || old->name.size_bytes == 0)
-        return false;
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        const struct wire_member *other = view.record;
-        if (other != NULL && view.status == MEMBER_ALIVE &&
-            core->now.boot_ms - view.since_boot_ms >= alive_ms &&
-            other->address.port == old->address.port &&
-            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
-            other->name.size_bytes == old->name.size_bytes &&
-            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
-            return true;
-    }
-    return false;
-}
-
-bool swim_start_hold_over(const struct core *core)
-{
-    return core->now.boot_ms >= core->start_boot_ms + START_HOLD_MS;
-}
-
-bool swim_may_heal(const struct core *core)
-{
-    return core->adoption_done && core->synced && !core->leaving && !core->is_banned &&
-           !member_is_healing_paused(core->members) &&
-           (core->unknown_count == 0 || swim_start_hold_over(core));
-}
-
-boot_ms_t swim_hold_deadline(const struct core *core)
-{
-    if (swim_start_hold_over(core) || (core->synced && core->unknown_count == 0))
-        return BOOT_MS_NEVER;
-    return core->start_boot_ms + START_HOLD_MS;
-}
-
 /* ---- Handling membership output */
 
 /* Adds a pending digest to the packet. Sending it separately would take ten times as many bytes. */
@@ -276,7 +111,7 @@ static bool is_suspicion_change(const struct member_output_item *item)
     bool is_update = item->change == MEMBER_CHANGE_JOINED ||
                      item->change == MEMBER_CHANGE_RESTARTED ||
                      item->change == MEMBER_CHANGE_UPDATED;
-    return is_live(item->status_old) && is_live(item->status_new) && !is_update;
+    return is_live_status(item->status_old) && is_live_status(item->status_new) && !is_update;
 }
 
 static void member_changed(struct core *core, const struct member_output_item *item)
@@ -284,7 +119,7 @@ static void member_changed(struct core *core, const struct member_output_item *i
     struct member_view view;
     uint8_t key[8];
     core->members_changed = core->members_changed || !is_suspicion_change(item);
-    if (is_live(item->status_old) != is_live(item->status_new) ||
+    if (is_live_status(item->status_old) != is_live_status(item->status_new) ||
         item->change == MEMBER_CHANGE_RESTARTED)
         coordinator_members_changed(core);
     if (!member_find(core->members, item->node, &view))
@@ -331,34 +166,6 @@ void swim_pod_subnet(struct core *core, struct bytes subnet)
     swim_flush(core);
 }
 
-void swim_set_metadata(struct core *core, struct bytes encoded)
-{
-    struct member_view self;
-    struct wire_arena arena;
-    struct wire_member updated;
-    wire_arena_init(&arena, (size_t)1 << 20);
-    if (core->leave.step <= LEAVE_HANDOVER && member_find(core->members, core->node, &self) &&
-        wire_member_decode(encoded, &arena, &updated) == WIRE_OK) {
-        struct wire_member record = *self.record;
-        bool was_tainted = place_has_no_execute_taint(&record);
-        record.labels = updated.labels;
-        record.labels_count = updated.labels_count;
-        record.taints = updated.taints;
-        record.taints_count = updated.taints_count;
-        record.unschedulable = updated.unschedulable;
-        resources_note_devices(core, &updated.capacity);
-        member_update_self(core->members, core->now, &record, &core->member_output);
-        swim_flush(core);
-        /* Membership reports no change of this node's own record. */
-        core->members_changed = true;
-        /* Local pods may have to be evicted, or no longer. */
-        if (was_tainted || place_has_no_execute_taint(&record))
-            records_mark_node(core, core->node);
-        resources_publish(core);
-    }
-    wire_arena_fini(&arena);
-}
-
 static void member_evictable(struct core *core, uint64_t node)
 {
     struct member_view view;
@@ -385,6 +192,14 @@ static void member_forgotten(struct core *core, uint64_t node)
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_MEMBER,
                     node_key(node, key), (struct bytes){.data = NULL});
     core->members_changed = true;
+}
+
+static void leaving_done(struct core *core)
+{
+    if (core->leave.request != 0)
+        effects_reply(core->effects, core->leave.request, ERROR_NONE, (struct bytes){.data = NULL},
+                      "%s", "");
+    core->leave.request = 0;
 }
 
 static void execute(struct core *core, const struct member_output_item *item)
@@ -454,45 +269,4 @@ void swim_flush(struct core *core)
         if (core->member_output.items[i].kind != MEMBER_BROADCAST)
             execute(core, &core->member_output.items[i]);
     member_output_clear(&core->member_output);
-}
-
-/* ---- Statistics */
-
-void swim_stats(const struct core *core, struct core_stats *stats)
-{
-    struct member_stats member;
-    struct gossip_stats gossip, batch_queue;
-    member_stats(core->members, &member);
-    gossip_stats(core->gossip, &gossip);
-    gossip_stats(core->batch_queue, &batch_queue);
-    stats->probes_sent = member.probes_sent;
-    stats->probes_failed = member.probes_failed;
-    stats->suspicions_raised = member.suspicions;
-    stats->refutations = member.refutations;
-    stats->deaths_declared = member.deaths;
-    stats->records_forged = member.forgeries;
-    stats->local_health = member.local_health;
-    stats->members_unknown = (uint32_t)member.unknown_count;
-    stats->members_alive = (uint32_t)member.alive_count;
-    stats->members_suspect = (uint32_t)member.suspect_count;
-    stats->members_dead = (uint32_t)member.dead_count;
-    stats->members_left = (uint32_t)member.left_count;
-    stats->members_hash = member.view_hash;
-    stats->verifications = member.verifications;
-    stats->restarts = member.restarts;
-    stats->push_pulls = member.push_pulls;
-    stats->stale_messages = member.stale_messages;
-    stats->name_conflicts = member.conflicts;
-    stats->gaps = member.gaps;
-    stats->updates_system_queued = (uint32_t)gossip.updates_count[GOSSIP_SYSTEM];
-    stats->updates_state_queued =
-        (uint32_t)(gossip.updates_count[GOSSIP_STATE] + batch_queue.updates_count[GOSSIP_STATE]);
-    stats->updates_bytes =
-        gossip.bytes[GOSSIP_SYSTEM] + gossip.bytes[GOSSIP_STATE] + batch_queue.bytes[GOSSIP_STATE];
-    stats->updates_accepted = gossip.queued + batch_queue.queued;
-    stats->updates_sent = gossip.sent + batch_queue.sent;
-    stats->updates_hinted = gossip.hinted;
-    stats->updates_superseded = gossip.superseded + batch_queue.superseded;
-    stats->updates_dropped = gossip.dropped + batch_queue.dropped;
-    stats->holding = member_is_healing_paused(core->members);
 }

@@ -2,38 +2,9 @@
  * named after the node's ID. It stands in for the departure that a dead node cannot announce: while
  * it exists, the node counts as having left unless it responds. A node that finds its own removal
  * is evidently running, so it deletes the object, which readmits it everywhere. */
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "core_internal.h"
-#include "writes/deletion_scope.h"
-
-const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES])
-{
-    (void)snprintf(ret_key, CORE_REMOVAL_KEY_BYTES, CORE_REMOVAL_PREFIX "%016" PRIx64, node);
-    return ret_key;
-}
-
-bool removals_lists(const struct core *core, uint64_t node)
-{
-    char key[CORE_REMOVAL_KEY_BYTES];
-    return store_object(core->store, core_removal_key(node, key)) != NULL;
-}
-
-void removals_object_changed(struct core *core, const char *key)
-{
-    uint8_t member_key[8];
-    const uint64_t node = node_of_key(key, CORE_REMOVAL_PREFIX);
-    if (node == 0)
-        return;
-    core->removals_revision = 0;
-    if (!removals_lists(core, node) && !core_is_banned(core, node))
-        member_readmit(core->members, core->now, node, &core->member_output);
-    /* A member that had already left keeps its status, but is no longer listed. */
-    effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(node, member_key),
-                   (struct bytes){.data = NULL});
-    swim_flush(core);
-}
+#include "records/deletion_scope.h"
 
 static bool expel_unless_live(void *context, const struct store_object *object)
 {

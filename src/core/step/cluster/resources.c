@@ -1,29 +1,13 @@
 /* This node's extended resources: its devices, and those that clients add to status.capacity of its
  * Node. The node admits pods by them and announces them in its member record. */
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/bytes.h"
 #include "core_internal.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/status_register.h"
+#include "placement/eligibility.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
-
-static const char *own_status_key(const struct core *core,
-                                  char text[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    char uid[17];
-    (void)snprintf(uid, sizeof(uid), "%016" PRIx64, core->node);
-    return model_status_key("", uid, text);
-}
-
-bool resources_is_own_status(const struct core *core, const char *key)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_status_is_key(key) && strcmp(key, own_status_key(core, text)) == 0;
-}
 
 void resources_note_devices(struct core *core, const struct wire_resources *capacity)
 {
@@ -80,6 +64,7 @@ void resources_publish(struct core *core)
     struct wire_resources devices;
     struct wire_device_count all[PLACE_DEVICES_MAX];
     json_t *written = written_capacity(core);
+    core->resources_due = false;
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     if (core->leave.step <= LEAVE_HANDOVER && member_find(core->members, core->node, &self) &&
         wire_resources_decode((struct bytes){core->devices.data, core->devices.size_bytes}, &arena,
@@ -96,4 +81,32 @@ void resources_publish(struct core *core)
     }
     wire_arena_fini(&arena);
     json_decref(written);
+}
+
+void swim_set_metadata(struct core *core, struct bytes encoded)
+{
+    struct member_view self;
+    struct wire_arena arena;
+    struct wire_member updated;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    if (core->leave.step <= LEAVE_HANDOVER && member_find(core->members, core->node, &self) &&
+        wire_member_decode(encoded, &arena, &updated) == WIRE_OK) {
+        struct wire_member record = *self.record;
+        bool was_tainted = place_has_no_execute_taint(&record);
+        record.labels = updated.labels;
+        record.labels_count = updated.labels_count;
+        record.taints = updated.taints;
+        record.taints_count = updated.taints_count;
+        record.unschedulable = updated.unschedulable;
+        resources_note_devices(core, &updated.capacity);
+        member_update_self(core->members, core->now, &record, &core->member_output);
+        swim_flush(core);
+        /* Membership reports no change of this node's own record. */
+        core->members_changed = true;
+        /* Local pods may have to be evicted, or no longer. */
+        if (was_tainted || place_has_no_execute_taint(&record))
+            records_mark_node(core, core->node);
+        resources_publish(core);
+    }
+    wire_arena_fini(&arena);
 }

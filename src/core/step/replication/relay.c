@@ -2,8 +2,6 @@
  * relay for each group of members. Only the IDs of batches are gossiped (proto/gossip.md 8.5). */
 #include "core_internal.h"
 
-/* In a smaller cluster, one gossip flush already reaches most members directly. */
-#define MEMBERS_MIN (2 * GOSSIP_FANOUT + 1)
 /* Groups have sqrt(N) members, which balances the work of writers and relays. Below the minimum, a
  * second hop is not worth its delay. The maximum limits what one datagram can cost a relay. */
 #define GROUP_MIN 16
@@ -13,11 +11,6 @@
 #define ANNOUNCED_MAX     WIRE_BATCH_HINT_IDS_COUNT_MAX
 
 _Static_assert(GOSSIP_SMALL_BYTES_MAX == WIRE_BATCH_RECORDS_BYTES_MAX, "small updates must fit");
-
-bool relay_is_enabled(const struct core *core)
-{
-    return member_live_count(core->members) >= MEMBERS_MIN;
-}
 
 static void send_batch(struct core *core, uint64_t node, const struct wire_batch *batch)
 {

@@ -4,10 +4,7 @@
 
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/hash.h"
 #include "commits.h"
-#include "model/object/status_register.h"
 
 /* How long after a membership change a key is fetched before it is written. This is 15 rounds of
  * anti-entropy, after which a new coordinator has the writes of its predecessor. */
@@ -15,51 +12,9 @@
 
 /* ---- The preference list */
 
-struct preference_list coordinator_list(const struct core *core, const char *key,
-                                        const char *companion_key)
-{
-    if (companion_key != NULL && model_status_is_key(key))
-        key = companion_key;
-    struct preference_list list = {.count = 0};
-    uint64_t scores[PREFERRED_MAX] = {0};
-    uint64_t seed = hash64(key, strlen(key), 0);
-    for (size_t i = 0; i < member_count(core->members); i++) {
-        struct member_view view;
-        member_at(core->members, i, &view);
-        if (!view.self && view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
-            continue;
-        uint64_t score = hash64_pair(seed, view.node);
-        size_t at = list.count;
-        list.count += list.count < PREFERRED_MAX;
-        for (; at > 0 && scores[at - 1] < score; at--) {
-            if (at < PREFERRED_MAX) {
-                scores[at] = scores[at - 1];
-                list.nodes[at] = list.nodes[at - 1];
-            }
-        }
-        if (at < PREFERRED_MAX) {
-            scores[at] = score;
-            list.nodes[at] = (struct preferred){view.node, view.record->generation};
-        }
-    }
-    ASSERT(list.count > 0);
-    return list;
-}
-
 bool core_has_coordinators(const struct core *core)
 {
     return member_live_count(core->members) > 1;
-}
-
-uint64_t core_coordinator(const struct core *core, const char *key)
-{
-    return coordinator_list(core, key, NULL).nodes[0].node;
-}
-
-void coordinator_members_changed(struct core *core)
-{
-    core->commits->changes++;
-    core->commits->changed_boot_ms = core->now.boot_ms;
 }
 
 void coordinator_note_absences(struct core *core)

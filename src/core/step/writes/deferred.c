@@ -11,8 +11,6 @@
 /* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define DEFERRED_MS  200
 #define DEFERRED_MAX 64
-/* Number of peers that are queried for a missing version. */
-#define QUERIED_MAX 8
 
 struct deferred_write {
     struct core_request request; /* Points into the fields below. */
@@ -26,27 +24,6 @@ static bool knows(const struct core_request *request, const struct store_object 
 {
     return current == NULL || request->precondition_hlc <= current->version.hlc ||
            revision_matches(request->precondition_hlc, current->version.hlc);
-}
-
-void deferred_fetch(struct core *core, uint64_t key_hash, uint64_t first)
-{
-    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
-    struct buf packet = BUF_INIT;
-    size_t queried_count = 0;
-    wire_put_want(&packet, &want);
-    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
-    for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
-        struct member_view view;
-        struct address address;
-        member_at(core->members, i, &view);
-        if (view.self || view.node == first || view.status != MEMBER_ALIVE ||
-            !swim_address(core, view.node, &address))
-            continue;
-        effects_datagram(core->effects, view.node, &address,
-                         (struct bytes){packet.data, packet.size_bytes});
-        queried_count++;
-    }
-    buf_fini(&packet);
 }
 
 bool deferred_take(struct core *core, const struct core_request *request,
@@ -68,7 +45,7 @@ bool deferred_take(struct core *core, const struct core_request *request,
     if (request->precondition_uid != NULL)
         memcpy(deferred_write->uid, request->precondition_uid, sizeof(deferred_write->uid));
     if (is_behind)
-        deferred_fetch(core, store_key_hash(current), 0);
+        fetch_from_peers(core, store_key_hash(current), 0);
     return true;
 }
 

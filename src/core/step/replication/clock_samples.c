@@ -198,29 +198,6 @@ void clocks_take(struct core *core, uint64_t node, const struct wire_clock *cloc
     clock_choose(core);
 }
 
-void clocks_note(struct core *core, const struct store_change *change,
-                 const struct wire_message *message)
-{
-    if (message->type != WIRE_MESSAGE_OBJECT ||
-        (change->ahead_ms == 0 && change->verdict != STORE_AHEAD))
-        return;
-    const struct wire_version *version = &message->as.object.version;
-    bool rejected = change->verdict == STORE_AHEAD;
-    wall_ms_t written_ms = hlc_wall_ms(version->hlc);
-    core->clocks.versions_ahead += !rejected;
-    core->clocks.versions_rejected += rejected;
-    core->clocks.last_writer = version->node;
-    core->clocks.last_ahead_ms =
-        written_ms > core->now.wall_ms ? written_ms - core->now.wall_ms : 0;
-    /* Log only every thousandth rejected version. Accepted ones need no limit: they advance the
-     * HLC, so the writer's next version is barely ahead. */
-    if (!rejected || core->clocks.versions_rejected % 1000 == 1)
-        effects_warn(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
-                     (unsigned long long)version->node,
-                     (unsigned long long)core->clocks.last_ahead_ms,
-                     rejected ? " and is rejected" : "");
-}
-
 void core_clocks(const struct core *core, struct core_clocks *ret_clocks)
 {
     const struct clock *clock = &core->clock;

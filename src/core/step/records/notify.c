@@ -1,7 +1,11 @@
-/* Notifies readers of changes to objects, pods and nodes. */
+/* Notifies readers, controllers and Services of changes to objects, pods and nodes. */
+
+#include <string.h>
 
 #include "base/bytes.h"
 #include "core_internal.h"
+#include "model/kind.h"
+#include "model/object/revision.h"
 
 /* Watchers get the last body of a deleted object only if it is at most this large. */
 #define LAST_BODY_BYTES_MAX ((size_t)64 << 10)
@@ -11,6 +15,20 @@ struct bytes node_key(uint64_t node, uint8_t key[static 8])
     for (int i = 0; i < 8; i++)
         key[i] = (uint8_t)(node >> (56 - 8 * i));
     return (struct bytes){.data = key, .size_bytes = 8};
+}
+
+void object_encode(const struct store_object *object, struct buf *payload)
+{
+    struct wire_object wire = {
+        .key = {(const uint8_t *)object->key, strlen(object->key)},
+        .version = object->version,
+        .generation = object->generation,
+        .created_wall_ms = object->created_wall_ms,
+        .deleted = object->body.size_bytes == 0,
+        .body = object->body,
+    };
+    memcpy(wire.uid, object->uid, sizeof(wire.uid));
+    wire_object_encode(&wire, payload);
 }
 
 static void notify_object(struct core *core, const struct store_change *change)
@@ -93,4 +111,36 @@ void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation
 {
     struct holder holder = {.core = core, .generation_max = generation_max, .gone = gone};
     store_each_assignment_of_node(core->store, node, notify_visibility, &holder);
+}
+
+bool is_workload(const struct store_object *object)
+{
+    const struct model_kind_info *info =
+        object != NULL && object->body.size_bytes > 0 ? model_key_kind(object->key) : NULL;
+    return info != NULL && model_kind_is_workload(info) &&
+           !model_is_revision(object->key, object->body);
+}
+
+void records_mark_object(struct core *core, const char *key)
+{
+    if (core->config.safe_mode)
+        return;
+    store_enter(core->store, key);
+    const struct store_object *object = store_object(core->store, key);
+    const struct store_object *quarantined = store_quarantined_object(core->store, key);
+    if (is_workload(object)) {
+        control_object_changed(core->control, object->uid, key, core->now.boot_ms);
+        services_workload_changed(core->services, object->uid);
+    }
+    control_name_changed(core->control, key, core->now.boot_ms);
+    services_object_changed(core->services, key);
+    if (quarantined == NULL)
+        control_object_written(core->control, core->store, key, core->takes_write, core->now);
+    store_leave(core->store);
+}
+
+void records_mark_node(struct core *core, uint64_t node)
+{
+    control_node_changed(core->control, core->store, node, core->now.boot_ms);
+    services_node_changed(core->services, core->store, node);
 }

@@ -1,11 +1,9 @@
 /* What the core must do for workload pods that have a Pod object (docs/adr/0077). */
-#ifndef SHOAL_STEP_POD_OBJECTS_H
-#define SHOAL_STEP_POD_OBJECTS_H
+#ifndef SHOAL_STEP_RECORDS_POD_OBJECTS_H
+#define SHOAL_STEP_RECORDS_POD_OBJECTS_H
 
 #include "core_internal.h"
 
-/* Handles the deletion of a waiting pod. Returns false, without replying, for any other key. */
-bool pods_delete_waiting(struct core *core, const struct core_request *request);
 /* Gives a new mirror or released Pod the UID of its pod. */
 void pods_choose_uid(struct store_request *write);
 /* Returns true for a workload that can leave its pods behind. `object` may be NULL. */

@@ -1,6 +1,6 @@
 /* Decides when the registers that bind PVCs and volumes can be freed (proto/registers.md 6.5). */
-#ifndef SHOAL_STEP_CLUSTER_BINDING_REGISTERS_H
-#define SHOAL_STEP_CLUSTER_BINDING_REGISTERS_H
+#ifndef SHOAL_STEP_REGISTERS_BINDING_REGISTERS_H
+#define SHOAL_STEP_REGISTERS_BINDING_REGISTERS_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /* Keeps writes within what every node can store, and reports nodes that cannot store the existing
  * objects. */
-#ifndef SHOAL_STEP_WRITES_CAPACITY_H
-#define SHOAL_STEP_WRITES_CAPACITY_H
+#ifndef SHOAL_STEP_MEMBERS_CAPACITY_H
+#define SHOAL_STEP_MEMBERS_CAPACITY_H
 
 #include "membership/member.h"
 #include "shoal/core.h"

@@ -206,6 +206,18 @@ static void deliver_lease_response(struct core *core, const struct register_resu
         control_on_lease_response(core->control, &response, core->now.boot_ms);
 }
 
+/* Receives the result of `strong_confirm_roster`. */
+static void leaving_roster_confirmed(struct core *core, bool confirmed)
+{
+    struct leave *leave = &core->leave;
+    leave->querying = false;
+    /* A node that never was a voter needs no majority; it queries only to learn the current
+     * roster. */
+    leave->confirmed = confirmed || !leave->voted;
+    if (leave->confirmed)
+        leave->check_boot_ms = core->now.boot_ms;
+}
+
 static void reply(void *context, const struct register_result *result)
 {
     struct core *core = context;

@@ -1,185 +1,29 @@
+/* Propagates changes of the store, and applies the records that peers send. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "core_internal.h"
 #include "model/kind.h"
-#include "model/object/generation.h"
-#include "model/object/revision.h"
 #include "model/object/status_register.h"
-#include "pod_objects.h"
+#include "records/pod_objects.h"
 #include "shoal/durability.h"
-#include "writes/deletion_scope.h"
 
-/* The lag of batches that counts as one unit of congestion. */
-#define CONGESTION_LAG_MS 100
+/* ---- This node's status */
 
-/* ---- Inputs and outputs of the controllers */
-
-static bool has_clients(void *context, const struct wire_assignment *assignment)
+/* Adds this node's report to its status, which then points into the core. */
+static void floating_publish(struct core *core, struct wire_node_status *status)
 {
-    const struct core *core = context;
-    return services_may_route_to(core->services, assignment);
-}
-
-static struct control_node find_node(void *context, uint64_t node)
-{
-    const struct core *core = context;
-    struct member_view view;
-    if (!member_find(core->members, node, &view))
-        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
-    bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
-    bool is_removed = view.status == MEMBER_LEFT || core_is_banned(core, node) ||
-                      (view.status == MEMBER_DEAD && swim_has_successor(core, &view, 0));
-    return (struct control_node){
-        .presence = is_removed ? CONTROL_NODE_REMOVED
-                    : is_live  ? CONTROL_NODE_PRESENT
-                               : CONTROL_NODE_UNREACHABLE,
-        .since_boot_ms =
-            view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
-        .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
-    };
-}
-
-/* Returns how long a commit may take before the disk counts as stuck. */
-static uint64_t disk_patience_ms(const struct core *core, uint32_t congestion)
-{
-    uint64_t patience_ms = (uint64_t)DISK_LATE_MS * (1 + congestion) + 2 * core->commit_took_ms;
-    return patience_ms < DISK_LATE_MS_MAX ? patience_ms : DISK_LATE_MS_MAX;
-}
-
-struct control_view control_view_of(struct core *core)
-{
-    const uint32_t congestion =
-        (uint32_t)(batches_lag_ms(core->batches, core->now.boot_ms) / CONGESTION_LAG_MS);
-    swim_refresh_candidates(core);
-    return (struct control_view){
-        .now = core->now,
-        .store = core->store,
-        .members = core->candidates,
-        .members_count = core->candidates_count,
-        .disk_late_boot_ms = core->persisted_sequence == core->persist_sequence
-                                 ? BOOT_MS_NEVER
-                                 : core->disk_moved_boot_ms + disk_patience_ms(core, congestion),
-        .congestion = congestion,
-        .pressure = core->pressure[0] != '\0' ? core->pressure : NULL,
-        .may_heal = swim_may_heal(core),
-        .leaving = core->leaving || core->is_banned,
-        .repelled = core->repelled,
-        .lacks_majority = !strong_has_majority(core),
-        .is_minority = core->candidates_count * 2 < core->expected_count,
-        .voters_count = registers_roster(core->registers)->voters_count,
-        .disk_requested = core->persist_sequence,
-        .disk_reached = core->persisted_sequence,
-        .find_node = find_node,
-        .has_clients = has_clients,
-        .context = core,
-    };
-}
-
-void send_to_node(struct core *core, uint64_t node, struct bytes payload)
-{
-    struct address address;
-    if (node == core->node || !swim_address(core, node, &address))
+    struct floating_report *report = &core->floating;
+    if (report->links_count == 0)
         return;
-    if (payload.size_bytes <= DATAGRAM_BYTES_MAX)
-        effects_datagram(core->effects, node, &address, payload);
-    else
-        effects_stream(core->effects, node, &address, payload);
+    status->links = report->links;
+    status->links_count = report->links_count;
+    status->conflicts = report->conflicts;
+    status->conflicts_count = report->conflicts_count;
+    status->draining = report->draining;
+    status->no_ingress = core->config.ingress_ports[0] == 0 && core->config.ingress_ports[1] == 0;
 }
 
-static uint64_t publish_assignment(void *context, struct wire_assignment *assignment,
-                                   const uint64_t *notify_first, size_t notify_first_count)
-{
-    struct core *core = context;
-    struct store_change change;
-    uint8_t workload_uid[16];
-    memcpy(workload_uid, assignment->slot.workload_uid, sizeof(workload_uid));
-    pods_assignment_arrives(core, core->node, assignment);
-    if (store_write_assignment(core->store, core->now, assignment, &change) == STORE_LIMIT)
-        effects_warn(core->effects, "the limit of pod assignments is reached");
-    if (notify_first_count > 0) {
-        struct buf payload = BUF_INIT;
-        store_put_record(core->store, &change, &payload);
-        for (size_t i = 0; i < notify_first_count && payload.size_bytes > 0; i++)
-            send_to_node(core, notify_first[i], (struct bytes){payload.data, payload.size_bytes});
-        buf_fini(&payload);
-    }
-    record_changed(core, &change);
-    control_assignments_changed(core->control, workload_uid, core->now.boot_ms);
-    services_assignments_changed(core->services, workload_uid);
-    return core->persist_sequence;
-}
-
-static void persist_history(void *context, const struct wire_slot *slot,
-                            const struct wire_assignment *history)
-{
-    struct core *core = context;
-    struct buf key = BUF_INIT, payload = BUF_INIT;
-    buf_append(&key, slot->workload_uid, sizeof(slot->workload_uid));
-    for (int shift = 24; shift >= 0; shift -= 8)
-        buf_append_byte(&key, (uint8_t)(slot->ordinal >> shift));
-    if (history != NULL)
-        wire_assignment_encode(history, &payload);
-    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_ASSIGNMENT,
-                    (struct bytes){key.data, key.size_bytes},
-                    (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&key);
-    buf_fini(&payload);
-}
-
-static bool write_object(void *context, const struct control_write *write)
-{
-    struct core *core = context;
-    const struct store_object *current = store_object(core->store, write->key);
-    struct store_change change;
-    struct error error = ERROR_INIT;
-    struct store_request request = {
-        .verb = write->body.size_bytes > 0 ? STORE_APPLY : STORE_DELETE,
-        .key = write->key,
-        .body = write->body,
-        .spec_changed = current != NULL && write->body.size_bytes > 0 &&
-                        model_changed(current->body, write->body),
-        .no_client = model_status_is_key(write->key) || !model_key_kind(write->key)->writable,
-        .reinstated_wall_ms = write->reinstated_wall_ms,
-    };
-    struct buf body = BUF_INIT;
-    memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
-    pods_choose_uid(&request);
-    deletion_scope_set(core, write, &request);
-    if (core->bootstrap.pending || !quarantine_allows_controller(core, write))
-        return false;
-    if (request.verb == STORE_DELETE && store_raw_object(core->store, write->key) == NULL)
-        return true;
-    bool valid = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0;
-    if (!valid || store_write(core->store, core->now, &request, &change, &error) < 0) {
-        buf_fini(&body);
-        effects_warn(core->effects, "a controller's write failed: %s", error.message);
-        return false;
-    }
-    uint8_t uid[16] = {0};
-    const struct store_object *written = write->by_name ? change.before : change.object;
-    if (written != NULL)
-        memcpy(uid, written->uid, sizeof(uid));
-    record_changed(core, &change);
-    if (write->by_name)
-        deletion_scope_discard_duplicates(core, write->key, uid, core_hlc(core));
-    core->controller_write_sequence = core->persist_sequence;
-    /* A write that changes nothing wakes no workload, which could queue the same write again. */
-    if (change.verdict != STORE_DUPLICATE)
-        control_submitted(core->control, uid, core->now.boot_ms);
-    buf_fini(&body);
-    return true;
-}
-
-static void publish_decline(void *context, struct wire_decline *decline)
-{
-    struct core *core = context;
-    struct store_change change;
-    (void)store_write_decline(core->store, core->now, decline, &change);
-    record_changed(core, &change);
-}
-
-static void publish_status(void *context, const struct wire_resources *allocated)
+void records_publish_allocated(void *context, const struct wire_resources *allocated)
 {
     struct core *core = context;
     struct store_change change;
@@ -200,78 +44,12 @@ static void publish_status(void *context, const struct wire_resources *allocated
     record_changed(core, &change);
 }
 
-/* Sends offers together with the workload object, so that the node can act immediately. For a retry
- * (`again`), uses a stream, because the datagram may have been lost. */
-static void send_offers(void *context, uint64_t node, const char *workload_key,
-                        const struct wire_offer *offers, size_t offers_count, bool again)
-{
-    struct core *core = context;
-    struct address address;
-    const struct store_object *object = store_object(core->store, workload_key);
-    if (object == NULL)
-        return;
-    struct buf payload = BUF_INIT;
-    store_put_current(core->store, workload_key, &payload);
-    for (size_t i = 0; i < offers_count; i++)
-        wire_put_offer(&payload, &offers[i]);
-    if (again && swim_address(core, node, &address))
-        effects_stream(core->effects, node, &address,
-                       (struct bytes){payload.data, payload.size_bytes});
-    else
-        send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&payload);
-}
-
-static void send_usage(void *context, uint64_t node, const struct wire_usage *usage)
-{
-    struct buf payload = BUF_INIT;
-    ASSERT(usage->usages_count <= WIRE_USAGE_USAGES_COUNT_MAX &&
-           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX &&
-           usage->metrics_count <= WIRE_USAGE_METRICS_COUNT_MAX);
-    wire_put_usage(&payload, usage);
-    send_to_node(context, node, (struct bytes){payload.data, payload.size_bytes});
-    buf_fini(&payload);
-}
-
-static void fetch_object(void *context, const char *key, const uint8_t uid[static 16],
-                         uint64_t node)
-{
-    struct store_object wanted = {.key = key};
-    memcpy(wanted.uid, uid, sizeof(wanted.uid));
-    deferred_fetch(context, store_key_hash(&wanted), node);
-}
-
-static void request_lease(void *context, const struct control_lease_request *request)
-{
-    strong_lease(context, request);
-}
-
-struct control_output control_output_of(struct core *core)
-{
-    return (struct control_output){
-        .context = core,
-        .effects = core->effects,
-        .publish_assignment = publish_assignment,
-        .persist_history = persist_history,
-        .write_object = write_object,
-        .fetch_object = fetch_object,
-        .write_register = strong_write,
-        .request_lease = request_lease,
-        .withdraw = withdrawals_begin,
-        .await_assignment = notify_await_assignment,
-        .publish_decline = publish_decline,
-        .publish_status = publish_status,
-        .send_usage = send_usage,
-        .send_offers = send_offers,
-    };
-}
-
 void records_publish_status(struct core *core)
 {
     struct wire_resources allocated;
     struct wire_device_count devices[PLACE_DEVICES_MAX];
     place_allocator_allocated(control_allocator(core->control), &allocated, devices);
-    publish_status(core, &allocated);
+    records_publish_allocated(core, &allocated);
 }
 
 /* ---- Store changes */
@@ -332,32 +110,6 @@ static void spread(struct core *core, const struct store_change *change, bool is
     buf_fini(&record);
 }
 
-bool is_workload(const struct store_object *object)
-{
-    const struct model_kind_info *info =
-        object != NULL && object->body.size_bytes > 0 ? model_key_kind(object->key) : NULL;
-    return info != NULL && model_kind_is_workload(info) &&
-           !model_is_revision(object->key, object->body);
-}
-
-void records_mark_object(struct core *core, const char *key)
-{
-    if (core->config.safe_mode)
-        return;
-    store_enter(core->store, key);
-    const struct store_object *object = store_object(core->store, key);
-    const struct store_object *quarantined = store_quarantined_object(core->store, key);
-    if (is_workload(object)) {
-        control_object_changed(core->control, object->uid, key, core->now.boot_ms);
-        services_workload_changed(core->services, object->uid);
-    }
-    control_name_changed(core->control, key, core->now.boot_ms);
-    services_object_changed(core->services, key);
-    if (quarantined == NULL)
-        control_object_written(core->control, core->store, key, core->takes_write, core->now);
-    store_leave(core->store);
-}
-
 /* Queues the stored status of an object that was deleted or replaced by one with another UID. */
 static void mark_status(struct core *core, const struct store_change *change)
 {
@@ -369,18 +121,40 @@ static void mark_status(struct core *core, const struct store_change *change)
         records_mark_object(core, key);
 }
 
+/* Readmits a node whose removal was deleted. Ignores the keys of other objects. */
+static void removals_object_changed(struct core *core, const char *key)
+{
+    uint8_t member_key[8];
+    const uint64_t node = node_of_key(key, CORE_REMOVAL_PREFIX);
+    if (node == 0)
+        return;
+    core->removals_revision = 0;
+    if (!removals_lists(core, node) && !core_is_banned(core, node))
+        member_readmit(core->members, core->now, node, &core->member_output);
+    /* A member that had already left keeps its status, but is no longer listed. */
+    effects_notify(core->effects, EFFECT_TABLE_MEMBER, EFFECT_CHANGED, node_key(node, member_key),
+                   (struct bytes){.data = NULL});
+}
+
+/* Returns true if `key` holds the status that clients wrote to this node's Node. */
+static bool is_own_status(const struct core *core, const char *key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_status_is_key(key) && strcmp(key, own_status_key(core, text)) == 0;
+}
+
 static void mark(struct core *core, const struct store_change *change)
 {
     if (change->type == WIRE_MESSAGE_OBJECT) {
         pods_object_changed(core, change);
         records_mark_object(core, change->key);
         mark_status(core, change);
-        if (core->started && resources_is_own_status(core, change->key))
-            resources_publish(core);
+        if (core->started && is_own_status(core, change->key))
+            core->resources_due = true;
         if (quarantine_is_record(change->key))
             quarantine_apply(core);
         if (core->started && core_ban_node(change->key) != 0)
-            bans_apply(core);
+            bans_load(core);
         else if (core->started)
             removals_object_changed(core, change->key);
     } else if (change->type == WIRE_MESSAGE_NODE_STATUS) {
@@ -426,6 +200,30 @@ void record_changed(struct core *core, const struct store_change *change)
 
 /* ---- Records from peers */
 
+/* Checks whether a received record shows that its writer's clock is ahead of this node's. */
+static void clocks_note(struct core *core, const struct store_change *change,
+                        const struct wire_message *message)
+{
+    if (message->type != WIRE_MESSAGE_OBJECT ||
+        (change->ahead_ms == 0 && change->verdict != STORE_AHEAD))
+        return;
+    const struct wire_version *version = &message->as.object.version;
+    bool rejected = change->verdict == STORE_AHEAD;
+    wall_ms_t written_ms = hlc_wall_ms(version->hlc);
+    core->clocks.versions_ahead += !rejected;
+    core->clocks.versions_rejected += rejected;
+    core->clocks.last_writer = version->node;
+    core->clocks.last_ahead_ms =
+        written_ms > core->now.wall_ms ? written_ms - core->now.wall_ms : 0;
+    /* Log only every thousandth rejected version. Accepted ones need no limit: they advance the
+     * HLC, so the writer's next version is barely ahead. */
+    if (!rejected || core->clocks.versions_rejected % 1000 == 1)
+        effects_warn(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
+                     (unsigned long long)version->node,
+                     (unsigned long long)core->clocks.last_ahead_ms,
+                     rejected ? " and is rejected" : "");
+}
+
 /* Returns true if the message, which is not applied yet, cannot take a Ready pod away. */
 static bool is_of_starting_pod(const struct core *core, const struct wire_message *message)
 {
@@ -448,12 +246,6 @@ static void mark_slot(struct core *core, const struct wire_message *message, boo
         control_assignments_changed(core->control, message->as.decline.slot.workload_uid,
                                     core->now.boot_ms);
     }
-}
-
-void records_mark_node(struct core *core, uint64_t node)
-{
-    control_node_changed(core->control, core->store, node, core->now.boot_ms);
-    services_node_changed(core->services, core->store, node);
 }
 
 void records_announce_complete(struct core *core)

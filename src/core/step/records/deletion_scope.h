@@ -1,6 +1,6 @@
 /* Limits a deletion to the objects that its writer has seen (docs/adr/0081). */
-#ifndef SHOAL_STEP_WRITES_DELETION_SCOPE_H
-#define SHOAL_STEP_WRITES_DELETION_SCOPE_H
+#ifndef SHOAL_STEP_RECORDS_DELETION_SCOPE_H
+#define SHOAL_STEP_RECORDS_DELETION_SCOPE_H
 
 #include "core_internal.h"
 

@@ -1,0 +1,232 @@
+/* The inputs and outputs of the controllers. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "core_internal.h"
+#include "model/kind.h"
+#include "model/object/generation.h"
+#include "model/object/status_register.h"
+#include "records/deletion_scope.h"
+#include "records/pod_objects.h"
+
+/* The lag of batches that counts as one unit of congestion. */
+#define CONGESTION_LAG_MS 100
+
+static bool has_clients(void *context, const struct wire_assignment *assignment)
+{
+    const struct core *core = context;
+    return services_may_route_to(core->services, assignment);
+}
+
+static struct control_node find_node(void *context, uint64_t node)
+{
+    const struct core *core = context;
+    struct member_view view;
+    if (!member_find(core->members, node, &view))
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+    bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    bool is_removed = view.status == MEMBER_LEFT || core_is_banned(core, node) ||
+                      (view.status == MEMBER_DEAD && swim_has_successor(core, &view, 0));
+    return (struct control_node){
+        .presence = is_removed ? CONTROL_NODE_REMOVED
+                    : is_live  ? CONTROL_NODE_PRESENT
+                               : CONTROL_NODE_UNREACHABLE,
+        .since_boot_ms =
+            view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
+        .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
+    };
+}
+
+/* Returns how long a commit may take before the disk counts as stuck. */
+static uint64_t disk_patience_ms(const struct core *core, uint32_t congestion)
+{
+    uint64_t patience_ms = (uint64_t)DISK_LATE_MS * (1 + congestion) + 2 * core->commit_took_ms;
+    return patience_ms < DISK_LATE_MS_MAX ? patience_ms : DISK_LATE_MS_MAX;
+}
+
+struct control_view control_view_of(struct core *core)
+{
+    const uint32_t congestion =
+        (uint32_t)(batches_lag_ms(core->batches, core->now.boot_ms) / CONGESTION_LAG_MS);
+    swim_refresh_candidates(core);
+    return (struct control_view){
+        .now = core->now,
+        .store = core->store,
+        .members = core->candidates,
+        .members_count = core->candidates_count,
+        .disk_late_boot_ms = core->persisted_sequence == core->persist_sequence
+                                 ? BOOT_MS_NEVER
+                                 : core->disk_moved_boot_ms + disk_patience_ms(core, congestion),
+        .congestion = congestion,
+        .pressure = core->pressure[0] != '\0' ? core->pressure : NULL,
+        .may_heal = swim_may_heal(core),
+        .leaving = core->leaving || core->is_banned,
+        .repelled = core->repelled,
+        .lacks_majority = !strong_has_majority(core),
+        .is_minority = core->candidates_count * 2 < core->expected_count,
+        .voters_count = registers_roster(core->registers)->voters_count,
+        .disk_requested = core->persist_sequence,
+        .disk_reached = core->persisted_sequence,
+        .find_node = find_node,
+        .has_clients = has_clients,
+        .context = core,
+    };
+}
+
+static uint64_t publish_assignment(void *context, struct wire_assignment *assignment,
+                                   const uint64_t *notify_first, size_t notify_first_count)
+{
+    struct core *core = context;
+    struct store_change change;
+    uint8_t workload_uid[16];
+    memcpy(workload_uid, assignment->slot.workload_uid, sizeof(workload_uid));
+    pods_assignment_arrives(core, core->node, assignment);
+    if (store_write_assignment(core->store, core->now, assignment, &change) == STORE_LIMIT)
+        effects_warn(core->effects, "the limit of pod assignments is reached");
+    if (notify_first_count > 0) {
+        struct buf payload = BUF_INIT;
+        store_put_record(core->store, &change, &payload);
+        for (size_t i = 0; i < notify_first_count && payload.size_bytes > 0; i++)
+            send_to_node(core, notify_first[i], (struct bytes){payload.data, payload.size_bytes});
+        buf_fini(&payload);
+    }
+    record_changed(core, &change);
+    control_assignments_changed(core->control, workload_uid, core->now.boot_ms);
+    services_assignments_changed(core->services, workload_uid);
+    return core->persist_sequence;
+}
+
+static void persist_history(void *context, const struct wire_slot *slot,
+                            const struct wire_assignment *history)
+{
+    struct core *core = context;
+    struct buf key = BUF_INIT, payload = BUF_INIT;
+    buf_append(&key, slot->workload_uid, sizeof(slot->workload_uid));
+    for (int shift = 24; shift >= 0; shift -= 8)
+        buf_append_byte(&key, (uint8_t)(slot->ordinal >> shift));
+    if (history != NULL)
+        wire_assignment_encode(history, &payload);
+    effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_ASSIGNMENT,
+                    (struct bytes){key.data, key.size_bytes},
+                    (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&key);
+    buf_fini(&payload);
+}
+
+static bool write_object(void *context, const struct control_write *write)
+{
+    struct core *core = context;
+    const struct store_object *current = store_object(core->store, write->key);
+    struct store_change change;
+    struct error error = ERROR_INIT;
+    struct store_request request = {
+        .verb = write->body.size_bytes > 0 ? STORE_APPLY : STORE_DELETE,
+        .key = write->key,
+        .body = write->body,
+        .spec_changed = current != NULL && write->body.size_bytes > 0 &&
+                        model_changed(current->body, write->body),
+        .no_client = model_status_is_key(write->key) || !model_key_kind(write->key)->writable,
+        .reinstated_wall_ms = write->reinstated_wall_ms,
+    };
+    struct buf body = BUF_INIT;
+    memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
+    pods_choose_uid(&request);
+    deletion_scope_set(core, write, &request);
+    if (core->bootstrap.pending || !quarantine_allows_controller(core, write))
+        return false;
+    if (request.verb == STORE_DELETE && store_raw_object(core->store, write->key) == NULL)
+        return true;
+    bool valid = deletion_apply_finalizers(core, current, false, &request, &body, &error) == 0;
+    if (!valid || store_write(core->store, core->now, &request, &change, &error) < 0) {
+        buf_fini(&body);
+        effects_warn(core->effects, "a controller's write failed: %s", error.message);
+        return false;
+    }
+    uint8_t uid[16] = {0};
+    const struct store_object *written = write->by_name ? change.before : change.object;
+    if (written != NULL)
+        memcpy(uid, written->uid, sizeof(uid));
+    record_changed(core, &change);
+    if (write->by_name)
+        deletion_scope_discard_duplicates(core, write->key, uid, store_hlc(core->store));
+    core->controller_write_sequence = core->persist_sequence;
+    /* A write that changes nothing wakes no workload, which could queue the same write again. */
+    if (change.verdict != STORE_DUPLICATE)
+        control_submitted(core->control, uid, core->now.boot_ms);
+    buf_fini(&body);
+    return true;
+}
+
+static void publish_decline(void *context, struct wire_decline *decline)
+{
+    struct core *core = context;
+    struct store_change change;
+    (void)store_write_decline(core->store, core->now, decline, &change);
+    record_changed(core, &change);
+}
+
+/* Sends offers together with the workload object, so that the node can act immediately. For a retry
+ * (`again`), uses a stream, because the datagram may have been lost. */
+static void send_offers(void *context, uint64_t node, const char *workload_key,
+                        const struct wire_offer *offers, size_t offers_count, bool again)
+{
+    struct core *core = context;
+    struct address address;
+    const struct store_object *object = store_object(core->store, workload_key);
+    if (object == NULL)
+        return;
+    struct buf payload = BUF_INIT;
+    store_put_current(core->store, workload_key, &payload);
+    for (size_t i = 0; i < offers_count; i++)
+        wire_put_offer(&payload, &offers[i]);
+    if (again && swim_address(core, node, &address))
+        effects_stream(core->effects, node, &address,
+                       (struct bytes){payload.data, payload.size_bytes});
+    else
+        send_to_node(core, node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+}
+
+static void send_usage(void *context, uint64_t node, const struct wire_usage *usage)
+{
+    struct buf payload = BUF_INIT;
+    ASSERT(usage->usages_count <= WIRE_USAGE_USAGES_COUNT_MAX &&
+           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX &&
+           usage->metrics_count <= WIRE_USAGE_METRICS_COUNT_MAX);
+    wire_put_usage(&payload, usage);
+    send_to_node(context, node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+}
+
+static void fetch_object(void *context, const char *key, const uint8_t uid[static 16],
+                         uint64_t node)
+{
+    struct store_object wanted = {.key = key};
+    memcpy(wanted.uid, uid, sizeof(wanted.uid));
+    fetch_from_peers(context, store_key_hash(&wanted), node);
+}
+
+static void request_lease(void *context, const struct control_lease_request *request)
+{
+    strong_lease(context, request);
+}
+
+struct control_output control_output_of(struct core *core)
+{
+    return (struct control_output){
+        .context = core,
+        .effects = core->effects,
+        .publish_assignment = publish_assignment,
+        .persist_history = persist_history,
+        .write_object = write_object,
+        .fetch_object = fetch_object,
+        .write_register = strong_write,
+        .request_lease = request_lease,
+        .withdraw = withdrawals_begin,
+        .await_assignment = notify_await_assignment,
+        .publish_decline = publish_decline,
+        .publish_status = records_publish_allocated,
+        .send_usage = send_usage,
+        .send_offers = send_offers,
+    };
+}

@@ -1,0 +1,90 @@
+/* Caches the live members and their usage, as the candidates for placement. */
+#include "base/assert.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "placement/eligibility.h"
+
+static void read_allocated(const struct core *core, struct control_member *candidate)
+{
+    struct wire_node_status space;
+    const struct wire_node_status *status =
+        store_node_status_transient(core->store, candidate->node, &space);
+    candidate->allocated = (struct wire_resources){.pods = 0};
+    if (status == NULL)
+        return;
+    candidate->allocated = status->allocated;
+    candidate->allocated.devices = NULL;
+    candidate->allocated.devices_count = 0;
+    candidate->allocated.unknown = (struct bytes){.data = NULL};
+}
+
+/* Rebuilds the list. Nodes that stay in it keep their usage, which is costly to decode. */
+static void list_candidates(struct core *core)
+{
+    const size_t old_count = core->candidates_count;
+    struct control_member *old = mem_dup(core->candidates, old_count * sizeof(*old));
+    core->candidates_count = 0;
+    core->unknown_count = 0;
+    core->repelled = false;
+    core->expected_count = 0;
+    for (size_t i = 0, at = 0; i < member_count(core->members); i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        core->unknown_count += status == MEMBER_UNKNOWN;
+        core->expected_count +=
+            status != MEMBER_LEFT && !core_is_banned(core, record->node) &&
+            (is_live_status(status) || !member_is_superseded(core->members, record->node));
+        if (!is_live_status(status))
+            continue;
+        MEM_GROW(core->candidates, core->candidates_count, core->candidates_capacity);
+        struct control_member *candidate = &core->candidates[core->candidates_count++];
+        *candidate = (struct control_member){.node = record->node, .record = record};
+        while (at < old_count && old[at].node < record->node)
+            at++;
+        if (at < old_count && old[at].node == record->node)
+            candidate->allocated = old[at].allocated;
+        else
+            read_allocated(core, candidate);
+        core->repelled = core->repelled || place_has_no_execute_taint(record);
+    }
+    mem_free(old);
+}
+
+void swim_refresh_candidates(struct core *core)
+{
+    if (!core->candidates_stale && core->candidates_revision == member_revision(core->members))
+        return;
+    core->candidates_stale = false;
+    core->candidates_revision = member_revision(core->members);
+    list_candidates(core);
+}
+
+void swim_refresh_candidate(struct core *core, uint64_t node)
+{
+    size_t low = 0;
+    size_t high = core->candidates_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (core->candidates[middle].node < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low < core->candidates_count && core->candidates[low].node == node)
+        read_allocated(core, &core->candidates[low]);
+}
+
+void swim_validate_candidates(const struct core *core)
+{
+    ASSERT(core->candidates_count == member_live_count(core->members));
+    for (size_t i = 0; i < core->candidates_count; i++) {
+        const struct control_member *cached = &core->candidates[i];
+        struct control_member fresh = {.node = cached->node};
+        struct member_view view;
+        ASSERT(member_find(core->members, cached->node, &view));
+        ASSERT(is_live_status(view.status) && view.record == cached->record);
+        read_allocated(core, &fresh);
+        ASSERT(fresh.allocated.pods == cached->allocated.pods &&
+               fresh.allocated.cpu_milli == cached->allocated.cpu_milli);
+    }
+}

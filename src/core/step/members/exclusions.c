@@ -1,0 +1,93 @@
+/* Which nodes are banned or removed. Both lists are derived solely from replicated objects.
+ * cluster/bans.c and cluster/removals.c act on them. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/memory.h"
+#include "core_internal.h"
+#include "model/object/owner.h"
+
+static int compare_nodes(const void *a, const void *b)
+{
+    uint64_t left, right;
+    memcpy(&left, a, sizeof(left));
+    memcpy(&right, b, sizeof(right));
+    return left < right ? -1 : left > right;
+}
+
+bool core_is_banned(const struct core *core, uint64_t node)
+{
+    const struct bans *bans = &core->bans;
+    size_t low = 0, high = bans->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (bans->nodes[middle] == node)
+            return true;
+        if (bans->nodes[middle] < node)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
+uint64_t node_of_key(const char *key, const char *prefix)
+{
+    uint64_t node = 0;
+    if (!string_has_prefix(key, prefix))
+        return 0;
+    const char *id = key + strlen(prefix);
+    return model_node_id_parse(id, 16, &node) == 16 && id[16] == '\0' ? node : 0;
+}
+
+uint64_t core_ban_node(const char *key)
+{
+    return node_of_key(key, CORE_BAN_PREFIX);
+}
+
+static bool collect(void *context, const struct store_object *object)
+{
+    struct bans *bans = context;
+    uint64_t node = core_ban_node(object->key);
+    if (node == 0)
+        return true;
+    if (bans->count == BANS_MAX) {
+        bans->overflowed = true;
+        return false;
+    }
+    MEM_GROW(bans->nodes, bans->count, bans->capacity);
+    bans->nodes[bans->count++] = node;
+    return true;
+}
+
+const char *core_removal_key(uint64_t node, char ret_key[static CORE_REMOVAL_KEY_BYTES])
+{
+    (void)snprintf(ret_key, CORE_REMOVAL_KEY_BYTES, CORE_REMOVAL_PREFIX "%016" PRIx64, node);
+    return ret_key;
+}
+
+bool removals_lists(const struct core *core, uint64_t node)
+{
+    char key[CORE_REMOVAL_KEY_BYTES];
+    return store_object(core->store, core_removal_key(node, key)) != NULL;
+}
+
+void bans_load(struct core *core)
+{
+    struct bans before = core->bans;
+    core->bans = (struct bans){.is_due = true};
+    store_each_object(core->store, CORE_BAN_PREFIX, collect, &core->bans);
+    if (core->bans.count > 0)
+        qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_nodes);
+    if (core->bans.overflowed && !before.overflowed)
+        effects_warn(core->effects, "more than %d nodes are banned: further bans are ignored",
+                     BANS_MAX);
+    core->candidates_stale = true;
+    for (size_t i = 0; i < before.count; i++)
+        if (!core_is_banned(core, before.nodes[i]))
+            member_readmit(core->members, core->now, before.nodes[i], &core->member_output);
+    mem_free(before.nodes);
+}

@@ -1,0 +1,151 @@
+/* What this node knows about the other members, and how it sends them a message. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core_internal.h"
+#include "model/object/status_register.h"
+#include "placement/eligibility.h"
+#include "shoal/volume_moves.h"
+
+/* Number of peers that are queried for a missing version. */
+#define QUERIED_MAX 8
+
+/* In a smaller cluster, one gossip flush already reaches most members directly. */
+#define RELAY_MEMBERS_MIN (2 * GOSSIP_FANOUT + 1)
+
+struct address swim_address_of(const struct wire_address *address)
+{
+    struct address result = {.port = address->port};
+    memcpy(result.ip, address->ip, sizeof(result.ip));
+    return result;
+}
+
+bool swim_address(const struct core *core, uint64_t node, struct address *ret_address)
+{
+    struct member_view view;
+    if (!member_find(core->members, node, &view) || view.record == NULL)
+        return false;
+    *ret_address = swim_address_of(&view.record->address);
+    return address_is_set(ret_address);
+}
+
+/* Returns the oldest schema of the members that have neither left nor been banned. */
+static uint16_t oldest_schema(const struct core *core)
+{
+    uint16_t oldest = UINT16_MAX;
+    for (size_t i = 0, count = member_count(core->members); i < count; i++) {
+        enum member_status status;
+        const struct wire_member *record = member_record_at(core->members, i, &status);
+        if (record->schema < oldest && status != MEMBER_LEFT && !core_is_banned(core, record->node))
+            oldest = record->schema;
+    }
+    return oldest;
+}
+
+bool core_all_support(const struct core *core, uint16_t schema)
+{
+    return oldest_schema(core) >= schema;
+}
+
+bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms)
+{
+    const struct wire_member *old = down->record;
+    if (old == NULL || old->name.size_bytes == 0)
+        return false;
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        const struct wire_member *other = view.record;
+        if (other != NULL && view.status == MEMBER_ALIVE &&
+            core->now.boot_ms - view.since_boot_ms >= alive_ms &&
+            other->address.port == old->address.port &&
+            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
+            other->name.size_bytes == old->name.size_bytes &&
+            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool swim_start_hold_over(const struct core *core)
+{
+    return core->now.boot_ms >= core->start_boot_ms + START_HOLD_MS;
+}
+
+bool swim_may_heal(const struct core *core)
+{
+    return core->adoption_done && core->synced && !core->leaving && !core->is_banned &&
+           !member_is_healing_paused(core->members) &&
+           (core->unknown_count == 0 || swim_start_hold_over(core));
+}
+
+boot_ms_t swim_hold_deadline(const struct core *core)
+{
+    if (swim_start_hold_over(core) || (core->synced && core->unknown_count == 0))
+        return BOOT_MS_NEVER;
+    return core->start_boot_ms + START_HOLD_MS;
+}
+
+void send_to_node(struct core *core, uint64_t node, struct bytes payload)
+{
+    struct address address;
+    if (node == core->node || !swim_address(core, node, &address))
+        return;
+    if (payload.size_bytes <= DATAGRAM_BYTES_MAX)
+        effects_datagram(core->effects, node, &address, payload);
+    else
+        effects_stream(core->effects, node, &address, payload);
+}
+
+bool is_leaving_taint(const struct wire_taint *taint)
+{
+    return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&
+           memcmp(taint->name.data, PLACE_TAINT_LEAVING, taint->name.size_bytes) == 0;
+}
+
+bool leaving_is_announced(const struct wire_member *record)
+{
+    for (size_t i = 0; record != NULL && i < record->taints_count; i++)
+        if (is_leaving_taint(&record->taints[i]))
+            return true;
+    return false;
+}
+
+bool core_is_leaving(const struct core_member *member)
+{
+    return leaving_is_announced(member->record);
+}
+
+void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first)
+{
+    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
+    struct buf packet = BUF_INIT;
+    size_t queried_count = 0;
+    wire_put_want(&packet, &want);
+    send_to_node(core, first, (struct bytes){packet.data, packet.size_bytes});
+    for (size_t i = 0; i < member_count(core->members) && queried_count < QUERIED_MAX; i++) {
+        struct member_view view;
+        struct address address;
+        member_at(core->members, i, &view);
+        if (view.self || view.node == first || view.status != MEMBER_ALIVE ||
+            !swim_address(core, view.node, &address))
+            continue;
+        effects_datagram(core->effects, view.node, &address,
+                         (struct bytes){packet.data, packet.size_bytes});
+        queried_count++;
+    }
+    buf_fini(&packet);
+}
+
+bool relay_is_enabled(const struct core *core)
+{
+    return member_live_count(core->members) >= RELAY_MEMBERS_MIN;
+}
+
+const char *own_status_key(const struct core *core, char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    char uid[17];
+    (void)snprintf(uid, sizeof(uid), "%016" PRIx64, core->node);
+    return model_status_key("", uid, text);
+}
