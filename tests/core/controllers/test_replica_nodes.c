@@ -1,4 +1,5 @@
 /* Tests which nodes keep replicas, and when a node gives up its volumes. Node 1 is under test. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -84,7 +85,8 @@ static struct tracked_volume *add_volume(const char *name, uint64_t group)
     struct tracked_volume *volume = tracked_ensure(ctx.control, key, put(key, json_object())->uid);
     struct model_binding *binding = &volume->claim.binding;
     binding->node = volume->sequence = 1;
-    binding->leased = volume->exists = volume->has_plan = true;
+    binding->leased = true;
+    volume->claim_state = CLAIM_BOUND;
     volume->plan = (struct model_replication){.node = 1, .group = group, .fails_over = true};
     model_binding_volume_name(binding->claim_uid, binding->volume);
     ck_assert(model_binding_key(volume->claim.key, binding->claim_uid, key));
@@ -94,7 +96,7 @@ static struct tracked_volume *add_volume(const char *name, uint64_t group)
 
 static size_t count_chosen(struct tracked_volume *volume)
 {
-    volume->is_confirmed = true;
+    volume->tenure = TENURE_LEASED;
     volume->survey_boot_ms = published.node = 0;
     replica_nodes_reconcile(&ctx, volume);
     ck_assert_uint_eq(published.node, 1);
@@ -212,6 +214,29 @@ START_TEST(no_pod_starts_while_the_register_may_call_the_volume_idle)
     ck_assert_ptr_null(strstr(written, "\"idle\""));
     respond(volume, CONTROL_REGISTER_WRITTEN);
     ck_assert_ptr_null(fencing_obstacle(&ctx, pvc));
+}
+END_TEST
+
+START_TEST(a_volume_that_returns_is_confirmed_again)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    ck_assert(renews(volume) && volume->tenure == TENURE_RESUMING);
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert_int_eq(volume->tenure, TENURE_LEASED);
+    volume->claim.binding.node = 2;
+    ck_assert(!renews(volume) && volume->tenure == TENURE_LOST);
+    tracked_validate(volume, 1, view.now.boot_ms);
+    volume->claim.binding.node = 1;
+    ck_assert(renews(volume) && volume->tenure == TENURE_RESUMING);
+    tracked_validate(volume, 1, view.now.boot_ms);
+}
+END_TEST
+
+START_TEST(a_lost_volume_cannot_be_held_without_a_confirmation)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    volume->tenure = TENURE_LOST;
+    tenure_set(volume, TENURE_HELD);
 }
 END_TEST
 
@@ -343,6 +368,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
     tcase_add_loop_test(tcase, no_pod_starts_while_the_register_may_call_the_volume_idle, 0, 2);
+    tcase_add_test(tcase, a_volume_that_returns_is_confirmed_again);
+    tcase_add_test_raise_signal(tcase, a_lost_volume_cannot_be_held_without_a_confirmation,
+                                SIGABRT);
     tcase_add_test(tcase, replaced_data_begins_another_idle_period);
     tcase_add_loop_test(tcase, a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar, 0,
                         2);

@@ -38,7 +38,7 @@ static struct copy *add(uint64_t group, uint64_t takes_ms)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/v%02zu", copies_count);
     struct tracked_volume *volume = tracked_ensure(world.nodes[0].control, key, (uint8_t[16]){1});
-    volume->exists = volume->has_plan = true;
+    volume->claim_state = CLAIM_BOUND;
     volume->claim.binding.node = 2;
     volume->plan = (struct model_replication){
         .node = 2, .interval_ms = INTERVAL_MS, .group = group, .nodes = {1}, .nodes_count = 1};

@@ -111,7 +111,7 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
     }
     /* The register lost writes in a reset of the voters (proto/registers.md 4.6). Restore it, but
      * only with the knowledge of this node's peers. */
-    if (!request.is_write && volume->exists && ctx->view->may_heal &&
+    if (!request.is_write && volume->claim_state == CLAIM_BOUND && ctx->view->may_heal &&
         !(request.has_value && is_superseded(ctx->view->store, &volume->claim, &request.value)))
         send(ctx, volume, binding, request.sequence);
     return false;

@@ -5,6 +5,7 @@
  * is. The replica then becomes the volume, and a second write clears the flag. */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -135,6 +136,8 @@ static void take(const struct reconcile_context *ctx, struct tracked_volume *vol
 {
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     struct model_binding binding = volume->claim.binding;
+    ASSERT(volume->replica.is_verified && volume->sequence != 0);
+    ASSERT(fencing_has_expired(volume) || (volume->node_is_off && !binding.leased));
     binding.node = self->node;
     (void)snprintf(binding.node_name, sizeof(binding.node_name), "%.*s",
                    (int)self->record->name.size_bytes, (const char *)self->record->name.data);
@@ -231,7 +234,8 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
     }
 }
 
-static bool advance_failover(const struct reconcile_context *ctx, struct tracked_volume *volume)
+static enum failover_phase advance_failover(const struct reconcile_context *ctx,
+                                            struct tracked_volume *volume)
 {
     const struct control_view *view = ctx->view;
     const struct model_binding *binding = &volume->claim.binding;
@@ -243,16 +247,16 @@ static bool advance_failover(const struct reconcile_context *ctx, struct tracked
     }
     if (is_wanted || is_here)
         volume->withheld[0] = '\0';
-    if (volume->exists && is_here && binding->promoting) {
+    if (volume->claim_state == CLAIM_BOUND && is_here && binding->promoting) {
         promote(ctx, volume);
-        return true;
+        return FAILOVER_PROMOTING;
     }
-    if (!volume->exists || is_here || !volume->replica.exists || !view->may_heal || view->leaving ||
-        member_of(view, ctx->control->config.node) == NULL)
-        return false;
+    if (volume->claim_state != CLAIM_BOUND || is_here || !volume->replica.exists ||
+        !view->may_heal || view->leaving || member_of(view, ctx->control->config.node) == NULL)
+        return FAILOVER_NONE;
     /* After a partition, the voters' ages are high. Give the volume's node time to come back. */
     if (!is_wanted && (!binding->leased || !is_down(view, binding->node) || view->lacks_majority))
-        return false;
+        return FAILOVER_NONE;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     bool takes = group != NULL && (is_wanted || is_turn(ctx, group));
     if (takes) {
@@ -260,17 +264,17 @@ static bool advance_failover(const struct reconcile_context *ctx, struct tracked
         tracked_schedule(ctx->control, volume, view->now.boot_ms + POLL_MS);
     }
     group_free(group);
-    return takes;
+    return takes ? FAILOVER_PREPARING : FAILOVER_NONE;
 }
 
 bool failover_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
-    bool was_taking = volume->is_taking;
-    volume->is_taking = advance_failover(ctx, volume);
-    if (was_taking && !volume->is_taking &&
+    const enum failover_phase previous = volume->failover;
+    volume->failover = advance_failover(ctx, volume);
+    if (previous != FAILOVER_NONE && volume->failover == FAILOVER_NONE &&
         volume->claim.binding.node != ctx->control->config.node) {
         volume->withheld[0] = '\0';
         volume->sequence = 0; /* The next attempt must not judge the replica by an old lease. */
     }
-    return volume->is_taking;
+    return volume->failover != FAILOVER_NONE;
 }

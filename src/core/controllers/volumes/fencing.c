@@ -75,21 +75,16 @@ bool fencing_has_pods(const struct control *control, const struct tracked_volume
     return false;
 }
 
-static bool is_lost(const struct control *control, const struct tracked_volume *volume)
-{
-    return volume->was_here && volume->claim.binding.node != control->config.node;
-}
-
 /* Returns the time until which pods may use the volume, or 0 if only the shim knows. */
-static boot_ms_t until_of(const struct control *control, const struct tracked_volume *volume)
+static boot_ms_t until_of(const struct tracked_volume *volume)
 {
     if (volume->tracked_boot_ms == 0)
         return 0;
-    if (volume->is_deleted || !volume->was_here)
+    if (volume->claim_state == CLAIM_DELETED || volume->tenure == TENURE_NONE)
         return BOOT_MS_NEVER;
-    if (volume->is_fenced || is_lost(control, volume))
+    if (tenure_is_fenced(volume))
         return volume->until_boot_ms;
-    return volume->is_confirmed ? BOOT_MS_NEVER : 0;
+    return volume->tenure == TENURE_HELD ? BOOT_MS_NEVER : 0;
 }
 
 boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod)
@@ -99,8 +94,8 @@ boot_ms_t fencing_until(const struct control *control, const struct control_pod 
         return until_boot_ms;
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume))
-        if (until_of(control, volume) < until_boot_ms && mounts(pod, volume))
-            until_boot_ms = until_of(control, volume);
+        if (until_of(volume) < until_boot_ms && mounts(pod, volume))
+            until_boot_ms = until_of(volume);
     return until_boot_ms;
 }
 
@@ -112,8 +107,8 @@ const char *fencing_obstacle(const struct reconcile_context *ctx, const struct s
     if (volume->idle_id != 0)
         tracked_schedule(ctx->control, volume, 0);
     volume->idle_id = 0;
-    if (volume->is_confirmed && !volume->may_store_idle &&
-        ctx->view->now.boot_ms + LEASE_STOP_MS < until_of(ctx->control, volume))
+    if (tenure_is_confirmed(volume) && !volume->may_store_idle &&
+        ctx->view->now.boot_ms + LEASE_STOP_MS < until_of(volume))
         return NULL;
     if (volume->claim.binding.promoting)
         return "the volume is failing over to this node";
@@ -123,13 +118,13 @@ const char *fencing_obstacle(const struct reconcile_context *ctx, const struct s
 }
 
 /* Returns when the volume's pods must be asked to stop. */
-static boot_ms_t stop_time(const struct control *control, const struct tracked_volume *volume)
+static boot_ms_t stop_time(const struct tracked_volume *volume)
 {
-    if (volume->is_deleted || !volume->was_here)
+    if (volume->claim_state == CLAIM_DELETED || volume->tenure == TENURE_NONE)
         return BOOT_MS_NEVER;
-    if (is_lost(control, volume))
+    if (volume->tenure == TENURE_LOST)
         return 0;
-    if (!volume->is_fenced)
+    if (!tenure_is_fenced(volume))
         return BOOT_MS_NEVER;
     /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
     boot_ms_t until_boot_ms =
@@ -141,8 +136,8 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
                        bool has_written)
 {
     struct control *control = ctx->control;
-    boot_ms_t now_boot_ms = ctx->view->now.boot_ms, stop_boot_ms = stop_time(control, volume);
-    const char *reason = is_lost(control, volume)
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms, stop_boot_ms = stop_time(volume);
+    const char *reason = volume->tenure == TENURE_LOST
                              ? "the pod's volume is now on another node"
                              : "no majority of the lease voters is reachable: the pod's volume may "
                                "fail over to another node";
@@ -192,7 +187,7 @@ static void update_idle_period(const struct reconcile_context *ctx, struct track
     const struct control_config *config = &ctx->control->config;
     if (may_be_written(ctx, volume))
         volume->idle_id = 0;
-    else if (volume->idle_id == 0 && volume->is_confirmed && ctx->view->may_heal)
+    else if (volume->idle_id == 0 && tenure_is_confirmed(volume) && ctx->view->may_heal)
         volume->idle_id =
             1 | (uint32_t)hash64_pair(hash64_pair(config->node, config->generation),
                                       ++ctx->control->replication->idle_periods_count);
@@ -220,15 +215,17 @@ bool fencing_has_expired(const struct tracked_volume *volume)
 
 static bool wants_lease(const struct tracked_volume *volume)
 {
-    return volume->has_plan ? volume->plan.fails_over : !volume->exists && volume->is_fenced;
+    if (volume->plan.node != 0)
+        return volume->plan.fails_over;
+    return volume->claim_state != CLAIM_BOUND && tenure_is_fenced(volume);
 }
 
 static void note_write(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
-    if (!volume->is_fenced)
+    if (!tenure_is_fenced(volume))
         volume->fenced_disk_sequence = ctx->view->disk_requested;
-    volume->is_confirmed = true;
-    volume->is_fenced = volume->claim.binding.leased || wants_lease(volume);
+    bool is_leased = volume->claim.binding.leased || wants_lease(volume);
+    tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
     volume->until_boot_ms = volume->read_boot_ms + LEASE_MS - DRIFT_MS;
 }
 
@@ -240,7 +237,7 @@ static bool next_leased(const struct reconcile_context *ctx, const struct tracke
     if (binding->moving_to != 0)
         return binding->leased;
     return wants_lease(volume) &&
-           (binding->leased || (volume->is_confirmed && volume->is_fenced &&
+           (binding->leased || (volume->tenure == TENURE_LEASED &&
                                 ctx->view->disk_reached >= volume->fenced_disk_sequence));
 }
 
@@ -248,18 +245,18 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
 {
     const struct binding_request *last = &volume->request;
     struct model_binding binding = volume->claim.binding;
-    bool is_renewed = volume->is_confirmed && last->result == CONTROL_REGISTER_WRITTEN;
+    bool is_renewed = tenure_is_confirmed(volume) && last->result == CONTROL_REGISTER_WRITTEN;
     bool is_fresh_read = !last->is_write && volume->sequence != 0;
     bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0);
     boot_ms_t due_boot_ms = last->sent_boot_ms + (is_renewed ? (is_outdated ? 0 : LEASE_RENEW_MS)
                                                   : is_fresh_read ? 0
                                                                   : RETRY_MS);
-    if (last->number != 0 || (volume->is_confirmed && !volume->is_fenced && !wants_lease(volume) &&
-                              !volume->may_store_idle))
+    if (last->number != 0 ||
+        (volume->tenure == TENURE_HELD && !wants_lease(volume) && !volume->may_store_idle))
         return;
     if (binding.leased && ctx->view->now.boot_ms < volume->yields_until_boot_ms)
         return;
-    if (volume->is_confirmed && binding.leased && wants_lease(volume) && !is_outdated &&
+    if (tenure_is_confirmed(volume) && binding.leased && wants_lease(volume) && !is_outdated &&
         ctx->control->replication->requests_count >= BUSY_REQUESTS &&
         !fencing_has_pods(ctx->control, volume))
         return;
@@ -279,37 +276,50 @@ static void yield_group(const struct reconcile_context *ctx, const struct tracke
 {
     for (struct tracked_volume *volume = tracked_from(ctx->control, ""); volume != NULL;
          volume = tracked_after(volume))
-        if (volume->has_plan && volume->plan.group == lost->plan.group &&
+        if (volume->plan.node != 0 && volume->plan.group == lost->plan.group &&
             keys_share_namespace(volume->claim.key, lost->claim.key))
             volume->yields_until_boot_ms = ctx->view->now.boot_ms + YIELD_MS;
+}
+
+/* The binding names this node, which has the data. */
+static void hold(const struct reconcile_context *ctx, struct tracked_volume *volume,
+                 bool has_written)
+{
+    if (volume->tenure == TENURE_NONE || volume->tenure == TENURE_LOST)
+        tenure_set(volume, TENURE_UNCONFIRMED);
+    if (volume->claim.binding.leased)
+        tenure_set(volume, tenure_is_confirmed(volume) ? TENURE_LEASED : TENURE_RESUMING);
+    if (has_written)
+        note_write(ctx, volume);
+    update_idle_period(ctx, volume);
+    if (volume->claim_state != CLAIM_DELETED)
+        renew(ctx, volume);
+}
+
+static void lose(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    bool has_failed_over = binding->moved_from == 0 && binding->epoch > binding->adopted_epoch;
+    if (has_failed_over && binding->node != ctx->control->config.node)
+        yield_group(ctx, volume);
+    tenure_set(volume, TENURE_LOST);
+    volume->idle_id = 0;
+    if (volume->until_boot_ms == 0 || volume->until_boot_ms > now_boot_ms)
+        volume->until_boot_ms = now_boot_ms;
 }
 
 void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,
                        bool has_written)
 {
     const struct model_binding *binding = &volume->claim.binding;
-    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (binding->node == ctx->control->config.node && !binding->promoting) {
-        volume->was_here = true;
-        volume->has_left = false;
-        volume->is_fenced = volume->is_fenced || binding->leased;
-        if (has_written)
-            note_write(ctx, volume);
-        update_idle_period(ctx, volume);
-        if (!volume->is_deleted)
-            renew(ctx, volume);
-    } else if (volume->was_here) {
-        bool has_failed_over = binding->moved_from == 0 && binding->epoch > binding->adopted_epoch;
-        if (!volume->has_left && has_failed_over && is_lost(ctx->control, volume))
-            yield_group(ctx, volume);
-        volume->has_left = true;
-        volume->is_confirmed = false;
-        volume->idle_id = 0;
-        if (volume->until_boot_ms == 0 || volume->until_boot_ms > now_boot_ms)
-            volume->until_boot_ms = now_boot_ms;
-    }
-    if (binding->node != ctx->control->config.node || binding->promoting)
+        hold(ctx, volume, has_written);
+    } else {
+        if (volume->tenure != TENURE_NONE && volume->tenure != TENURE_LOST)
+            lose(ctx, volume);
         volume->yields_until_boot_ms = 0;
-    if (volume->was_here)
+    }
+    if (volume->tenure != TENURE_NONE)
         fence_pods(ctx, volume, has_written);
 }

@@ -34,7 +34,7 @@ static bool is_backing_off(const struct reconcile_context *ctx, const struct tra
     uint64_t pause_ms = RETRY_MS;
     for (uint32_t i = 1; i < replica->failures_count && pause_ms < RETRY_MS_MAX; i++)
         pause_ms *= 2;
-    if (volume->has_plan && pause_ms > volume->plan.interval_ms)
+    if (volume->plan.node != 0 && pause_ms > volume->plan.interval_ms)
         pause_ms = volume->plan.interval_ms;
     /* What made a refresh fail, such as a hook or a busy file, may have ended with the pod. */
     if (replica->task.verb == REPLICA_REFRESH && lacks_last_writes(volume) &&
@@ -307,11 +307,13 @@ static void retire(const struct reconcile_context *ctx, struct tracked_volume *v
     bool is_hidden = store_quarantined_object(store, volume->claim.key) != NULL;
     bool is_forgotten =
         !is_hidden && ctx->view->now.boot_ms >= volume->replica.unlisted_boot_ms + FORGET_MS;
-    if (volume->is_deleted)
+    if (volume->claim_state == CLAIM_DELETED)
         reclaim(ctx, volume);
-    else if (volume->exists && volume->has_plan && !volume->is_confirmed)
+    else if (volume->claim_state == CLAIM_BOUND && volume->plan.node != 0 &&
+             !tenure_is_confirmed(volume))
         drop_if_surplus(ctx, volume);
-    else if (is_forgotten || volume->is_confirmed) /* The volume was moved or adopted here. */
+    else if (is_forgotten ||
+             tenure_is_confirmed(volume)) /* The volume was moved or adopted here. */
         replica_start_task(ctx, volume, REPLICA_ORPHAN);
 }
 
@@ -367,7 +369,7 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
     uint64_t self = ctx->control->config.node;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    bool is_listed = volume->exists && volume->claim.binding.node != self &&
+    bool is_listed = volume->claim_state == CLAIM_BOUND && volume->claim.binding.node != self &&
                      model_replication_lists(&volume->plan, self);
     if (replica->task.number == 0 && replica->ended_boot_ms == 0 && replica->started_boot_ms != 0) {
         replica->ended_boot_ms = now_boot_ms;
@@ -385,6 +387,6 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
         refresh(ctx, volume, queued_boot_ms);
     else if (may_refresh && replica->exists && ctx->view->may_heal)
         retire(ctx, volume);
-    if (volume->exists)
+    if (volume->claim_state == CLAIM_BOUND)
         publish(ctx, volume, is_listed);
 }

@@ -267,7 +267,7 @@ static bool follows(const struct control *control, const struct volume_group *gr
         const struct group_volume *other = &group->volumes[i];
         const struct tracked_volume *tracked =
             tracked_find(control, other->key, other->binding.claim_uid);
-        if (tracked != NULL && tracked->is_confirmed && tracked->has_plan)
+        if (tracked != NULL && tenure_is_confirmed(tracked) && tracked->plan.node != 0)
             return true;
     }
     return false;
@@ -278,9 +278,9 @@ static void publish_idle_period(const struct reconcile_context *ctx, struct trac
 {
     const struct model_binding *binding = &volume->claim.binding;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!volume->exists || !volume->is_confirmed || volume->plan.idle_id == volume->idle_id ||
-        volume->plan.node != binding->node || volume->plan.epoch != binding->epoch ||
-        (volume->idle_id != 0 && ctx->view->is_minority))
+    if (volume->claim_state != CLAIM_BOUND || !tenure_is_confirmed(volume) ||
+        volume->plan.idle_id == volume->idle_id || volume->plan.node != binding->node ||
+        volume->plan.epoch != binding->epoch || (volume->idle_id != 0 && ctx->view->is_minority))
         return;
     volume->plan.idle_id = volume->idle_id;
     (void)model_replication_key(volume->claim.key, binding->claim_uid, key);
@@ -291,8 +291,8 @@ void replica_nodes_reconcile(const struct reconcile_context *ctx, struct tracked
 {
     const struct control_view *view = ctx->view;
     publish_idle_period(ctx, volume);
-    if (!volume->exists || !volume->is_confirmed || !view->may_heal || view->is_minority ||
-        view->now.boot_ms < volume->survey_boot_ms)
+    if (volume->claim_state != CLAIM_BOUND || !tenure_is_confirmed(volume) || !view->may_heal ||
+        view->is_minority || view->now.boot_ms < volume->survey_boot_ms)
         return;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     volume->survey_boot_ms = view->now.boot_ms + SURVEY_MS;

@@ -5,6 +5,7 @@
 
 #include "controllers/volume_replicas.h"
 #include "group.h"
+#include "states.h"
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000
@@ -55,10 +56,8 @@ struct tracked_volume {
     RB_ENTRY(tracked_volume) link;
     /* The PVC and the newest known binding. `binding.node` is 0 until one is known. */
     struct group_volume claim;
-    bool exists;     /* The PVC is the current one of its name, and is bound. */
-    bool is_deleted; /* This node has the PVC's tombstone. */
-    bool has_plan;
-    struct model_replication plan;
+    enum claim_state claim_state;
+    struct model_replication plan; /* Zeroed if the volume has no VolumeReplication. */
     boot_ms_t tracked_boot_ms, due_boot_ms, survey_boot_ms;
 
     struct binding_request request;
@@ -72,13 +71,10 @@ struct tracked_volume {
     bool lacks_majority; /* The last request had no definite result. */
 
     /* ---- fencing.c */
-    bool was_here;     /* The volume was bound to this node while it was tracked. */
-    bool is_confirmed; /* This agent has rewritten the binding, which names this node. */
-    bool is_fenced;    /* Local pods have a deadline, or must get one. */
+    enum tenure tenure;
     /* When the lease ends or the volume was lost; 0 if this agent has not held the lease. */
     boot_ms_t until_boot_ms;
     uint64_t fenced_disk_sequence; /* The last disk write before pods were fenced. */
-    bool has_left;                 /* The volume was here, and is now bound to another node. */
     /* The lease is not renewed before this time, because part of the group has failed over. */
     boot_ms_t yields_until_boot_ms;
     /* The current idle period, in which no pod uses the volume, or 0 (docs/adr/0144). */
@@ -88,12 +84,12 @@ struct tracked_volume {
     struct local_replica replica;
 
     /* ---- failover.c */
+    enum failover_phase failover;
     boot_ms_t requested_until_boot_ms; /* An administrator asks for a failover to this node. */
     wall_ms_t promised_wall_ms;        /* The instant that the administrator agreed to. */
     bool node_is_off;
     boot_ms_t committed_until_boot_ms;       /* Part of the group has failed over to this node. */
     const char *waits_for;                   /* What the failover waits for; a literal or NULL. */
-    bool is_taking;                          /* The last reconciliation worked on a failover. */
     char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
 
     const char *event_reason; /* A literal; NULL if no Event waits for the driver. */

@@ -134,16 +134,14 @@ bool control_replica_event_take(struct control *control, struct replica_event *r
 
 /* ---- Which volumes concern this node */
 
-static bool read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
+static void read_plan(const struct store *store, const char *pvc_key, const uint8_t uid[static 16],
                       struct model_replication *ret_plan)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct store_object *object =
         model_replication_key(pvc_key, uid, key) ? store_object(store, key) : NULL;
-    if (object != NULL && model_replication_read(object->body, ret_plan))
-        return true;
-    *ret_plan = (struct model_replication){.node = 0};
-    return false;
+    if (object == NULL || !model_replication_read(object->body, ret_plan))
+        *ret_plan = (struct model_replication){.node = 0};
 }
 
 static bool concerns(const struct store *store, const struct store_object *pvc, uint64_t self)
@@ -152,7 +150,7 @@ static bool concerns(const struct store *store, const struct store_object *pvc, 
     struct model_replication plan;
     struct model_volume_policy policy;
     struct model_binding binding;
-    bool has_plan = read_plan(store, pvc->key, pvc->uid, &plan);
+    read_plan(store, pvc->key, pvc->uid, &plan);
     if (model_replication_lists(&plan, self) ||
         (model_replica_key(pvc->key, pvc->uid, self, key) && store_object(store, key) != NULL))
         return true;
@@ -163,7 +161,7 @@ static bool concerns(const struct store *store, const struct store_object *pvc, 
         !model_binding_read(object->body, &binding) || binding.node != self || binding.anywhere)
         return false;
     group_read_policy(store, pvc, &policy);
-    return has_plan || binding.leased || binding.promoting || policy.replicas > 0;
+    return plan.node != 0 || binding.leased || binding.promoting || policy.replicas > 0;
 }
 
 struct change {
@@ -210,13 +208,15 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
     const struct store_object *pvc = store_object(store, volume->claim.key);
     if (volume->tracked_boot_ms == 0)
         volume->tracked_boot_ms = ctx->view->now.boot_ms;
-    volume->is_deleted = store_is_deleted(store, volume->claim.key, binding->claim_uid);
-    volume->has_plan = read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);
-    volume->exists = pvc != NULL && memcmp(pvc->uid, binding->claim_uid, sizeof(pvc->uid)) == 0 &&
-                     volumes_binding(ctx->view, pvc, &published) &&
-                     memcmp(pvc->uid, published.claim_uid, sizeof(pvc->uid)) == 0;
-    if (!volume->exists)
+    read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);
+    if (pvc == NULL || memcmp(pvc->uid, binding->claim_uid, sizeof(pvc->uid)) != 0 ||
+        !volumes_binding(ctx->view, pvc, &published) ||
+        memcmp(pvc->uid, published.claim_uid, sizeof(pvc->uid)) != 0) {
+        bool is_deleted = store_is_deleted(store, volume->claim.key, binding->claim_uid);
+        volume->claim_state = is_deleted ? CLAIM_DELETED : CLAIM_UNKNOWN;
         return;
+    }
+    volume->claim_state = CLAIM_BOUND;
     if (binding->node == 0 || !model_binding_is_current(binding, &published)) {
         *binding = published;
         volume->sequence = 0;
@@ -234,11 +234,11 @@ static bool is_needed(const struct reconcile_context *ctx, const struct tracked_
         return true;
     /* Pods must stay fenced even if the volume's objects are quarantined. After a deletion, they
      * belong to a new PVC of the same name. */
-    bool limits_pods =
-        volume->is_fenced || (volume->was_here && volume->claim.binding.node != self);
-    if (limits_pods && !volume->is_deleted && fencing_has_pods(ctx->control, volume))
+    if (tenure_is_fenced(volume) && volume->claim_state != CLAIM_DELETED &&
+        fencing_has_pods(ctx->control, volume))
         return true;
-    return volume->exists && concerns(store, store_object(store, volume->claim.key), self);
+    return volume->claim_state == CLAIM_BOUND &&
+           concerns(store, store_object(store, volume->claim.key), self);
 }
 
 static void reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -272,6 +272,7 @@ void replication_run(const struct reconcile_context *ctx)
         if (is_due) {
             store_enter(ctx->view->store, volume->claim.key);
             reconcile(ctx, volume);
+            tracked_validate(volume, control->config.node, now_boot_ms);
             store_leave(ctx->view->store);
         }
         next = tracked_after(volume);
