@@ -4,28 +4,28 @@
 
 #include "base/state_table.h"
 
-enum door { DOOR_OPEN, DOOR_CLOSED, DOOR_LOCKED };
+enum valve { VALVE_OPEN, VALVE_CLOSED, VALVE_LOCKED };
 
-static const struct state_row door_states[] = {
-    [DOOR_OPEN] = {"open", STATE_BIT(DOOR_CLOSED)},
-    [DOOR_CLOSED] = {"closed", STATE_BIT(DOOR_OPEN) | STATE_BIT(DOOR_LOCKED)},
-    [DOOR_LOCKED] = {"locked", STATE_BIT(DOOR_CLOSED)},
+static const struct state_row valve_states[] = {
+    [VALVE_OPEN] = {"open", STATE_BIT(VALVE_CLOSED)},
+    [VALVE_CLOSED] = {"closed", STATE_BIT(VALVE_OPEN) | STATE_BIT(VALVE_LOCKED)},
+    [VALVE_LOCKED] = {"locked", STATE_BIT(VALVE_CLOSED)},
 };
 
 START_TEST(a_state_may_stay_or_change_as_listed)
 {
-    enum door door = DOOR_OPEN;
-    STATE_SET(door_states, door, DOOR_OPEN);
-    STATE_SET(door_states, door, DOOR_CLOSED);
-    STATE_SET(door_states, door, DOOR_LOCKED);
-    ck_assert_int_eq(door, DOOR_LOCKED);
+    enum valve valve = VALVE_OPEN;
+    STATE_SET(valve_states, valve, VALVE_OPEN);
+    STATE_SET(valve_states, valve, VALVE_CLOSED);
+    STATE_SET(valve_states, valve, VALVE_LOCKED);
+    ck_assert_int_eq(valve, VALVE_LOCKED);
 }
 END_TEST
 
 START_TEST(any_other_transition_panics)
 {
-    enum door door = DOOR_OPEN;
-    STATE_SET(door_states, door, DOOR_LOCKED);
+    enum valve valve = VALVE_OPEN;
+    STATE_SET(valve_states, valve, VALVE_LOCKED);
 }
 END_TEST
 

@@ -1,12 +1,12 @@
 /* Tables of legal state transitions, checked by assertions. A table is an array with one row for
  * each value of an enum, of which there are at most 32:
  *
- *     static const struct state_row door_states[] = {
- *         [DOOR_OPEN] = {"open", STATE_BIT(DOOR_CLOSED)},
- *         [DOOR_CLOSED] = {"closed", STATE_BIT(DOOR_OPEN) | STATE_BIT(DOOR_LOCKED)},
- *         [DOOR_LOCKED] = {"locked", STATE_BIT(DOOR_CLOSED)},
+ *     static const struct state_row valve_states[] = {
+ *         [VALVE_OPEN] = {"open", STATE_BIT(VALVE_CLOSED)},
+ *         [VALVE_CLOSED] = {"closed", STATE_BIT(VALVE_OPEN) | STATE_BIT(VALVE_LOCKED)},
+ *         [VALVE_LOCKED] = {"locked", STATE_BIT(VALVE_CLOSED)},
  *     };
- *     STATE_SET(door_states, door->state, DOOR_CLOSED);
+ *     STATE_SET(valve_states, valve->state, VALVE_CLOSED);
  */
 #ifndef SHOAL_BASE_STATE_TABLE_H
 #define SHOAL_BASE_STATE_TABLE_H
