@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "base/bisect.h"
+
 /* ---- Sorted arrays of slots */
 
 static int compare_bytes(struct bytes a, struct bytes b)
@@ -74,21 +76,14 @@ static size_t lower_bound_id(const struct roster *roster, const struct slots *sl
 static size_t lower_bound(const struct roster *roster, const struct slots *slots,
                           enum sorting sorting, const struct wire_member *key)
 {
-    size_t low = 0, high = slots->count;
+    const struct entry *entries = roster->entries;
+    size_t at = slots->count;
     if (sorting == BY_ID)
         return lower_bound_id(roster, slots, key->node);
-    if (high > 0 &&
-        compare(sorting, &roster->entries[slots->items[high - 1]].record->value, key) < 0)
-        return high;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const struct record *record = roster->entries[slots->items[middle]].record;
-        if (compare(sorting, &record->value, key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    if (at > 0 && compare(sorting, &entries[slots->items[at - 1]].record->value, key) < 0)
+        return at;
+    BISECT(at, slots->count, compare(sorting, &entries[slots->items[at]].record->value, key) < 0);
+    return at;
 }
 
 static void slots_push(struct slots *slots, uint32_t slot)

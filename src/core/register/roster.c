@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/hash.h"
 
 static bool ascends(const uint64_t *nodes, size_t count)
@@ -142,17 +143,9 @@ bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t reje
 static const struct register_member *find(const struct register_member *members, size_t count,
                                           uint64_t node)
 {
-    size_t low = 0;
-    while (low < count) {
-        size_t middle = low + (count - low) / 2;
-        if (members[middle].node == node)
-            return &members[middle];
-        if (members[middle].node < node)
-            low = middle + 1;
-        else
-            count = middle;
-    }
-    return NULL;
+    size_t at;
+    BISECT(at, count, members[at].node < node);
+    return at < count && members[at].node == node ? &members[at] : NULL;
 }
 
 static size_t zone_votes(const struct register_member *members, size_t members_count,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -165,15 +166,9 @@ const struct floating_address *services_floating(const struct services *services
 /* Returns the address's index or insertion point. */
 static size_t index_of(const struct services *services, uint32_t ip)
 {
-    size_t low = 0, high = services->floating_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (services->floating[middle].ip < ip)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    size_t at;
+    BISECT(at, services->floating_count, services->floating[at].ip < ip);
+    return at;
 }
 
 const struct floating_address *services_floating_at(const struct services *services, uint32_t ip)

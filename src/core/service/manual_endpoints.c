@@ -2,30 +2,28 @@
  * Service scans all of them in its namespace whenever one of them or a pod changes. */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/kind.h"
 #include "services_internal.h"
 
+static int compare_manual(const struct manual *manual, const struct model_key *key,
+                          const char *text)
+{
+    int order = strcmp(manual->namespace_name, key->namespace_name);
+    return order != 0 ? order : strcmp(manual->key, text);
+}
+
 /* Returns the object's index or insertion point, ordered by namespace and key. */
 static size_t place_of(const struct services *services, const struct model_key *key,
                        const char *text, bool *ret_found)
 {
-    size_t low = 0, high = services->manual_count;
-    *ret_found = false;
-    while (low < high && !*ret_found) {
-        size_t middle = low + (high - low) / 2;
-        const struct manual *manual = &services->manual[middle];
-        int order = strcmp(manual->namespace_name, key->namespace_name);
-        if (order == 0)
-            order = strcmp(manual->key, text);
-        *ret_found = order == 0;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return high;
+    size_t at;
+    BISECT(at, services->manual_count, compare_manual(&services->manual[at], key, text) < 0);
+    *ret_found =
+        at < services->manual_count && compare_manual(&services->manual[at], key, text) == 0;
+    return at;
 }
 
 static void mark_service(struct services *services, const struct manual *manual)

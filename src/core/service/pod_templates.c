@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/pod/identity.h"
@@ -80,21 +81,13 @@ bool services_template_selected(const struct entry *entry, const struct pod_temp
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place)
 {
-    size_t low = 0, high = services->workloads_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = memcmp(services->workloads[middle].uid, uid, 16);
-        if (order == 0) {
-            *ret_place = middle;
-            return &services->workloads[middle];
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_place = low;
-    return NULL;
+    struct workload *workloads = services->workloads;
+    size_t at;
+    BISECT(at, services->workloads_count, memcmp(workloads[at].uid, uid, 16) < 0);
+    *ret_place = at;
+    return at < services->workloads_count && memcmp(workloads[at].uid, uid, 16) == 0
+               ? &workloads[at]
+               : NULL;
 }
 
 bool services_template_covers(const struct pod_template *pod_template,

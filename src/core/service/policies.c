@@ -1,27 +1,17 @@
 /* A cache of the cluster's decoded NetworkPolicies. */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 
 static size_t place_of(const struct services *services, const char *key, bool *ret_found)
 {
-    size_t low = 0, high = services->policies_count;
-    *ret_found = false;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(services->policies[middle].key, key);
-        if (order == 0) {
-            *ret_found = true;
-            return middle;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    size_t at;
+    BISECT(at, services->policies_count, strcmp(services->policies[at].key, key) < 0);
+    *ret_found = at < services->policies_count && strcmp(services->policies[at].key, key) == 0;
+    return at;
 }
 
 static void free_policy(struct policy *policy)

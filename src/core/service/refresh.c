@@ -1,6 +1,7 @@
 /* Tracks changed objects and workloads, and processes them in small steps. */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/kind.h"
@@ -93,21 +94,14 @@ void services_object_changed(struct services *services, const char *key)
 
 static void mark_workload(struct services *services, const uint8_t uid[static 16])
 {
-    size_t low = 0, high = services->dirty_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = memcmp(services->dirty[middle].uid, uid, 16);
-        if (order == 0)
-            return;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t at;
+    BISECT(at, services->dirty_count, memcmp(services->dirty[at].uid, uid, 16) < 0);
+    if (at < services->dirty_count && memcmp(services->dirty[at].uid, uid, 16) == 0)
+        return;
     MEM_GROW(services->dirty, services->dirty_count, services->dirty_capacity);
-    memmove(&services->dirty[low + 1], &services->dirty[low],
-            (services->dirty_count - low) * sizeof(services->dirty[0]));
-    memcpy(services->dirty[low].uid, uid, 16);
+    memmove(&services->dirty[at + 1], &services->dirty[at],
+            (services->dirty_count - at) * sizeof(services->dirty[0]));
+    memcpy(services->dirty[at].uid, uid, 16);
     services->dirty_count++;
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "services_internal.h"
 
@@ -65,27 +66,21 @@ void services_free(struct services *services)
 
 /* ---- Lookup */
 
+static int compare_entry(const struct entry *entry, const char *namespace_name, const char *name)
+{
+    int order = strcmp(entry->namespace_name, namespace_name);
+    return order != 0 ? order : strcmp(entry->name, name);
+}
+
 size_t services_index_of(const struct services *services, const char *namespace_name,
                          const char *name, bool *ret_found)
 {
-    size_t low = 0, high = services->entries_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const struct entry *entry = services->entries[middle];
-        int order = strcmp(entry->namespace_name, namespace_name);
-        if (order == 0)
-            order = strcmp(entry->name, name);
-        if (order == 0) {
-            *ret_found = true;
-            return middle;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_found = false;
-    return low;
+    size_t at;
+    BISECT(at, services->entries_count,
+           compare_entry(services->entries[at], namespace_name, name) < 0);
+    *ret_found = at < services->entries_count &&
+                 compare_entry(services->entries[at], namespace_name, name) == 0;
+    return at;
 }
 
 const struct service *services_find(const struct services *services, const char *namespace_name,

@@ -8,6 +8,7 @@
 #include <openssl/ssl.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"
@@ -80,17 +81,11 @@ static int compare_names(const void *left, const void *right)
 static const struct certificate *find(const struct certificates *certificates, const char *owner,
                                       const char *host, bool usable)
 {
-    size_t low = 0, high = certificates->names_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare_to(&certificates->names[middle], host, owner) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == certificates->names_count || compare_to(&certificates->names[low], host, owner) != 0)
+    size_t at;
+    BISECT(at, certificates->names_count, compare_to(&certificates->names[at], host, owner) < 0);
+    if (at == certificates->names_count || compare_to(&certificates->names[at], host, owner) != 0)
         return NULL;
-    const struct certificate *certificate = certificates->names[low].certificate;
+    const struct certificate *certificate = certificates->names[at].certificate;
     return certificate->context != NULL || !usable ? certificate : NULL;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bisect.h"
 #include "base/bytes.h"
 
 /* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
@@ -77,15 +78,9 @@ static bool path_fits(const struct route *route, struct bytes path)
 /* Returns the index of the host's first route, or `count`. */
 static size_t first_of_host(const struct route *routes, size_t count, const char *host)
 {
-    size_t low = 0, high = count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(routes[middle].host, host) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < count && strcmp(routes[low].host, host) == 0 ? low : count;
+    size_t at;
+    BISECT(at, count, strcmp(routes[at].host, host) < 0);
+    return at < count && strcmp(routes[at].host, host) == 0 ? at : count;
 }
 
 static const struct route *find_of_host(const struct route *routes, size_t count, size_t first,

@@ -1,22 +1,18 @@
 #include "unicode.h"
 
+#include "base/bisect.h"
+
 int32_t unicode_value(const struct unicode_property *property, int32_t character)
 {
-    size_t low = 0, high = property->runs_count;
-    while (low + 1 < high) {
-        const size_t middle = (low + high) / 2;
-        *((int32_t)(property->runs[middle] >> 8) <= character ? &low : &high) = middle;
-    }
-    return (int32_t)(property->runs[low] & 0xff);
+    size_t at; /* The last run that starts at or before `character`. */
+    BISECT(at, property->runs_count - 1, (int32_t)(property->runs[at + 1] >> 8) <= character);
+    return (int32_t)(property->runs[at] & 0xff);
 }
 
 int32_t unicode_next_case(int32_t character)
 {
-    size_t low = 0, high = unicode_folds_count;
-    while (low + 1 < high) {
-        const size_t middle = (low + high) / 2;
-        *(unicode_folds[middle].first <= character ? &low : &high) = middle;
-    }
-    const int32_t offset = unicode_folds[low].offset;
+    size_t at;
+    BISECT(at, unicode_folds_count - 1, unicode_folds[at + 1].first <= character);
+    const int32_t offset = unicode_folds[at].offset;
     return character + ((offset == 1 || offset == -1) && character % 2 == 1 ? -offset : offset);
 }

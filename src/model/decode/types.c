@@ -2,20 +2,14 @@
 
 #include <string.h>
 
+#include "base/bisect.h"
+
 const char *model_pairs_get(const struct model_pairs *pairs, const char *key)
 {
-    size_t low = 0, high = pairs->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(key, pairs->items[middle].key);
-        if (order == 0)
-            return pairs->items[middle].value;
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return NULL;
+    size_t at;
+    BISECT(at, pairs->count, strcmp(pairs->items[at].key, key) < 0);
+    return at < pairs->count && strcmp(pairs->items[at].key, key) == 0 ? pairs->items[at].value
+                                                                       : NULL;
 }
 
 bool model_pairs_contain(const struct model_pairs *pairs, const struct model_pairs *wanted)

@@ -9,6 +9,7 @@
 #include "network/path_finder.h"
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "base/prng.h"
 
@@ -256,18 +257,12 @@ void path_finder_receive(struct path_finder *finder, const struct path_probe *re
 /* Returns the peer whose subnet contains `ip`, or NULL. */
 static struct finder_peer *find_peer(const struct path_finder *finder, uint32_t ip)
 {
-    size_t low = 0, high = finder->peers_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct path_peer *peer = &finder->peers[middle].public;
-        if ((ip ^ peer->network) >> (32 - peer->prefix_bits) == 0)
-            return &finder->peers[middle];
-        if (ip < peer->network)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return NULL;
+    size_t after;
+    BISECT(after, finder->peers_count, finder->peers[after].public.network <= ip);
+    if (after == 0)
+        return NULL;
+    struct finder_peer *peer = &finder->peers[after - 1];
+    return (ip ^ peer->public.network) >> (32 - peer->public.prefix_bits) == 0 ? peer : NULL;
 }
 
 struct path_probe path_finder_respond(struct path_finder *finder, uint32_t ip,

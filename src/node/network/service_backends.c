@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"
@@ -60,15 +61,9 @@ void podnet_free_frontends(struct podnet *podnet)
 /* Returns the index of the owner's first frontend. */
 static size_t index_of(const struct podnet *podnet, const uint8_t owner[static 16])
 {
-    size_t low = 0, high = podnet->frontends_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (memcmp(podnet->frontends[middle].owner, owner, 16) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    size_t at;
+    BISECT(at, podnet->frontends_count, memcmp(podnet->frontends[at].owner, owner, 16) < 0);
+    return at;
 }
 
 static size_t count_of(const struct podnet *podnet, size_t place, const uint8_t owner[static 16])

@@ -2,6 +2,7 @@
  * over nodes first, then over zones, then by load (proto/placement.md 1). */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
@@ -125,15 +126,9 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
  * is absent. */
 static size_t find_node(const struct candidates *candidates, size_t low, size_t high, uint64_t node)
 {
-    size_t end = high;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (candidates->nodes[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < end && candidates->nodes[low].node == node ? low : SIZE_MAX;
+    size_t at;
+    BISECT(at, high - low, candidates->nodes[low + at].node < node);
+    return low + at < high && candidates->nodes[low + at].node == node ? low + at : SIZE_MAX;
 }
 
 static size_t index_of(const struct candidates *candidates, uint64_t node)

@@ -2,6 +2,7 @@
  * (proto/placement.md). */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/pod/admitted.h"
@@ -9,18 +10,9 @@
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
 {
-    size_t low = 0;
-    size_t high = view->members_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (view->members[middle].node == node)
-            return &view->members[middle];
-        if (view->members[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    size_t at;
+    BISECT(at, view->members_count, view->members[at].node < node);
+    return at < view->members_count && view->members[at].node == node ? &view->members[at] : NULL;
 }
 
 /* Nodes that declined the slot at the current generation. There are few, because nodes are tried in

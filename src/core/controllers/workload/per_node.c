@@ -1,6 +1,7 @@
 /* Workloads with one pod on each eligible node (DaemonSets). No node can take another's slot, so
  * there are no preference lists, offers or successors: each node fills its own slot 0. Only
  * rollouts consider all nodes, to limit how many pods stop at once. */
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
@@ -26,15 +27,9 @@ void per_node_init(const struct control_view *view, uint64_t self, struct worklo
 
 uint32_t per_node_slot(const struct workload_view *view, uint64_t node)
 {
-    uint32_t low = 0, high = view->slots_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (view->nodes[middle] < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < view->slots_count && view->nodes[low] == node ? low : view->slots_count;
+    size_t at;
+    BISECT(at, view->slots_count, view->nodes[at] < node);
+    return at < view->slots_count && view->nodes[at] == node ? (uint32_t)at : view->slots_count;
 }
 
 void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,

@@ -1,5 +1,6 @@
 /* Caches the live members and their usage, as the candidates for placement. */
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
@@ -61,17 +62,10 @@ void swim_refresh_candidates(struct core *core)
 
 void swim_refresh_candidate(struct core *core, uint64_t node)
 {
-    size_t low = 0;
-    size_t high = core->candidates_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (core->candidates[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low < core->candidates_count && core->candidates[low].node == node)
-        read_allocated(core, &core->candidates[low]);
+    size_t at;
+    BISECT(at, core->candidates_count, core->candidates[at].node < node);
+    if (at < core->candidates_count && core->candidates[at].node == node)
+        read_allocated(core, &core->candidates[at]);
 }
 
 void swim_validate_candidates(const struct core *core)

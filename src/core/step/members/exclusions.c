@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "model/object/owner.h"
@@ -21,17 +22,9 @@ static int compare_nodes(const void *a, const void *b)
 bool core_is_banned(const struct core *core, uint64_t node)
 {
     const struct bans *bans = &core->bans;
-    size_t low = 0, high = bans->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (bans->nodes[middle] == node)
-            return true;
-        if (bans->nodes[middle] < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    size_t at;
+    BISECT(at, bans->count, bans->nodes[at] < node);
+    return at < bans->count && bans->nodes[at] == node;
 }
 
 uint64_t node_of_key(const char *key, const char *prefix)

@@ -2,21 +2,16 @@
  * is. No decision depends on it. */
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "core_internal.h"
 
 /* Returns the index of the first entry that is not below `node`. */
 static size_t place_of(const struct core *core, uint64_t node)
 {
-    size_t low = 0, high = core->digests_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (core->digests[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    size_t at;
+    BISECT(at, core->digests_count, core->digests[at].node < node);
+    return at;
 }
 
 static bool is_at(const struct core *core, size_t place, uint64_t node)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "commits.h"
 #include "core_internal.h"
@@ -141,16 +142,10 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
  * index. */
 static struct holder *find_holder(const struct ack *ack, uint64_t node, size_t *ret_at)
 {
-    size_t low = 0, high = ack->holders_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (ack->holders[middle].node < node)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_at = low;
-    return low < ack->holders_count && ack->holders[low].node == node ? &ack->holders[low] : NULL;
+    size_t at;
+    BISECT(at, ack->holders_count, ack->holders[at].node < node);
+    *ret_at = at;
+    return at < ack->holders_count && ack->holders[at].node == node ? &ack->holders[at] : NULL;
 }
 
 static bool counts(const struct core *core, const struct member_view *view)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/limit.h"
 #include "base/memory.h"
@@ -20,16 +21,10 @@ static uint64_t namespace_hash(const char *key)
 /* Returns true if the namespace has a share, which is then at `*ret_index`. */
 static bool find(const struct store *store, uint64_t hash, size_t *ret_index)
 {
-    size_t low = 0, high = store->shares_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (store->shares[middle].namespace_hash < hash)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_index = low;
-    return low < store->shares_count && store->shares[low].namespace_hash == hash;
+    size_t at;
+    BISECT(at, store->shares_count, store->shares[at].namespace_hash < hash);
+    *ret_index = at;
+    return at < store->shares_count && store->shares[at].namespace_hash == hash;
 }
 
 void budgets_count(struct store *store, const char *key, enum share_kind kind, int64_t amount)

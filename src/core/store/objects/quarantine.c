@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "entries.h"
 
@@ -33,18 +34,9 @@ bool store_has_quarantines(const struct store *store)
 
 bool store_is_quarantined(const struct store *store, const struct wire_version *version)
 {
-    size_t low = 0, high = store->quarantined_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = compare_versions(&store->quarantined[middle], version);
-        if (order == 0)
-            return true;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    size_t at;
+    BISECT(at, store->quarantined_count, compare_versions(&store->quarantined[at], version) < 0);
+    return at < store->quarantined_count && compare_versions(&store->quarantined[at], version) == 0;
 }
 
 const struct store_object *store_quarantined_object(const struct store *store, const char *key)

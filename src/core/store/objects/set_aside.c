@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "entries.h"
@@ -14,16 +15,10 @@
 /* Returns true if `key` has a copy. `*ret_index` receives its index or insertion point. */
 static bool find(const struct set_aside *list, const char *key, size_t *ret_index)
 {
-    size_t low = 0, high = list->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(list->objects[middle]->view.key, key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_index = low;
-    return low < list->count && strcmp(list->objects[low]->view.key, key) == 0;
+    size_t at;
+    BISECT(at, list->count, strcmp(list->objects[at]->view.key, key) < 0);
+    *ret_index = at;
+    return at < list->count && strcmp(list->objects[at]->view.key, key) == 0;
 }
 
 /* Persists a copy under a hash, because an object key may be too long for the disk. */

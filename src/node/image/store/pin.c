@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "files.h"
 #include "store_internal.h"
@@ -36,22 +37,10 @@ static int check_name(const char *name, struct error *error)
 /* Returns the position of `name`, or where it would be inserted. */
 static size_t position_of(const struct image_store *store, const char *name, bool *ret_found)
 {
-    size_t low = 0;
-    size_t high = store->pins_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(store->pins[middle].name, name);
-        if (order == 0) {
-            *ret_found = true;
-            return middle;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_found = false;
-    return low;
+    size_t at;
+    BISECT(at, store->pins_count, strcmp(store->pins[at].name, name) < 0);
+    *ret_found = at < store->pins_count && strcmp(store->pins[at].name, name) == 0;
+    return at;
 }
 
 static void remember(struct image_store *store, const char *name, const char *image_id)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -239,17 +240,10 @@ bool tree_blob_parse(struct tree_blob *tree)
 
 size_t tree_blob_find(const struct tree_blob *tree, const char *name)
 {
-    for (size_t low = 0, high = tree->count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(name, name_of(tree, &tree->slots[middle]));
-        if (order == 0)
-            return middle;
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return tree->count;
+    size_t at;
+    BISECT(at, tree->count, strcmp(name_of(tree, &tree->slots[at]), name) < 0);
+    return at < tree->count && strcmp(name_of(tree, &tree->slots[at]), name) == 0 ? at
+                                                                                  : tree->count;
 }
 
 /* Reads what `append_raw_string` wrote. The result is not empty and has no NUL. */
