@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/assert.h"
+
 /* Returns the length of the valid sequence at `at`, or 0 (RFC 3629 4, "Syntax of UTF-8 Byte
  * Sequences"). */
 static size_t sequence_bytes(struct bytes text, size_t at)
@@ -49,4 +51,14 @@ void utf8_repair(char *text)
         if (at < size_bytes)
             text[at] = '?';
     }
+}
+
+void utf8_append(struct buf *out, uint32_t code_point)
+{
+    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
+    int more = (code_point >= 0x80) + (code_point >= 0x800) + (code_point >= 0x10000);
+    ASSERT(code_point <= 0x10ffff);
+    buf_append_byte(out, (uint8_t)(leads[more] | code_point >> 6 * more));
+    while (more-- > 0)
+        buf_append_byte(out, (uint8_t)(0x80 | (code_point >> 6 * more & 0x3f)));
 }

@@ -30,12 +30,25 @@ START_TEST(strings_are_truncated_or_repaired)
 }
 END_TEST
 
+START_TEST(code_points_get_their_shortest_form)
+{
+    static const uint32_t edges[] = {0x7f, 0x80, 0x7ff, 0x800, 0xffff, 0x10000, 0x10ffff};
+    struct buf out = BUF_INIT;
+    for (size_t i = 0; i < sizeof(edges) / sizeof(edges[0]); i++)
+        utf8_append(&out, edges[i]);
+    ck_assert_str_eq(buf_text(&out), "\x7f\xc2\x80\xdf\xbf\xe0\xa0\x80\xef\xbf\xbf"
+                                     "\xf0\x90\x80\x80\xf4\x8f\xbf\xbf");
+    buf_fini(&out);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("base/utf8");
     TCase *tcase = tcase_create("utf8");
     tcase_add_loop_test(tcase, strings_are_truncated_or_repaired, 0,
                         sizeof(rows) / sizeof(rows[0]));
+    tcase_add_test(tcase, code_points_get_their_shortest_form);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "base/base64.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "http/client.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -101,24 +102,13 @@ static bool post(const struct mlflow_export *task, const char *path, json_t *bod
     return succeeded;
 }
 
-/* Appends the string percent-encoded (RFC 3986 2.1). */
-static void append_encoded(const char *text, struct buf *path)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
-    for (; *text != '\0'; text++)
-        if (strchr(plain, *text) != NULL)
-            buf_append_byte(path, (uint8_t)*text);
-        else
-            buf_printf(path, "%%%02X", (unsigned)(uint8_t)*text);
-}
-
 static bool find_experiment(const struct mlflow_export *task, char ret_id[static 64],
                             struct error *error)
 {
     const char *name = model_mlflow_experiment(task->run);
     struct buf path = BUF_INIT;
     buf_printf(&path, "experiments/get-by-name?experiment_name=");
-    append_encoded(name, &path);
+    percent_escape(&path, name);
     json_t *response = call_api(task, buf_text(&path), NULL, error);
     const char *id = field_text(response, "experiment.experiment_id");
     if (response == NULL && error->code == ERROR_NOT_FOUND) {

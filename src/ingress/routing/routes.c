@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bisect.h"
 #include "base/bytes.h"
+#include "base/percent.h"
 
 /* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
 static size_t named_bytes(const char *path)
@@ -178,22 +178,11 @@ bool routes_is_acme_challenge(struct bytes target)
 
 /* ---- Path normalization */
 
-/* Returns the byte that is percent-encoded at `at`, or -1. */
-static int escaped_at(struct bytes path, size_t at)
-{
-    if (path.data[at] != '%' || at + 2 >= path.size_bytes)
-        return -1;
-    int high = hex_digit_value(path.data[at + 1]), low = hex_digit_value(path.data[at + 2]);
-    return high < 0 || low < 0 ? -1 : 16 * high + low;
-}
-
 /* Returns the unreserved character (RFC 3986 2.3) that is percent-encoded at `at`, or 0. */
 static uint8_t unreserved_at(struct bytes path, size_t at)
 {
-    int byte = escaped_at(path, at);
-    bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
-    bool is_mark = byte == '-' || byte == '.' || byte == '_' || byte == '~';
-    return is_letter || is_mark || (byte >= '0' && byte <= '9') ? (uint8_t)byte : 0;
+    const int byte = percent_escaped_at(path, at);
+    return byte >= 0 && percent_is_kept((uint8_t)byte, "") ? (uint8_t)byte : 0;
 }
 
 /* Appends the segment with its slash. Empty and "." segments are dropped, but a trailing slash is
@@ -211,7 +200,7 @@ static void put_segment(struct bytes segment, bool is_last, struct buf *out)
         uint8_t decoded = decodes ? unreserved_at(segment, i) : 0;
         /* Stop decoding after a stray "%", because decoded digits would turn it into a new
          * escape. */
-        decodes = decodes && (segment.data[i] != '%' || escaped_at(segment, i) >= 0);
+        decodes = decodes && (segment.data[i] != '%' || percent_escaped_at(segment, i) >= 0);
         buf_append_byte(out, decoded != 0 ? decoded : segment.data[i]);
         i += decoded != 0 ? 2 : 0;
     }
@@ -246,7 +235,7 @@ struct bytes routes_normalize(struct bytes target, struct buf *space)
 /* Returns the byte at `*at` as a lenient server reads it, and advances `*at` past it. */
 static uint8_t take_folded(struct bytes path, size_t *at)
 {
-    int escaped = escaped_at(path, *at);
+    int escaped = percent_escaped_at(path, *at);
     uint8_t byte = escaped >= 0 ? (uint8_t)escaped : path.data[*at];
     *at += escaped >= 0 ? 3 : 1;
     return byte == '\\' ? '/' : byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/ascii.h"
+#include "base/utf8.h"
 #include "syntax.h"
 
 static const char digits[] = "0123456789";
@@ -54,15 +55,6 @@ static const char *scan_number(struct cel_compiler *compiler, struct cel_token *
     return end + is_unsigned;
 }
 
-static void append_character(struct buf *out, uint32_t character)
-{
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    const int more = (character >= 0x80) + (character >= 0x800) + (character >= 0x10000);
-    buf_append_byte(out, (uint8_t)(leads[more] | character >> 6 * more));
-    for (int i = more - 1; i >= 0; i--)
-        buf_append_byte(out, (uint8_t)(0x80 | (character >> 6 * i & 0x3f)));
-}
-
 /* Decodes what follows a backslash. */
 static const char *scan_escape(struct cel_compiler *compiler, const struct cel_token *token,
                                const char *at, struct buf *out)
@@ -90,7 +82,7 @@ static const char *scan_escape(struct cel_compiler *compiler, const struct cel_t
     else if (is_bytes)
         buf_append_byte(out, (uint8_t)character);
     else
-        append_character(out, character);
+        utf8_append(out, character);
     return at;
 }
 

@@ -1,15 +1,10 @@
 /* Kubernetes' URL library, which follows Go's net/url. A value is the text of a valid URL. */
 #include "base/ascii.h"
+#include "base/percent.h"
 #include "base/utf8.h"
 #include "library.h"
 
 enum part { SCHEME, HOST, HOSTNAME, PORT, PATH, QUERY, USER, PARTS_COUNT };
-
-static bool is_unreserved(uint8_t c, const char *others)
-{
-    return cel_is_letter(c) || is_digit((char)c) || (c != 0 && strchr("-._~", c) != NULL) ||
-           (c != 0 && strchr(others, c) != NULL);
-}
 
 /* Returns the text before the first of `delimiters`, and leaves the rest in `*text`. */
 static struct bytes take_until(struct bytes *text, const char *delimiters)
@@ -63,7 +58,7 @@ static bool split(struct bytes text, struct bytes ret_parts[static PARTS_COUNT])
     for (size_t i = 0; i < PARTS_COUNT; i++)
         ret_parts[i] = cel_slice(text, 0, 0);
     text = take_until(&text, "#");
-    while (end < text.size_bytes && is_unreserved(text.data[end], "+") && text.data[end] != '_' &&
+    while (end < text.size_bytes && percent_is_kept(text.data[end], "+") && text.data[end] != '_' &&
            text.data[end] != '~')
         end++;
     if (end > 0 && end < text.size_bytes && text.data[end] == ':' && cel_is_letter(text.data[0])) {
@@ -81,23 +76,6 @@ static bool split(struct bytes text, struct bytes ret_parts[static PARTS_COUNT])
     (void)take(&text, "?");
     ret_parts[QUERY] = text;
     return true;
-}
-
-/* Appends the decoded text. Returns the first invalid escape, which is empty if there is none. */
-static struct bytes unescape(struct bytes text, bool is_query, struct buf *out)
-{
-    for (size_t i = 0; i < text.size_bytes; i++) {
-        const uint8_t *at = &text.data[i];
-        if (*at != '%') {
-            buf_append_byte(out, is_query && *at == '+' ? ' ' : *at);
-            continue;
-        }
-        if (i + 2 >= text.size_bytes || hex_digit_value(at[1]) < 0 || hex_digit_value(at[2]) < 0)
-            return cel_slice(text, i, i + 3 < text.size_bytes ? i + 3 : text.size_bytes);
-        buf_append_byte(out, (uint8_t)(hex_digit_value(at[1]) << 4 | hex_digit_value(at[2])));
-        i += 2;
-    }
-    return cel_slice(text, 0, 0);
 }
 
 static const char *mention(struct cel_meter *meter, const char *before, struct bytes text,
@@ -119,10 +97,10 @@ static const char *authority_problem(struct cel_meter *meter, const struct bytes
             return mention(meter, "invalid port",
                            (struct bytes){port.data - 1, port.size_bytes + 1}, " after host");
     for (size_t i = 0; i < host.size_bytes; i++)
-        if (host.data[i] < 0x80 && !is_unreserved(host.data[i], "!$&'()*+,;=:[]<>\"%"))
+        if (host.data[i] < 0x80 && !percent_is_kept(host.data[i], "!$&'()*+,;=:[]<>\"%"))
             return mention(meter, "invalid character", cel_slice(host, i, i + 1), " in host name");
     for (size_t i = 0; i < parts[USER].size_bytes; i++)
-        if (!is_unreserved(parts[USER].data[i], "!$&'()*+,;=:%@"))
+        if (!percent_is_kept(parts[USER].data[i], "!$&'()*+,;=:%@"))
             return "net/url: invalid userinfo";
     return NULL;
 }
@@ -141,7 +119,7 @@ static const char *problem_of(struct cel_meter *meter, struct bytes text)
     const char *problem = authority_problem(meter, parts);
     for (size_t i = 0; i < CEL_COUNT(escaped) && problem == NULL; i++) {
         struct buf ignored = CEL_BUF;
-        const struct bytes escape = unescape(parts[escaped[i]], false, &ignored);
+        const struct bytes escape = percent_unescape(&ignored, parts[escaped[i]], false);
         buf_fini(&ignored);
         if (escape.size_bytes > 0)
             problem = mention(meter, "invalid URL escape", escape, "");
@@ -172,15 +150,13 @@ static struct cel_value parse(const struct cel_call *call)
 static struct cel_value escape_path(struct cel_meter *meter, struct bytes path)
 {
     size_t valid = 0;
-    while (valid < path.size_bytes && is_unreserved(path.data[valid], "!$&'()*+,;=:@[]%/"))
+    while (valid < path.size_bytes && percent_is_kept(path.data[valid], "!$&'()*+,;=:@[]%/"))
         valid++;
     if (valid == path.size_bytes || !cel_spend(meter, 8 * path.size_bytes))
         return CEL_STRING_OF(path);
     struct buf plain = CEL_BUF, out = CEL_BUF;
-    (void)unescape(path, false, &plain);
-    for (size_t i = 0; i < plain.size_bytes; i++)
-        buf_printf(&out, is_unreserved(plain.data[i], "$&+,/:;=@") ? "%c" : "%%%02X",
-                   plain.data[i]);
+    (void)percent_unescape(&plain, path, false);
+    percent_escape_except(&out, bytes_of_buf(&plain), "$&+,/:;=@");
     buf_fini(&plain);
     return cel_take_text(meter, CEL_STRING, &out);
 }
@@ -189,7 +165,7 @@ static struct cel_value escape_path(struct cel_meter *meter, struct bytes path)
 static struct cel_value decode(struct cel_meter *meter, struct bytes text)
 {
     struct buf out = CEL_BUF;
-    const bool is_valid = unescape(text, true, &out).size_bytes == 0 &&
+    const bool is_valid = percent_unescape(&out, text, true).size_bytes == 0 &&
                           memchr(text.data, ';', text.size_bytes) == NULL;
     const struct cel_value decoded = cel_take_text(meter, CEL_BYTES, &out);
     return is_valid ? cel_string_of_bytes(decoded.text) : cel_error("invalid query");

@@ -6,6 +6,7 @@
 
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "model/pod/status.h"
 #include "validation/formats.h"
 #include "value_sources.h"
@@ -235,30 +236,20 @@ static void decode_headers(struct model_decoder *decoder, const json_t *http,
     action->headers_count = count;
 }
 
-static bool is_escape(const char *text)
-{
-    static const char hex[] = "0123456789abcdefABCDEF";
-    return text[0] == '%' && text[1] != '\0' && strchr(hex, text[1]) != NULL && text[2] != '\0' &&
-           strchr(hex, text[2]) != NULL;
-}
-
 /* Builds the request target as the kubelet does: adds a leading "/", escapes invalid characters and
  * drops the fragment (RFC 9110 7.1). */
 static const char *decode_target(struct model_decoder *decoder, const char *path)
 {
-    char *target = MODEL_ARENA_ARRAY(&decoder->arena, char, 3 * strlen(path) + 2);
-    char *end = target;
-    if (path[0] != '/')
-        *end++ = '/';
-    for (; *path != '\0' && *path != '#'; path++) {
-        unsigned char c = (unsigned char)*path;
-        if (c > 0x20 && c < 0x7f && strchr("\"<>\\^`{|}", c) == NULL &&
-            (c != '%' || is_escape(path)))
-            *end++ = (char)c;
-        else
-            end += snprintf(end, sizeof("%00"), "%%%02X", c);
-    }
-    return target;
+    const struct bytes text = {(const uint8_t *)path, strcspn(path, "#")};
+    struct buf target = BUF_INIT;
+    buf_append_text(&target, path[0] != '/' ? "/" : "");
+    for (size_t i = 0; i < text.size_bytes; i++)
+        percent_escape_except(&target, (struct bytes){&text.data[i], 1},
+                              percent_escaped_at(text, i) >= 0 ? "%" : "!$&'()*+,/:;=?@[]");
+    char *copy = MODEL_ARENA_ARRAY(&decoder->arena, char, target.size_bytes + 1);
+    memcpy(copy, buf_text(&target), target.size_bytes + 1);
+    buf_fini(&target);
+    return copy;
 }
 
 static void decode_exec(struct model_decoder *decoder, const json_t *exec,

@@ -1,5 +1,6 @@
 #include "model/schema/limits.h"
 
+#include "base/json_skip.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/schema/schema.h"
@@ -37,25 +38,11 @@ static int fail_values(size_t values_max, struct error *error)
 /* Counts values and levels without allocating. Syntax errors are left to the parser. */
 static int scan(struct bytes text, size_t values_max, struct error *error)
 {
-    size_t values_count = 1, depth = 0;
-    for (size_t i = 0; i < text.size_bytes; i++) {
-        uint8_t c = text.data[i];
-        if (c == '"') {
-            for (i++; i < text.size_bytes && text.data[i] != '"'; i++)
-                i += text.data[i] == '\\';
-            continue;
-        }
-        bool opens = c == '{' || c == '[';
-        if (opens && ++depth > MODEL_DEPTH_MAX)
-            return fail_depth(error);
-        if ((c == '}' || c == ']') && depth > 0)
-            depth--;
-        bool is_empty = opens && i + 1 < text.size_bytes &&
-                        (text.data[i + 1] == '}' || text.data[i + 1] == ']');
-        if (((opens && !is_empty) || c == ',') && ++values_count > values_max)
-            return fail_values(values_max, error);
-    }
-    return 0;
+    const struct json_limits limits = {.values_max = values_max, .depth_max = MODEL_DEPTH_MAX};
+    const enum json_extent extent = json_measure(text, limits);
+    if (extent == JSON_TOO_DEEP)
+        return fail_depth(error);
+    return extent == JSON_TOO_MANY_VALUES ? fail_values(values_max, error) : 0;
 }
 
 /* Parses JSON with the YAML parser, which, unlike jansson, can locate duplicate keys. */

@@ -4,6 +4,7 @@
 
 #include "apply.h"
 #include "base/ascii.h"
+#include "base/percent.h"
 #include "dockerfile/mode.h"
 #include "files.h"
 
@@ -147,16 +148,14 @@ static const char *file_name(const char *path)
 static const char *url_path(struct arena *arena, const char *url)
 {
     const char *at = strstr(url, "://") + 3;
-    char *path = arena_alloc(arena, strlen(at) + 1, 1);
-    size_t length = 0;
-    for (at += strcspn(at, "/?#"); *at != '\0' && *at != '?' && *at != '#'; at++) {
-        bool is_escape = *at == '%' && hex_digit_value(at[1]) >= 0 && hex_digit_value(at[2]) >= 0;
-        path[length++] =
-            is_escape ? (char)(hex_digit_value(at[1]) * 16 + hex_digit_value(at[2])) : *at;
-        at += is_escape ? 2 : 0;
-    }
-    while (length > 0 && path[length - 1] == '/')
-        path[--length] = '\0';
+    struct buf plain = BUF_INIT;
+    at += strcspn(at, "/?#");
+    (void)percent_unescape(&plain, (struct bytes){(const uint8_t *)at, strcspn(at, "?#")}, false);
+    size_t length = plain.size_bytes;
+    while (length > 0 && plain.data[length - 1] == '/')
+        length--;
+    const char *path = memcpy(arena_alloc(arena, length + 1, 1), buf_text(&plain), length);
+    buf_fini(&plain);
     return path;
 }
 

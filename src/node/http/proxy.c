@@ -1,6 +1,5 @@
 #include "proxy.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "base/address_scope.h"
 #include "base/base64.h"
 #include "base/cidr.h"
+#include "base/percent.h"
 
 #define SEPARATORS ", \t"
 
@@ -82,13 +82,8 @@ static int set_authorization(struct proxy *proxy, const char *user, const char *
                              struct error *error)
 {
     struct buf plain = BUF_INIT, encoded = BUF_INIT;
-    for (const char *c = user; c < end; c++) {
-        bool is_escape = c[0] == '%' && end - c > 2 && isxdigit((unsigned char)c[1]) &&
-                         isxdigit((unsigned char)c[2]);
-        buf_append_byte(&plain, is_escape ? (uint8_t)strtoul((char[]){c[1], c[2], '\0'}, NULL, 16)
-                                          : (uint8_t)*c);
-        c += is_escape ? 2 : 0;
-    }
+    (void)percent_unescape(&plain, (struct bytes){(const uint8_t *)user, (size_t)(end - user)},
+                           false);
     if (memchr(user, ':', (size_t)(end - user)) == NULL)
         buf_append_byte(&plain, ':');
     base64_encode((struct bytes){plain.data, plain.size_bytes}, &encoded);

@@ -1,11 +1,11 @@
 /* Registry authentication, with a password (RFC 7617) or a bearer token (Docker's "Token
  * Authentication Specification", and its OAuth2 variant for identity tokens). */
-#include <ctype.h>
 #include <jansson.h>
 #include <string.h>
 
 #include "base/base64.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "challenge.h"
 #include "endpoint.h"
 
@@ -25,31 +25,21 @@ static char *basic_header(const struct credentials *credentials)
     return (char *)buf_take(&header, &size_bytes);
 }
 
-/* Appends `text`, percent-encoded for a query or form (RFC 3986 2.3). */
-static void append_encoded(struct buf *out, const char *text)
-{
-    for (; *text != '\0'; text++)
-        if (isalnum((unsigned char)*text) || strchr("-._~", *text) != NULL)
-            buf_append_byte(out, (uint8_t)*text);
-        else
-            buf_printf(out, "%%%02X", (unsigned char)*text);
-}
-
 static void append_parameters(const struct endpoint *endpoint, const struct challenge *challenge,
                               struct buf *out)
 {
     const char *actions = strrchr(challenge->scope, ':');
     buf_append_text(out, "service=");
-    append_encoded(out, challenge->service);
+    percent_escape(out, challenge->service);
     buf_append_text(out, "&scope=");
     if (challenge->scope[0] != '\0') {
-        append_encoded(out, challenge->scope);
+        percent_escape(out, challenge->scope);
         /* A push begins with a read. A write with a read-only token may get 403, not 401. */
         if (endpoint->pushes && actions != NULL && strcmp(actions, ":pull") == 0)
-            append_encoded(out, ",push");
+            percent_escape(out, ",push");
     } else {
         buf_append_text(out, "repository%3A");
-        append_encoded(out, endpoint->repository);
+        percent_escape(out, endpoint->repository);
         buf_append_text(out, endpoint->pushes ? "%3Apull%2Cpush" : "%3Apull");
     }
 }
@@ -111,7 +101,7 @@ static int bearer(const struct endpoint *endpoint, enum address_scope scope,
         buf_append_text(&text, challenge->realm);
         append_parameters(endpoint, challenge, &form);
         buf_append_text(&form, "&client_id=shoal&grant_type=refresh_token&refresh_token=");
-        append_encoded(&form, credentials->identity_token);
+        percent_escape(&form, credentials->identity_token);
         request.form = buf_text(&form);
     } else {
         buf_printf(&text, "%s%c", challenge->realm, strchr(challenge->realm, '?') ? '&' : '?');

@@ -1,6 +1,6 @@
 repository_test_lib = static_library('repository_test', 'faulty_storage.c', 'fixture.c',
   dependencies: [repository_private_dep, check_dep], c_args: gnu_source)
-foreach name : ['backup', 'faults', 's3']
+foreach name : ['backup', 'faults', 'json_scan', 's3']
   test('node/repository/' + name,
     executable('test_repository_' + name, 'test_' + name + '.c', link_with: repository_test_lib,
       dependencies: [repository_private_dep, check_dep, dependency('threads')], c_args: gnu_source),

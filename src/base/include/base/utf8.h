@@ -11,5 +11,7 @@ size_t utf8_valid_bytes(struct bytes text);
 struct bytes utf8_prefix(const char *text, size_t size_bytes_max);
 /* Replaces every byte that is not part of a valid sequence with '?'. O(n). */
 void utf8_repair(char *text);
+/* Appends the encoding of `code_point`, which must be at most U+10FFFF. */
+void utf8_append(struct buf *out, uint32_t code_point);
 
 #endif

@@ -4,42 +4,16 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/json_skip.h"
 #include "base/json_text.h"
 #include "json.h"
 #include "model/encoding/json_parser.h"
 
-/* Returns the offset after the string that starts at `at`. */
-static size_t skip_string(struct bytes text, size_t at)
-{
-    const uint8_t *begin = text.data + at + 1, *end = text.data + text.size_bytes, *quote = NULL;
-    for (; (quote = memchr(begin, '"', (size_t)(end - begin))) != NULL; begin = quote + 1) {
-        const uint8_t *escapes = quote;
-        while (escapes > begin && escapes[-1] == '\\')
-            escapes--;
-        if ((quote - escapes) % 2 == 0)
-            return (size_t)(quote + 1 - text.data);
-    }
-    return text.size_bytes;
-}
-
 /* Returns the value that starts at `begin` and ends at a comma or its parent's closing bracket. */
 static struct bytes value_at(struct bytes text, size_t begin)
 {
-    size_t depth = 0, at = begin;
     ASSERT(begin <= text.size_bytes);
-    while (at < text.size_bytes) {
-        uint8_t c = text.data[at];
-        if (c == '"') {
-            at = skip_string(text, at);
-            continue;
-        }
-        bool closes = c == '}' || c == ']';
-        if (depth == 0 && (closes || c == ','))
-            break;
-        depth = depth + (c == '{' || c == '[') - closes;
-        at++;
-    }
-    return (struct bytes){text.data + begin, at - begin};
+    return (struct bytes){text.data + begin, json_skip_value(text, begin) - begin};
 }
 
 struct bytes slice_first(struct bytes text)
@@ -59,7 +33,7 @@ static bool next_key(struct slice_cursor *cursor)
     const size_t at = cursor->offset;
     if (!has_at(object, at, at == 0 ? '{' : ',') || !has_at(object, at + 1, '"'))
         return false;
-    size_t colon = skip_string(object, at + 1);
+    size_t colon = json_skip_string(object, at + 1);
     if (!has_at(object, colon, ':'))
         return false;
     cursor->key = (struct bytes){object.data + at + 2, colon - at - 3};

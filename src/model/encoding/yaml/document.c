@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/yaml_modern.h"
@@ -15,24 +17,12 @@ static int hex4(const char *text)
 {
     int value = 0;
     for (int i = 0; i < 4; i++) {
-        char c = text[i];
-        int digit = c >= '0' && c <= '9'   ? c - '0'
-                    : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                    : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                           : -1;
+        int digit = hex_digit_value(text[i]);
         if (digit < 0)
             return -1;
         value = value * 16 + digit;
     }
     return value;
-}
-
-static void append_utf8_4(struct buf *buf, unsigned code_point)
-{
-    buf_append_byte(buf, (uint8_t)(0xf0 | (code_point >> 18)));
-    buf_append_byte(buf, (uint8_t)(0x80 | ((code_point >> 12) & 0x3f)));
-    buf_append_byte(buf, (uint8_t)(0x80 | ((code_point >> 6) & 0x3f)));
-    buf_append_byte(buf, (uint8_t)(0x80 | (code_point & 0x3f)));
 }
 
 /* Returns the size of the character at the start of `text` if JSON allows it unescaped in a string,
@@ -73,8 +63,8 @@ static void json_to_yaml(const char *text, size_t size_bytes, struct buf *replac
         if (high >= 0xd800 && high < 0xdc00 && text[i + 6] == '\\' && text[i + 7] == 'u') {
             int low = hex4(text + i + 8);
             if (low >= 0xdc00 && low < 0xe000) {
-                append_utf8_4(replaced, 0x10000 + ((unsigned)(high - 0xd800) << 10) +
-                                            (unsigned)(low - 0xdc00));
+                utf8_append(replaced,
+                            0x10000 + ((unsigned)(high - 0xd800) << 10) + (unsigned)(low - 0xdc00));
                 i += 12;
                 continue;
             }

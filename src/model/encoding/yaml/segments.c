@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/json_skip.h"
+
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 void model_position_advance(struct model_position *position, uint8_t byte)
@@ -47,18 +49,6 @@ static size_t skip_whitespace(struct bytes text, size_t at)
     return at;
 }
 
-/* Returns the offset after the string that starts at `at`, or 0 if it is not valid JSON. */
-static size_t string_end(struct bytes text, size_t at)
-{
-    for (at++; at < text.size_bytes && text.data[at] != '\n'; at++) {
-        if (text.data[at] == '"')
-            return at + 1;
-        if (text.data[at] == '\\')
-            at++;
-    }
-    return 0;
-}
-
 /* Returns the offset after the JSON object that starts at `at`, or 0 if there is none. The search
  * stops at a document marker, so that unclosed objects cannot make it quadratic. */
 static size_t object_end(struct bytes text, size_t at)
@@ -69,8 +59,10 @@ static size_t object_end(struct bytes text, size_t at)
     while (at < text.size_bytes) {
         uint8_t c = text.data[at];
         if (c == '"') {
-            if ((at = string_end(text, at)) == 0)
-                return 0;
+            const size_t begin = at;
+            at = json_skip_string(text, at);
+            if (memchr(text.data + begin, '\n', at - begin) != NULL)
+                return 0; /* Only YAML allows a line break in a string. */
             continue;
         }
         if (c == '\0' || strchr("{}[]:, \t\r\n0123456789+-.eEtrufalsn", c) == NULL)

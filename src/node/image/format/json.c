@@ -2,26 +2,20 @@
 
 #include <string.h>
 
+#include "base/json_skip.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "string_list.h"
 
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
 {
-    size_t count = 0;
-    bool in_string = false;
-    for (size_t i = 0; i < size_bytes; i++) {
-        if (in_string && text[i] == '\\')
-            i++;
-        else if (text[i] == '"')
-            in_string = !in_string;
-        else if (!in_string)
-            count += text[i] == ',' || text[i] == '[' || text[i] == '{';
-    }
-    return count > JSON_VALUES_MAX
-               ? error_set(error, ERROR_LIMIT, "the JSON document has more than %d values",
-                           JSON_VALUES_MAX)
-               : 0;
+    const struct bytes document = {(const uint8_t *)text, size_bytes};
+    const struct json_limits limits = {
+        .values_max = JSON_VALUES_MAX, .depth_max = SIZE_MAX, .empty_counts_twice = true};
+    if (json_measure(document, limits) == JSON_WITHIN_LIMITS)
+        return 0;
+    return error_set(error, ERROR_LIMIT, "the JSON document has more than %d values",
+                     JSON_VALUES_MAX);
 }
 
 int json_object_parse(const char *text, size_t size_bytes, const char *what, json_t **ret_object,

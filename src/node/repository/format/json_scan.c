@@ -4,6 +4,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_skip.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -14,10 +15,16 @@ static bool is_space(uint8_t byte)
     return byte == ' ' || byte == '\n' || byte == '\r' || byte == '\t';
 }
 
-static struct bytes trim(const uint8_t *at, const uint8_t *end)
+static const uint8_t *skip_space(const uint8_t *at, const uint8_t *end)
 {
     while (at < end && is_space(*at))
         at++;
+    return at;
+}
+
+static struct bytes trim(const uint8_t *at, const uint8_t *end)
+{
+    at = skip_space(at, end);
     while (at < end && is_space(end[-1]))
         end--;
     return (struct bytes){at, (size_t)(end - at)};
@@ -44,30 +51,14 @@ static struct json_cursor open_cursor(struct bytes value, const char *brackets)
     if (value.size_bytes == 0 ||
         !unwrap(trim(value.data, value.data + value.size_bytes), brackets, &inside))
         return (struct json_cursor){.is_malformed = true};
-    inside = trim(inside.data, inside.data + inside.size_bytes);
-    return (struct json_cursor){inside.data, inside.data + inside.size_bytes, false};
+    const uint8_t *end = inside.data + inside.size_bytes;
+    return (struct json_cursor){skip_space(inside.data, end), end, false};
 }
 
-/* Returns the text up to the next `separator` that is outside strings and brackets. */
-static bool take_until(struct json_cursor *cursor, uint8_t separator, struct bytes *ret_value)
+/* Includes the closing bracket, so that only a truncated value reaches the end of the result. */
+static struct bytes rest_of(const struct json_cursor *cursor)
 {
-    const uint8_t *at = cursor->at;
-    ptrdiff_t depth = 0;
-    bool is_in_string = false;
-    if (cursor->is_malformed || at == cursor->end)
-        return false;
-    for (; at < cursor->end && depth >= 0 && (*at != separator || is_in_string || depth > 0); at++)
-        if (*at == '"')
-            is_in_string = !is_in_string;
-        else if (is_in_string)
-            at += *at == '\\' && at + 1 < cursor->end;
-        else
-            depth += (*at == '[' || *at == '{') - (*at == ']' || *at == '}');
-    *ret_value = trim(cursor->at, at);
-    cursor->is_malformed =
-        is_in_string || depth != 0 || ret_value->size_bytes == 0 || cursor->end - at == 1;
-    cursor->at = at < cursor->end ? at + 1 : at;
-    return !cursor->is_malformed;
+    return (struct bytes){cursor->at, (size_t)(cursor->end + 1 - cursor->at)};
 }
 
 struct json_cursor json_scan_array(struct bytes value)
@@ -77,7 +68,26 @@ struct json_cursor json_scan_array(struct bytes value)
 
 bool json_scan_next(struct json_cursor *cursor, struct bytes *ret_value)
 {
-    return take_until(cursor, ',', ret_value);
+    if (cursor->is_malformed || cursor->at == cursor->end)
+        return false;
+    const uint8_t *stop = cursor->at + json_skip_value(rest_of(cursor), 0);
+    const bool has_comma = stop < cursor->end && *stop == ',';
+    *ret_value = trim(cursor->at, stop);
+    cursor->at = has_comma ? skip_space(stop + 1, cursor->end) : cursor->end;
+    cursor->is_malformed =
+        ret_value->size_bytes == 0 || (has_comma ? cursor->at == cursor->end : stop != cursor->end);
+    return !cursor->is_malformed;
+}
+
+/* Consumes a key and its colon. */
+static bool take_key(struct json_cursor *cursor, struct bytes *ret_key)
+{
+    const struct bytes quoted = {cursor->at, json_skip_string(rest_of(cursor), 0)};
+    const uint8_t *colon = skip_space(quoted.data + quoted.size_bytes, cursor->end);
+    if (colon >= cursor->end || *colon != ':')
+        return false;
+    cursor->at = colon + 1;
+    return unwrap(quoted, "\"\"", ret_key);
 }
 
 bool json_scan_fields(struct bytes object, const char *const *names, struct bytes *ret_values)
@@ -86,8 +96,8 @@ bool json_scan_fields(struct bytes object, const char *const *names, struct byte
     struct bytes key, value;
     for (size_t i = 0; names[i] != NULL; i++)
         ret_values[i] = (struct bytes){.data = NULL};
-    while (take_until(&cursor, ':', &key)) {
-        if (!unwrap(key, "\"\"", &key) || !take_until(&cursor, ',', &value))
+    while (cursor.at != cursor.end) {
+        if (!take_key(&cursor, &key) || !json_scan_next(&cursor, &value))
             return false;
         for (size_t i = 0; names[i] != NULL; i++)
             if (bytes_equal_string(key, names[i]))

@@ -12,7 +12,7 @@
 
 /* The position in an array or an object. */
 struct json_cursor {
-    const uint8_t *at, *end;
+    const uint8_t *at, *end; /* `end` points to the closing bracket. */
     bool is_malformed;
 };
 

@@ -169,15 +169,6 @@ void tree_attribute_append(struct buf *out, const char *name, struct bytes value
 
 /* ---- Reading */
 
-static void append_code_point(struct buf *out, uint32_t code)
-{
-    unsigned int extra_count = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    buf_append_byte(out, (uint8_t)(leads[extra_count] | code >> (6 * extra_count)));
-    while (extra_count-- > 0)
-        buf_append_byte(out, (uint8_t)(0x80 | (code >> (6 * extra_count) & 0x3f)));
-}
-
 /* Decodes the escape sequence of Go's strconv.Quote that starts after a backslash. Returns what
  * follows it, or NULL. */
 static const char *unescape(const char *at, struct buf *out)
@@ -196,7 +187,7 @@ static const char *unescape(const char *at, struct buf *out)
     if (kind == 'x')
         buf_append_byte(out, (uint8_t)code);
     else
-        append_code_point(out, code);
+        utf8_append(out, code);
     return at;
 }
 

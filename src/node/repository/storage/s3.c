@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "format/cipher.h"
 #include "http/client.h"
 #include "storage/s3_protocol.h"
@@ -225,11 +226,11 @@ static int list_page(struct s3 *s3, const struct storage_listing *listing, const
     buf_init(&page, PAGE_BYTES_MAX);
     if (token->size_bytes > 0) {
         buf_append_text(&query, "continuation-token=");
-        s3_append_encoded(&query, buf_text(token));
+        percent_escape(&query, buf_text(token));
         buf_append_byte(&query, '&');
     }
     buf_printf(&query, "%slist-type=2&prefix=", listing->is_nested ? "" : "delimiter=%2F&");
-    s3_append_encoded(&query, prefix);
+    percent_escape(&query, prefix);
     const struct request request = {
         .method = "GET", .path = listing->path, .query = buf_text(&query), .response = &page};
     int result = perform(s3, &request, error);

@@ -22,8 +22,6 @@ struct s3_signed_request {
  * server verify the body. */
 void s3_sign(const struct s3_credentials *credentials, const struct s3_signed_request *request,
              struct buf *headers);
-/* Appends `text` with all but the unreserved characters of RFC 3986 percent-encoded. */
-void s3_append_encoded(struct buf *out, const char *text);
 
 /* Copies the text of the first element `name`, for a message: unprintable bytes are replaced, and
  * the end may be cut off. The result is empty if there is no such element. */

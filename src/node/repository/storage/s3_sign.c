@@ -13,17 +13,6 @@
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define MD5_BYTES 16
 
-void s3_append_encoded(struct buf *out, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        bool is_letter = (*text | 0x20) >= 'a' && (*text | 0x20) <= 'z';
-        if (is_letter || is_digit(*text) || strchr("-._~", *text) != NULL)
-            buf_append_byte(out, (uint8_t)*text);
-        else
-            buf_printf(out, "%%%02X", (uint8_t)*text);
-    }
-}
-
 /* Replaces `key` with the HMAC of `message` under it. */
 static void apply_hmac(struct buf *key, const char *message)
 {

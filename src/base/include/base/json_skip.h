@@ -1,0 +1,59 @@
+/* Finds where JSON strings and values end, without parsing or allocating. Everything that reads
+ * JSON in place is built on these functions. They are safe on any input and do not validate it.
+ *
+ * Strings make up most of a document and are crossed with memchr(3). The functions are inline
+ * because callers invoke them once per member. */
+#ifndef SHOAL_BASE_JSON_SKIP_H
+#define SHOAL_BASE_JSON_SKIP_H
+
+#include <string.h>
+
+#include "base/buf.h"
+
+/* Returns the offset after the string whose opening quote is at `at`, or the size of `text` if the
+ * string is not terminated. */
+static inline size_t json_skip_string(struct bytes text, size_t at)
+{
+    const uint8_t *begin = text.data + at + 1, *end = text.data + text.size_bytes, *quote = NULL;
+    for (; (quote = memchr(begin, '"', (size_t)(end - begin))) != NULL; begin = quote + 1) {
+        const uint8_t *escapes = quote;
+        while (escapes > begin && escapes[-1] == '\\')
+            escapes--;
+        if ((quote - escapes) % 2 == 0)
+            return (size_t)(quote + 1 - text.data);
+    }
+    return text.size_bytes;
+}
+
+/* Returns the offset of the comma or closing bracket that follows the value at `at`, or the size of
+ * `text` if there is none. */
+static inline size_t json_skip_value(struct bytes text, size_t at)
+{
+    size_t depth = 0;
+    while (at < text.size_bytes) {
+        const uint8_t c = text.data[at];
+        if (c == '"') {
+            at = json_skip_string(text, at);
+            continue;
+        }
+        const bool closes = c == '}' || c == ']';
+        if (depth == 0 && (closes || c == ','))
+            break;
+        depth = depth + (c == '{' || c == '[') - closes;
+        at++;
+    }
+    return at;
+}
+
+struct json_limits {
+    size_t values_max, depth_max;
+    bool empty_counts_twice; /* An empty array or object counts as if it had one value. */
+};
+
+enum json_extent { JSON_WITHIN_LIMITS, JSON_TOO_MANY_VALUES, JSON_TOO_DEEP };
+
+/* Returns the first limit that a document exceeds, so that it can be rejected before a parser
+ * allocates memory for it. White space makes an array or object nonempty. */
+enum json_extent json_measure(struct bytes text, struct json_limits limits);
+
+#endif
