@@ -1,5 +1,7 @@
 /* The core: the pure, deterministic state machine of one Shoal node. All input arrives through
- * `core_step`. The driver must also call it with EVENT_TIMER no later than `core_deadline`.
+ * `core_step`. The driver must also call it with EVENT_TIMER no later than `core_deadline`. After
+ * startup, all other functions are queries; those that take a mutable core only fill its caches.
+ * scripts/check-core-input lists them.
  *
  * The core performs no I/O, reads no clock, uses no entropy and has no globals: the same config and
  * events produce the same effects, byte for byte. Its two drivers are the agent and the simulator.
@@ -67,6 +69,9 @@ struct core_config {
     /* Pool of immutable records shared by the cores of one process. Must outlive them; may be
      * NULL. */
     struct intern *shared;
+    char cluster_id[33]; /* 32 hex digits, which alerts name. */
+    /* Must outlive the core. If NULL, certificates are neither watched nor ordered (acme/io.h). */
+    const struct acme_host *acme;
 };
 
 struct core;
@@ -128,6 +133,14 @@ enum event_kind {
     EVENT_METRIC,         /* `metric` is what a metrics adapter reported (shoal/autoscaling.h). */
     EVENT_PERSISTED,      /* All writes up to `sequence` are on disk. */
     EVENT_ADMIT_RESPONSE, /* `admitted` is the result of an EFFECT_ADMIT. */
+    EVENT_PROBLEM,        /* Sets or clears this node's `problem` (shoal/problems.h). */
+    EVENT_FLOATING,       /* `floating` is this node's report (shoal/floating.h). */
+    EVENT_VOLUME,         /* `volume` concerns a volume or replica (effect/replica_task.h). */
+    EVENT_SHUTDOWN,       /* The host is shutting down (shoal/shutdown.h). */
+    EVENT_CANARY,         /* `canary` counts failed requests of an Ingress (shoal/canaries.h). */
+    EVENT_EVICTION,       /* A client's `eviction` was allowed (shoal/evictions.h). */
+    EVENT_ALERTS,         /* `alerts` is the result of a scan or request (alerts/alerts.h). */
+    EVENT_ACME,           /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
 };
 
 /* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,
@@ -178,6 +191,7 @@ enum core_verb {
     /* Merges the coordinator's version of `key` into this node's store. The reply has no payload,
      * and is a success even if the coordinator does not respond in time. */
     CORE_FETCH,
+    CORE_VOLUME, /* Runs the operation `volume` on the PVC `key`. */
 };
 
 /* Operations on strong registers and leases (proto/registers.md). Each needs a majority of the
@@ -235,7 +249,7 @@ enum core_commit {
 };
 
 struct core_request {
-    uint64_t id; /* Request ID: nonzero, chosen by the caller, and returned in EFFECT_REPLY. */
+    uint64_t id; /* Chosen by the caller, from 1 to INT64_MAX, and returned in EFFECT_REPLY. */
     enum core_verb verb;
     const char *key;   /* "plural[.group]/namespace/name". */
     struct bytes body; /* Canonical JSON; empty for a deletion. */
@@ -256,12 +270,16 @@ struct core_request {
     const char *companion_key;
     uint64_t companion_hlc;
     bool dry_run;
+    /* The write raises the usage of a ResourceQuota. Until it is stored or has failed, no other
+     * such write in its namespace is admitted (shoal/quotas.h). */
+    bool charges_quota;
     bool orphans;    /* For a deletion: orphan the dependents. */
     bool foreground; /* For a deletion: keep the object until its dependents are gone. */
     /* For CORE_DELETE: the pod's grace period, or 0 for the one in its spec. The grace period of a
      * terminating pod can only be shortened. */
     uint32_t grace_ms;
     const struct core_register_request *strong; /* For CORE_REGISTER. */
+    const struct volume_request *volume;        /* For CORE_VOLUME. */
     /* If too few disks have the write after `ack_timeout_ms`, the reply is ERROR_TIMEOUT and
      * includes the object. The write is not undone. A timeout of 0 selects CORE_ACK_TIMEOUT_MS. */
     enum core_ack ack;
@@ -274,6 +292,11 @@ struct core_request {
 
 struct event {
     enum event_kind kind;
+    /* This step runs no controllers, because the driver's event loop has been busy for too long. */
+    bool pauses_control;
+    /* Each message that this step receives or sends produces an EFFECT_TRACE with `fine` set;
+     * gossip records are only counted. This decodes each packet again and changes nothing else. */
+    bool traces_messages;
     uint64_t node;
     struct address address;
     bool refused;
@@ -284,9 +307,18 @@ struct event {
     uint64_t sequence;
     const struct address *seeds;
     size_t seeds_count;
-    const struct wire_usage *usage;
-    const json_t *metric;
-    const struct admit_response *admitted;
+    union {
+        const struct wire_usage *usage;
+        const json_t *metric;
+        const struct admit_response *admitted;
+        const struct core_problem *problem;
+        const struct floating_report *floating;
+        const struct volume_event *volume;
+        const struct canary_errors *canary;
+        const struct eviction *eviction;
+        const struct alerts_event *alerts;
+        const struct acme_result *acme;
+    };
     struct core_request request;
     struct core_pod pod;
 };
@@ -297,14 +329,6 @@ void core_step(struct core *core, struct instant now, const struct event *event,
                struct effects *effects);
 /* Returns when EVENT_TIMER is due, or BOOT_MS_NEVER. O(log n) or better. */
 boot_ms_t core_deadline(const struct core *core);
-/* While `paused`, `core_step` handles events but runs no controllers. They resume at the first call
- * after the pause. Use this when the event loop has been busy for too long. */
-void core_pause_control(struct core *core, bool paused);
-
-/* Turns message tracing on or off. Every incoming and outgoing message then produces an
- * EFFECT_TRACE with `fine` set; gossip records are only counted. Tracing decodes each packet a
- * second time and changes nothing else. */
-void core_watch_protocol(struct core *core, bool on);
 
 /* ---- Reading. All results below are valid until the next `core_step`. */
 

@@ -7,7 +7,7 @@
 #include "service/floating.h"
 #include "shoal/core.h"
 
-/* What a node tells its peers in its node status. */
+/* What a node tells its peers in its node status; see EVENT_FLOATING. */
 struct floating_report {
     /* The host's addresses whose subnets overlap a pool. Empty until it can serve. */
     struct wire_link links[WIRE_NODE_STATUS_LINKS_COUNT_MAX];
@@ -17,9 +17,6 @@ struct floating_report {
     size_t conflicts_count;
     bool draining; /* The node is about to leave the cluster. */
 };
-/* Copies the report. Returns true if it has changed; `core_deadline` is then due, and the next step
- * publishes it. */
-bool core_report_floating(struct core *core, const struct floating_report *report);
 
 /* Returns true if this node is cordoned or leaving, so that clients should use other nodes. */
 bool core_is_draining(const struct core *core);

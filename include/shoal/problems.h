@@ -12,14 +12,19 @@ enum problem_level {
     PROBLEM_ERROR,   /* Something does not work now. */
 };
 
-/* Sets this node's problem `reason`, or clears it if `message` is NULL or empty. `reason` is a
- * string literal in CamelCase, and becomes the type of a Node condition. `message` describes what
- * is wrong and what to do; it is copied, up to WIRE_PROBLEM_MESSAGE_BYTES_MAX bytes.
- *
- * May be called at any time, even from a visitor. Returns true if anything changed; `core_deadline`
- * is then due, and the next step publishes the change. */
-bool core_set_problem(struct core *core, const char *reason, enum problem_level level,
-                      const char *message);
+struct core_problem {
+    const char *reason; /* A string literal in CamelCase; the type of a Node condition. */
+    enum problem_level level;
+    /* What is wrong and what to do; "" clears the problem. */
+    char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+};
+
+/* Builds the problem of an EVENT_PROBLEM. `message` may be NULL, and is truncated if necessary. */
+struct core_problem core_problem_of(const char *reason, enum problem_level level,
+                                    const char *message);
+/* Returns this node's problem `reason`, whose message is empty if the node does not have it. */
+struct core_problem core_problem(const struct core *core, const char *reason);
+bool core_problem_equal(const struct core_problem *a, const struct core_problem *b);
 
 /* Sets the core's entries of `limits`. O(namespaces + Services). */
 void core_measure_limits(const struct core *core, struct limits *limits);

@@ -1,15 +1,15 @@
 /* Stops this node's pods in order before its host shuts down. The node cordons
  * itself and accepts no more pods. Each unfinished pod leaves its Services, and then stops with its
  * hooks and its grace period. Unlike a node that leaves, it stays a member and keeps its vote. The
- * cordon is not stored, so the next agent starts without it. */
+ * cordon is not stored, so the next agent starts without it.
+ *
+ * EVENT_SHUTDOWN begins the shutdown, once the running pods have been adopted. It is idempotent and
+ * cannot be canceled. */
 #ifndef SHOAL_SHUTDOWN_H
 #define SHOAL_SHUTDOWN_H
 
 #include "shoal/core.h"
 
-/* Requests the shutdown, which cannot be canceled. It begins in the next step, or once the running
- * pods have been adopted. Idempotent. */
-void core_begin_shutdown(struct core *core);
 /* Returns true once the pods have stopped, or have outlasted the longest grace period. */
 bool core_shutdown_is_done(const struct core *core);
 

@@ -47,9 +47,9 @@ static void host_wake(void *context)
     listeners_arm(context);
 }
 
-static void host_admitted(void *context, const struct admit_response *response)
+static void host_report(void *context, const struct event *event)
 {
-    agent_step(context, &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = response});
+    agent_step(context, event);
 }
 
 void host_init(struct agent *agent, struct api_host *ret_host)
@@ -68,7 +68,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .random = host_random,
         .log = host_log,
         .submit = host_submit,
-        .admitted = host_admitted,
+        .report = host_report,
         .node = &host_node,
         .peers = &host_peers,
         .keys = &host_keys,

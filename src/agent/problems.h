@@ -6,9 +6,9 @@
 
 struct agent;
 
-/* Calls `core_set_problem`, logs any change, and publishes it in the next loop iteration. Never
- * steps the core, so it may be called from anywhere on the event loop's thread once the core
- * exists. */
+/* Sets a problem, or clears it if `message` is NULL or empty. Logs any change, and queues its
+ * EVENT_PROBLEM. Never steps the core, so it may be called from anywhere on the event loop's thread
+ * once the core exists. */
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message);
 /* Sets the problem to `what` followed by the message of `error`, or clears it if the code is

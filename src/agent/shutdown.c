@@ -46,8 +46,7 @@ static void on_shutdown_signal(uv_signal_t *signal, int number)
     }
     if (agent->closing || core_shutdown_is_done(agent->core))
         return;
-    core_begin_shutdown(agent->core);
-    agent_step(agent, &(struct event){.kind = EVENT_TIMER});
+    agent_step(agent, &(struct event){.kind = EVENT_SHUTDOWN});
     (void)uv_timer_start(&agent->shutdown_timer, on_shutdown_check, 0, SHUTDOWN_CHECK_MS);
 }
 

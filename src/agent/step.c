@@ -256,9 +256,16 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         if (agent->api != NULL)
             api_admit(agent->api, effect);
         return;
-    case EFFECT_FAILED_CREATE:
+    case EFFECT_OBJECT_EVENT:
         if (agent->api != NULL)
-            api_failed_create(agent->api, effect);
+            api_record_event(agent->api, effect);
+        return;
+    case EFFECT_REPLICA_TASK:
+        replica_tasks_start(agent, effect->replica_task);
+        return;
+    case EFFECT_PROBLEM_SCAN:
+    case EFFECT_ALERT_POST:
+    case EFFECT_ACME_CALL:
         return;
     case EFFECT_SERVICES:
         ingress_proxy_services_changed(agent);
@@ -328,14 +335,14 @@ static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
     else if (!is_busy ||
              now_boot_ms > agent->stepper->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
         agent->stepper->control_paused_boot_ms = 0;
-    core_pause_control(agent->core, agent->stepper->control_paused_boot_ms != 0);
 }
 
 static void arm(struct agent *agent)
 {
     boot_ms_t deadline_boot_ms = core_deadline(agent->core);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->stepper->control_paused_boot_ms != 0)
+    if (agent->stepper->control_paused_boot_ms != 0 ||
+        (agent->stepper->deferred_count > 0 && deadline_boot_ms != BOOT_MS_NEVER))
         deadline_boot_ms = now_boot_ms;
     if (deadline_boot_ms == BOOT_MS_NEVER) {
         (void)uv_timer_stop(&agent->stepper->timer);
@@ -346,11 +353,25 @@ static void arm(struct agent *agent)
                          deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
 }
 
+/* Returns true if the core has this problem, or will have it after the deferred events. */
+static bool is_reported(const struct agent *agent, const struct core_problem *problem)
+{
+    struct core_problem last = core_problem(agent->core, problem->reason);
+    for (size_t i = 0; i < agent->stepper->deferred_count; i++) {
+        const struct deferred *deferred = &agent->stepper->deferred[i];
+        if (deferred->kind == EVENT_PROBLEM && strcmp(deferred->problem.reason, last.reason) == 0)
+            last = deferred->problem;
+    }
+    return core_problem_equal(&last, problem);
+}
+
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message)
 {
-    if (!core_set_problem(agent->core, reason, level, message))
+    const struct core_problem problem = core_problem_of(reason, level, message);
+    if (is_reported(agent, &problem))
         return;
+    agent_defer(agent, EVENT_PROBLEM)->problem = problem;
     if (message == NULL || message[0] == '\0')
         agent_log("%s: resolved", reason);
     else
@@ -376,7 +397,10 @@ static void step_once(struct agent *agent, const struct event *event)
     struct core_clocks clocks;
     const struct instant now = system_now();
     pace_control(agent, now.boot_ms);
-    core_step(agent->core, now, event, &agent->stepper->effects);
+    struct event input = *event;
+    input.pauses_control = agent->stepper->control_paused_boot_ms != 0;
+    input.traces_messages = agent->api != NULL && api_is_tracing(agent->api);
+    core_step(agent->core, now, &input, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);
     checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
     /* Executing an effect never calls `core_step`, so the list cannot change during this loop. */
@@ -392,6 +416,7 @@ static void step_deferred(struct agent *agent, const struct deferred *deferred)
         .kind = deferred->kind,
         .node = deferred->node,
         .address = deferred->address,
+        .problem = &deferred->problem,
         .pod = deferred->pod,
     };
     event.pod.reason = deferred->reason;
@@ -415,7 +440,6 @@ void agent_step(struct agent *agent, const struct event *event)
     agent->stepper->deferred_count = 0;
     agent->stepping = false;
     state_commit(agent);
-    replica_tasks_take(agent);
     arm(agent);
     if (agent->api != NULL)
         api_stepped(agent->api);

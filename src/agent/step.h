@@ -3,16 +3,18 @@
 #define SHOAL_AGENT_STEP_H
 
 #include "runtime/pod.h"
-#include "shoal/core.h"
+#include "shoal/problems.h"
 
 struct agent;
 
 /* An event to deliver to the core after the current step. */
 struct deferred {
-    /* EVENT_UNREACHABLE, EVENT_STREAM_FAILED, EVENT_WATCH_LOST or EVENT_POD_STATUS. */
+    /* EVENT_UNREACHABLE, EVENT_STREAM_FAILED, EVENT_WATCH_LOST, EVENT_POD_STATUS or EVENT_PROBLEM.
+     */
     enum event_kind kind;
     uint64_t node;
     struct address address;
+    struct core_problem problem;
     struct core_pod pod;
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];

@@ -93,7 +93,9 @@ static void step(struct rig *rig, const struct event *event)
 {
     struct effects effects = rig->effects;
     effects_init(&rig->effects);
-    core_step(rig->core, rig->now, event, &effects);
+    struct event input = *event;
+    input.traces_messages = rig->api != NULL && api_is_tracing(rig->api);
+    core_step(rig->core, rig->now, &input, &effects);
     for (size_t i = 0; i < effects.count; i++) {
         const struct effect *effect = &effects.items[i];
         switch (effect->kind) {
@@ -124,8 +126,8 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_ADMIT:
             api_admit(rig->api, effect);
             break;
-        case EFFECT_FAILED_CREATE:
-            api_failed_create(rig->api, effect);
+        case EFFECT_OBJECT_EVENT:
+            api_record_event(rig->api, effect);
             break;
         case EFFECT_SERVICES:
             (void)core_services(rig->core);
@@ -138,7 +140,11 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
+        case EFFECT_PROBLEM_SCAN:
+        case EFFECT_ALERT_POST:
+        case EFFECT_ACME_CALL:
         case EFFECT_TRACK:
+        case EFFECT_REPLICA_TASK:
         case EFFECT_FATAL:
             break;
         }
@@ -162,9 +168,9 @@ static void host_submit(void *context, const struct core_request *request,
     step(rig, &event);
 }
 
-static void host_admitted(void *context, const struct admit_response *response)
+static void host_report(void *context, const struct event *event)
 {
-    step(context, &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = response});
+    step(context, event);
 }
 
 struct rig_log {
@@ -674,7 +680,7 @@ static void init(struct rig *rig, struct rig_options options)
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,
-        .admitted = host_admitted,
+        .report = host_report,
         .log = host_log,
         .random = host_random,
         .node = &rig->host.node,

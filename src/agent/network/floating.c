@@ -136,8 +136,7 @@ static void report(struct floating *floating, const struct podnet_address *links
     }
     floating->reported_draining = floating->draining;
     holder_report_conflicts(floating->holder, &report);
-    if (core_report_floating(floating->agent->core, &report))
-        agent_step(floating->agent, &(struct event){.kind = EVENT_TIMER});
+    agent_step(floating->agent, &(struct event){.kind = EVENT_FLOATING, .floating = &report});
 }
 
 /* Returns true if this node is the one to report the problem. A Service without endpoints is not a

@@ -30,12 +30,6 @@ struct replica_job {
     struct error error;
 };
 
-static void wake_core(struct agent *agent)
-{
-    if (!agent->stepping)
-        agent_step(agent, &(struct event){.kind = EVENT_TIMER});
-}
-
 /* Compares the key too, because PVCs in two namespaces can share a UID (pvc.c). */
 static bool is_of_pvc(const struct replica *replica, const char *claim_key,
                       const uint8_t claim_uid[static 16])
@@ -52,7 +46,8 @@ static void report(struct agent *agent, const struct replica *replica,
     report->is_damaged = replica->is_damaged;
     report->epoch = replica->epoch;
     report->instant_wall_ms = replica->instant_wall_ms;
-    core_replica_report(agent->core, report);
+    const struct volume_event event = {.kind = VOLUME_REPLICA_REPORTED, .replica = report};
+    agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
 }
 
 static void job_free(struct replica_job *job)
@@ -85,9 +80,9 @@ static void finish(void *context)
                      failed ? job->error.message : outcomes[job->task.verb]);
     if (outcomes[job->task.verb] != NULL)
         volume_review_soon(agent);
+    LIST_REMOVE(job, link); /* The step may start the volume's next task. */
     report(agent, &job->replica, &result);
-    job_free(job);
-    wake_core(agent);
+    mem_free(job);
 }
 
 /* ---- Tasks on the disk, in a job */
@@ -197,25 +192,19 @@ static void cancel_refreshes(struct agent *agent, const struct replica_task *tas
     }
 }
 
-void replica_tasks_take(struct agent *agent)
+void replica_tasks_start(struct agent *agent, const struct replica_task *task)
 {
-    struct replica_task task;
-    struct replica_event event;
-    while (core_replica_event_take(agent->core, &event)) {
-        agent_warn("%s: %s", event.claim_key, event.message);
-        pvc_warn(agent, event.claim_key, event.reason, event.message);
-    }
-    while (!agent->closing && core_replica_task_take(agent->core, &task)) {
-        struct replica_job *job = MEM_NEW(struct replica_job);
-        *job = (struct replica_job){.agent = agent, .task = task, .error = ERROR_INIT};
-        (void)snprintf(job->claim_key, sizeof(job->claim_key), "%s", task.claim_key);
-        (void)snprintf(job->volume, sizeof(job->volume), "%s", task.volume);
-        job->task.claim_key = job->claim_key;
-        job->task.volume = job->volume;
-        cancel_refreshes(agent, &job->task);
-        LIST_INSERT_HEAD(&agent->volumes->replica_jobs, job, link);
-        (void)uv_timer_start(&agent->volumes->replicas_timer, on_timer, 0, 0);
-    }
+    if (agent->closing)
+        return;
+    struct replica_job *job = MEM_NEW(struct replica_job);
+    *job = (struct replica_job){.agent = agent, .task = *task, .error = ERROR_INIT};
+    (void)snprintf(job->claim_key, sizeof(job->claim_key), "%s", task->claim_key);
+    (void)snprintf(job->volume, sizeof(job->volume), "%s", task->volume);
+    job->task.claim_key = job->claim_key;
+    job->task.volume = job->volume;
+    cancel_refreshes(agent, &job->task);
+    LIST_INSERT_HEAD(&agent->volumes->replica_jobs, job, link);
+    (void)uv_timer_start(&agent->volumes->replicas_timer, on_timer, 0, 0);
 }
 
 void replica_tasks_close(struct agent *agent)
@@ -255,8 +244,9 @@ static void load(void *context)
 static void on_loaded(void *context)
 {
     struct agent *agent = context;
+    const struct volume_event event = {.kind = VOLUME_REPLICAS_LOADED};
     if (!agent->closing)
-        core_replicas_loaded(agent->core);
+        agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
 }
 
 static void on_load_timer(uv_timer_t *timer)

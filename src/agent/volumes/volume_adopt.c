@@ -9,6 +9,7 @@
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "shoal/volume_replicas.h"
+#include "step.h"
 #include "submit.h"
 #include "volume/volume.h"
 #include "volume_facts.h"
@@ -183,8 +184,9 @@ static void on_assignment_ended(void *context)
     const struct api_volume_assignment *wanted = &adoption->wanted;
     bool assigned = has_succeeded(adoption);
     /* The data may have been replaced even if a later step, such as fsync(2), has failed. */
+    const struct volume_event event = {.kind = VOLUME_REPLACED, .claim_key = wanted->pvc};
     if (wanted->is_bound_here && !agent->closing)
-        core_volume_replaced(agent->core, wanted->pvc);
+        agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
     if (assigned && adoption->released && strcmp(wanted->volume, wanted->name) != 0)
         delete_old_volume(agent, wanted->volume);
     volume_review_soon(agent);

@@ -14,6 +14,7 @@
 #include "problems.h"
 #include "pvc.h"
 #include "shoal/volume_replicas.h"
+#include "step.h"
 #include "volume/trash.h"
 #include "volume_facts.h"
 #include "volumes_internal.h"
@@ -304,7 +305,10 @@ static void conclude(struct agent *agent, const struct review *review)
         agent_warn("%s", review->error.message);
     json_decref(state->results);
     state->results = json_incref(review->results);
-    core_replica_orphans_set(agent->core, review->newer, review->newer_count);
+    const struct volume_event event = {.kind = VOLUME_ORPHANS_LISTED,
+                                       .orphans = review->newer,
+                                       .orphans_count = review->newer_count};
+    agent_step(agent, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
     report(agent, review);
     schedule(agent, state->again ? SOON_MS : review->undecided ? RETRY_MS : REVIEW_MS);
     if (state->recoveries_count > 0)

@@ -27,7 +27,6 @@ static void trace_cancel(void *state)
     struct api *api = trace->connection->api;
     LIST_REMOVE(trace, entry);
     api->traces_count--;
-    core_watch_protocol(api->host.core, !LIST_EMPTY(&api->traces));
     mem_free(trace);
 }
 
@@ -47,6 +46,11 @@ static json_t *event_of(struct api *api, const struct api_event *event)
     const char *known = nodes_name(api, event->node, name);
     (void)json_object_set_new(json, "peer", present_text(bytes_of_string(known)));
     return json;
+}
+
+bool api_is_tracing(const struct api *api)
+{
+    return !LIST_EMPTY(&api->traces);
 }
 
 void api_traced(struct api *api, const struct api_event *event)
@@ -109,7 +113,6 @@ static void serve_local(struct api_connection *connection, uint64_t duration_ms)
     LIST_INSERT_HEAD(&api->traces, trace, entry);
     api->traces_count++;
     connection->pending = (struct pending){.state = trace, .cancel = trace_cancel};
-    core_watch_protocol(api->host.core, true);
     respond_begin(connection, 200, "application/json");
 }
 

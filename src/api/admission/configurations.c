@@ -173,9 +173,11 @@ void webhooks_tick(struct api *api)
         return;
     find_failing(refreshed(api, ADMISSION_MUTATE), now_boot_ms, &message, &level);
     find_failing(refreshed(api, ADMISSION_VALIDATE), now_boot_ms, &message, &level);
-    (void)core_set_problem(api->host.core, PROBLEM, level, buf_text(&message));
     api->webhooks->check_boot_ms =
         message.size_bytes > 0 ? now_boot_ms + PROBLEM_CHECK_MS : BOOT_MS_NEVER;
+    const struct core_problem problem = core_problem_of(PROBLEM, level, buf_text(&message));
+    api->host.report(api->host.context,
+                     &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
     buf_fini(&message);
 }
 

@@ -82,7 +82,8 @@ static void finish(struct creation *creation, const char *problem)
     }
     creation->mutated = (struct model_object){.canonical = NULL};
     creation_free(creation); /* First, because the core may request another admission. */
-    host->admitted(host->context, &response);
+    host->report(host->context,
+                 &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = &response});
     model_object_fini(&mutated);
     json_decref(message);
 }

@@ -328,14 +328,12 @@ void ingress_record_event(struct api *api, const char *key, bool warning, const 
         emit_workload(api, &ingress, warning, reason, message);
 }
 
-void api_failed_create(struct api *api, const struct effect *effect)
+void api_record_event(struct api *api, const struct effect *effect)
 {
-    struct core_object owner;
-    struct buf message = BUF_INIT;
-    buf_printf(&message, "Error creating: %s", (const char *)effect->text.data);
-    if (core_object(api->host.core, (const char *)effect->key.data, &owner))
-        emit_workload(api, &owner, true, "FailedCreate", buf_text(&message));
-    buf_fini(&message);
+    struct core_object object;
+    if (core_object(api->host.core, (const char *)effect->key.data, &object))
+        emit_workload(api, &object, effect->is_warning, (const char *)effect->payload.data,
+                      (const char *)effect->text.data);
 }
 
 void record_stopped(struct api *api, const char *key)

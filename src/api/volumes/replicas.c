@@ -215,6 +215,21 @@ void volumes_failover_plan(struct api_connection *connection)
                        core_failover_plan(connection->api->host.core, key, node, &error), &error);
 }
 
+static void request_failover(struct api_connection *connection, const char *key, const json_t *plan)
+{
+    const struct api_host *host = &connection->api->host;
+    const struct volume_event request = {.kind = VOLUME_FAILOVER_REQUESTED,
+                                         .claim_key = key,
+                                         .plan = plan,
+                                         .node_is_off =
+                                             request_flag(&connection->request, "nodeIsOff")};
+    struct error error = ERROR_INIT;
+    json_t *progress = core_failover_progress(host->core, &request, &error);
+    if (progress != NULL)
+        host->report(host->context, &(struct event){.kind = EVENT_VOLUME, .volume = &request});
+    respond_result(connection, progress, &error);
+}
+
 void volumes_failover(struct api_connection *connection)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -229,10 +244,6 @@ void volumes_failover(struct api_connection *connection)
     else if (node != relay_self(connection->api))
         relay(connection, node, "the replica's node");
     else if (find_claim(connection, key))
-        respond_result(connection,
-                       core_failover_request(connection->api->host.core, key, plan,
-                                             request_flag(&connection->request, "nodeIsOff"),
-                                             &error),
-                       &error);
+        request_failover(connection, key, plan);
     json_decref(plan);
 }

@@ -60,6 +60,13 @@ static struct volumes_review *review_of(const struct binding_change *change)
 
 /* ---- Interrupted moves */
 
+static void report_stuck(const struct volumes_review *review, const char *message)
+{
+    const struct api_host *host = &review->api->host;
+    const struct core_problem problem = core_problem_of("VolumeMoveStuck", PROBLEM_ERROR, message);
+    host->report(host->context, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+}
+
 static void on_canceled(struct binding_change *change, enum error_code code, const char *message)
 {
     struct volumes_review *review = review_of(change);
@@ -75,7 +82,7 @@ static void on_canceled(struct binding_change *change, enum error_code code, con
     } else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT) {
         buf_append_text(&text, "; its pods wait until a majority of the voters is up (see `shoal "
                                "lease list`)");
-        (void)core_set_problem(core_of(review), "VolumeMoveStuck", PROBLEM_ERROR, buf_text(&text));
+        report_stuck(review, buf_text(&text));
     }
     buf_fini(&text);
     review->busy = false;
@@ -143,7 +150,7 @@ static bool cancel_interrupted(struct volumes_review *review)
     if (search.count > 0)
         schedule(review, REVIEW_MS);
     if (!search.found || now_of(review) < review->active_boot_ms + IDLE_MS) {
-        (void)core_set_problem(core_of(review), "VolumeMoveStuck", PROBLEM_ERROR, NULL);
+        report_stuck(review, NULL);
         return false;
     }
     review->busy = true;

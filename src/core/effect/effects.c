@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "effect/replica_task.h"
 
 #define TEXT_BYTES_MAX    512
 #define EFFECTS_MAX       ((size_t)1 << 20)
@@ -140,11 +141,56 @@ void effects_admit(struct effects *effects, uint64_t ticket, const char *key, co
     effect->body = copy(effects, body);
 }
 
-void effects_failed_create(struct effects *effects, const char *key, const char *reason)
+void effects_object_event(struct effects *effects, const char *key, bool is_warning,
+                          const char *reason, const char *format, ...)
 {
-    struct effect *effect = append(effects, EFFECT_FAILED_CREATE);
+    struct effect *effect = append(effects, EFFECT_OBJECT_EVENT);
+    struct buf message = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&message, format, arguments);
+    va_end(arguments);
     effect->key = copy_text(effects, key);
-    effect->text = copy_text(effects, reason);
+    effect->is_warning = is_warning;
+    effect->payload = copy_text(effects, reason);
+    effect->text = copy_text(effects, buf_text(&message));
+    buf_fini(&message);
+}
+
+void effects_replica_task(struct effects *effects, const struct replica_task *task)
+{
+    struct effect *effect = append(effects, EFFECT_REPLICA_TASK);
+    struct replica_task *own = arena_alloc(&effects->arena, 1, sizeof(*own));
+    effect->request = task->number;
+    effect->key = copy_text(effects, task->claim_key);
+    effect->text = copy_text(effects, task->volume);
+    *own = *task;
+    own->claim_key = (const char *)effect->key.data;
+    own->volume = (const char *)effect->text.data;
+    effect->replica_task = own;
+}
+
+void effects_problem_scan(struct effects *effects)
+{
+    append(effects, EFFECT_PROBLEM_SCAN);
+}
+
+void effects_alert_post(struct effects *effects, uint64_t ticket, const char *key,
+                        struct bytes body)
+{
+    struct effect *effect = append(effects, EFFECT_ALERT_POST);
+    effect->request = ticket;
+    effect->key = copy_text(effects, key);
+    effect->body = copy(effects, body);
+}
+
+void effects_acme_call(struct effects *effects, uint64_t ticket, const struct acme_step *step,
+                       uint64_t timeout_ms)
+{
+    struct effect *effect = append(effects, EFFECT_ACME_CALL);
+    effect->request = ticket;
+    effect->acme_step = step;
+    effect->duration_ms = timeout_ms;
 }
 
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,

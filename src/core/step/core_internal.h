@@ -173,13 +173,8 @@ struct shutdown {
 #define QUARANTINES_MAX 1024
 
 /* See problems.c. */
-struct problem {
-    const char *reason;
-    enum problem_level level;
-    char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
-};
 struct problems {
-    struct problem *items;
+    struct core_problem *items;
     size_t count, capacity;
 };
 
@@ -215,7 +210,6 @@ struct core {
     struct batches *batches;
     struct store *store;
     struct control *control;
-    bool control_paused; /* See `core_pause_control`. */
     struct registers *registers;
     struct services *services;
     /* Readers were notified of a Service change and have not read it yet. */
@@ -281,7 +275,6 @@ struct core {
     /* This node started without known members and has not yet synchronized with the cluster that it
      * joins. */
     bool is_joining;
-    bool watched;             /* See `core_watch_protocol`. */
     bool members_changed;     /* Membership changed, so the controllers must be notified. */
     bool candidates_stale;    /* `candidates` must be rebuilt, even at the same revision. */
     bool unknown_nodes_stale; /* The store may have records of nodes that membership does not know.
@@ -339,13 +332,16 @@ void relay_forward(struct core *core, const struct wire_batch *batch);
 void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_hint *hint);
 void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
 
+/* ---- cluster/floating.c */
+void floating_take_report(struct core *core, const struct floating_report *report);
+
 /* ---- cluster/leave.c */
 void leaving_begin(struct core *core, const struct core_request *request);
 void leaving_tick(struct core *core); /* Runs after each step once leaving has begun. */
 boot_ms_t leaving_deadline(const struct core *core);
 
 /* ---- cluster/shutdown.c */
-
+void shutdown_begin(struct core *core);
 void shutdown_tick(struct core *core);
 boot_ms_t shutdown_deadline(const struct core *core);
 
@@ -362,8 +358,9 @@ void records_announce_complete(struct core *core);
 void records_publish_allocated(void *context, const struct wire_resources *allocated);
 
 /* ---- problems.c */
-/* Like `core_set_problem`. The change is published at the end of the step. */
-void problems_set(struct core *core, const char *reason, enum problem_level level,
+/* Sets a problem, or clears it if `message` is NULL or empty. Returns true if anything changed; the
+ * change is published at the end of the step. */
+bool problems_set(struct core *core, const char *reason, enum problem_level level,
                   const char *message);
 /* Fills the list for a node status, errors first, and returns its length. */
 size_t problems_publish(struct core *core,
@@ -490,7 +487,7 @@ void digests_forget(struct core *core, uint64_t node);
 void digests_seen(const struct core *core, uint64_t node, boot_ms_t *ret_equal_boot_ms,
                   boot_ms_t *ret_differs_boot_ms);
 
-/* ---- trace.c: message tracing while `core->watched` is set */
+/* ---- trace.c: message tracing in steps with `traces_messages` */
 void protocol_trace_event(struct core *core, const struct event *event);
 /* Traces the step's effects, starting at index `first`. */
 void protocol_trace_effects(struct core *core, size_t first);

@@ -14,56 +14,57 @@ static size_t find(const struct problems *problems, const char *reason)
     return i;
 }
 
-static bool clear(struct problems *problems, size_t at)
+struct core_problem core_problem_of(const char *reason, enum problem_level level,
+                                    const char *message)
 {
-    if (at == problems->count)
-        return false;
-    problems->count--;
-    memmove(&problems->items[at], &problems->items[at + 1],
-            (problems->count - at) * sizeof(problems->items[0]));
-    return true;
-}
-
-static bool set(struct problems *problems, size_t at, const struct problem *problem)
-{
-    if (at == problems->count) {
-        /* Reasons are string literals, so their number is bounded. */
-        MEM_GROW(problems->items, problems->count, problems->capacity);
-        problems->count++;
-    } else if (problems->items[at].level == problem->level &&
-               strcmp(problems->items[at].message, problem->message) == 0) {
-        return false;
-    }
-    problems->items[at] = *problem;
-    return true;
-}
-
-bool core_set_problem(struct core *core, const char *reason, enum problem_level level,
-                      const char *message)
-{
-    struct problems *problems = &core->problems;
-    struct problem problem = {.reason = reason, .level = level};
+    struct core_problem problem = {.reason = reason, .level = level};
     struct bytes text = utf8_prefix(message != NULL ? message : "", WIRE_PROBLEM_MESSAGE_BYTES_MAX);
     ASSERT(reason[0] != '\0' && strlen(reason) <= WIRE_PROBLEM_REASON_BYTES_MAX);
     if (text.size_bytes > 0)
         memcpy(problem.message, text.data, text.size_bytes);
-    size_t at = find(problems, reason);
-    bool changed = text.size_bytes > 0 ? set(problems, at, &problem) : clear(problems, at);
-    core->status_unpublished = core->status_unpublished || changed;
-    return changed;
+    return problem;
 }
 
-void problems_set(struct core *core, const char *reason, enum problem_level level,
+struct core_problem core_problem(const struct core *core, const char *reason)
+{
+    size_t at = find(&core->problems, reason);
+    return at < core->problems.count ? core->problems.items[at]
+                                     : (struct core_problem){.reason = reason};
+}
+
+bool core_problem_equal(const struct core_problem *a, const struct core_problem *b)
+{
+    return strcmp(a->reason, b->reason) == 0 && strcmp(a->message, b->message) == 0 &&
+           (a->level == b->level || a->message[0] == '\0');
+}
+
+bool problems_set(struct core *core, const char *reason, enum problem_level level,
                   const char *message)
 {
-    (void)core_set_problem(core, reason, level, message);
+    struct problems *problems = &core->problems;
+    const struct core_problem problem = core_problem_of(reason, level, message);
+    const struct core_problem before = core_problem(core, reason);
+    size_t at = find(problems, reason);
+    if (core_problem_equal(&problem, &before))
+        return false;
+    if (at == problems->count) {
+        /* Reasons are string literals, so their number is bounded. */
+        MEM_GROW(problems->items, problems->count, problems->capacity);
+        problems->count++;
+    }
+    problems->items[at] = problem;
+    if (problem.message[0] == '\0')
+        memmove(&problems->items[at], &problems->items[at + 1],
+                (--problems->count - at) * sizeof(problems->items[0]));
+    core->status_unpublished = true;
+    return true;
 }
 
 static size_t append_level(const struct problems *problems, enum problem_level level,
                            struct wire_problem *list, size_t count)
 {
     for (size_t i = 0; i < problems->count && count < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
-        const struct problem *problem = &problems->items[i];
+        const struct core_problem *problem = &problems->items[i];
         if (problem->level == level)
             list[count++] = (struct wire_problem){
                 .reason = {(const uint8_t *)problem->reason, strlen(problem->reason)},

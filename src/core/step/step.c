@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "controllers/volume_replicas.h"
 #include "core_internal.h"
 #include "records/pod_objects.h"
 #include "store/archive.h"
@@ -286,6 +287,12 @@ static void admitted(struct core *core, const struct event *event)
     control_on_admit_response(core->control, &view, event->admitted, &output);
 }
 
+static void volume_changed(struct core *core, const struct event *event)
+{
+    struct control_view view = control_view_of(core);
+    control_volume_event(core->control, &view, event->volume);
+}
+
 static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
 {
     size_t size_bytes =
@@ -400,6 +407,24 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_ADMIT_RESPONSE:
         admitted(core, event);
         return;
+    case EVENT_PROBLEM:
+        (void)problems_set(core, event->problem->reason, event->problem->level,
+                           event->problem->message);
+        return;
+    case EVENT_FLOATING:
+        floating_take_report(core, event->floating);
+        return;
+    case EVENT_VOLUME:
+        volume_changed(core, event);
+        return;
+    case EVENT_SHUTDOWN:
+        shutdown_begin(core);
+        return;
+    case EVENT_CANARY:
+    case EVENT_EVICTION:
+    case EVENT_ALERTS:
+    case EVENT_ACME:
+        return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
         core->persisted_sequence = event->sequence;
@@ -437,7 +462,7 @@ static void notify_services(struct core *core)
     effects_services(core->effects);
 }
 
-static void settle(struct core *core)
+static void settle(struct core *core, bool pauses_control)
 {
     /* Runs first, so that the digest can piggyback on the membership packets sent below. */
     rounds_due(core);
@@ -464,8 +489,7 @@ static void settle(struct core *core)
     if (core->members_changed)
         keys_members_changed(core);
     core->members_changed = false;
-    if (!core->control_paused && may_decide(core) &&
-        control_has_work(core->control, core->now.boot_ms)) {
+    if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);
         struct control_output output = control_output_of(core);
         control_run(core->control, &view, &output);
@@ -487,11 +511,6 @@ static void settle(struct core *core)
     relay_flush(core);
 }
 
-void core_pause_control(struct core *core, bool paused)
-{
-    core->control_paused = paused;
-}
-
 void core_step(struct core *core, struct instant now, const struct event *event,
                struct effects *effects)
 {
@@ -500,17 +519,17 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     core->effects = effects;
     if (core->persisted_sequence == core->persist_sequence)
         core->disk_moved_boot_ms = now.boot_ms;
-    if (core->watched)
+    if (event->traces_messages)
         protocol_trace_event(core, event);
     size_t first = effects->count;
     clocks_observe(core);
     dispatch(core, event);
     if (core->started)
-        settle(core);
+        settle(core, event->pauses_control);
     if (event->kind == EVENT_TIMER)
         commit_outbox_flush(core);
     commits_leave_trail(core);
-    if (core->watched)
+    if (event->traces_messages)
         protocol_trace_effects(core, first);
     core->effects = NULL;
 }

@@ -143,8 +143,3 @@ void protocol_trace_effects(struct core *core, size_t first)
             trace_payload(core, EFFECT_OUT, effect.node, effect.payload);
     }
 }
-
-void core_watch_protocol(struct core *core, bool on)
-{
-    core->watched = on;
-}

@@ -39,8 +39,7 @@ static void act_as_agent(const struct trial *trial, struct sim_node *node)
     report.links[0] = (struct wire_link){
         .ip = (has_link(node->index) ? POOL_NETWORK : OTHER_NETWORK) + 1 + node->index,
         .prefix_bits = 24};
-    if (core_report_floating(node->core, &report))
-        node_step(trial->sim, node, &(struct event){.kind = EVENT_TIMER});
+    node_step(trial->sim, node, &(struct event){.kind = EVENT_FLOATING, .floating = &report});
     arena_init(&arena, SIZE_MAX);
     if (core_reallocate_floating(node->core, &arena, &request))
         request_send(trial->sim, node, request);

@@ -9,6 +9,7 @@
 #include "scenario/stats.h"
 #include "scenario/turnover.h"
 #include "sim_internal.h"
+#include "workloads/replicas.h"
 
 /* In large clusters, a node batches the changes to its Service table for this long. */
 #define SERVICES_BATCH_MS        500
@@ -117,10 +118,17 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_ADMIT:
         admission_sim_request(sim, node, effect);
         return;
-    case EFFECT_FAILED_CREATE:
-        sim_trace(sim, "m%u cannot create a pod of %s: %s", node->index,
+    case EFFECT_OBJECT_EVENT:
+        sim_trace(sim, "m%u records %s for %s: %s", node->index, (const char *)effect->payload.data,
                   (const char *)effect->key.data, (const char *)effect->text.data);
+        replica_disks_check_event(sim, node, effect);
         return;
+    case EFFECT_REPLICA_TASK:
+        replica_disks_start_task(sim, node, effect->replica_task);
+        return;
+    case EFFECT_PROBLEM_SCAN:
+    case EFFECT_ALERT_POST:
+    case EFFECT_ACME_CALL:
     case EFFECT_TRACK: /* No MLflow server is simulated. */
     case EFFECT_KEYS:  /* The simulated network reads the keys from the core. */
         return;

@@ -229,7 +229,8 @@ static void report(struct sim *sim, struct sim_node *node, size_t volume, const 
     memcpy(report.claim_uid, sim->replicas->uids[volume], sizeof(report.claim_uid));
     model_binding_volume_name(report.claim_uid, name);
     copies->task.number = 0;
-    core_replica_report(node->core, &report);
+    const struct volume_event event = {.kind = VOLUME_REPLICA_REPORTED, .replica = &report};
+    node_step(sim, node, &(struct event){.kind = EVENT_VOLUME, .volume = &event});
 }
 
 static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
@@ -247,7 +248,6 @@ static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
     sim_trace(sim, "m%u %s its replica of %s: %s", node->index, verbs[verb],
               replicas_claim_keys[volume], error.code != ERROR_NONE ? error.message : "done");
     report(sim, node, volume, error.code != ERROR_NONE ? &error : NULL);
-    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
 }
 
 static size_t volume_with_key(const char *claim_key)
@@ -258,19 +258,24 @@ static size_t volume_with_key(const char *claim_key)
     return volume;
 }
 
-static void check_event(struct sim *sim, const struct sim_node *node,
-                        const struct replica_event *event)
+void replica_disks_check_event(struct sim *sim, const struct sim_node *node,
+                               const struct effect *effect)
 {
-    sim_trace(sim, "m%u reports for %s: %s", node->index, event->claim_key, event->message);
-    sim->replicas->withheld_count += strcmp(event->reason, "FailoverWithheld") == 0;
-    if (strstr(event->message, "has every write") != NULL &&
-        lost_ms(sim, node, volume_with_key(event->claim_key)) > 0)
-        sim_break(sim, "invariant 144: m%u takes its replica of %s for complete", node->index,
-                  event->claim_key);
+    const char *key = (const char *)effect->key.data;
+    if (sim->replicas == NULL)
+        return;
+    sim->replicas->withheld_count +=
+        strcmp((const char *)effect->payload.data, "FailoverWithheld") == 0;
+    if (strstr((const char *)effect->text.data, "has every write") != NULL &&
+        lost_ms(sim, node, volume_with_key(key)) > 0)
+        sim_break(sim, "invariant 144: m%u takes its replica of %s for complete", node->index, key);
 }
 
-static void start_task(struct sim *sim, struct sim_node *node, const struct replica_task *task)
+void replica_disks_start_task(struct sim *sim, struct sim_node *node,
+                              const struct replica_task *task)
 {
+    if (sim->replicas == NULL) /* The workload has ended. */
+        return;
     struct prng *prng = &sim->replicas->prng;
     size_t volume = volume_with_key(task->claim_key);
     struct sim_copies *copies = copies_of(sim, node, volume);
@@ -294,7 +299,8 @@ static void load(struct sim *sim, struct sim_node *node)
         if (disk->copies[volume].has_replica)
             report(sim, node, volume, NULL);
     }
-    core_replicas_loaded(node->core);
+    const struct volume_event loaded = {.kind = VOLUME_REPLICAS_LOADED};
+    node_step(sim, node, &(struct event){.kind = EVENT_VOLUME, .volume = &loaded});
 }
 
 void replica_disks_tick(struct sim *sim)
@@ -302,18 +308,12 @@ void replica_disks_tick(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         struct sim_replica_node *disk = &sim->replicas->nodes[i];
-        struct replica_task task;
-        struct replica_event event;
         if (disk->node_id != node->node_id) /* The disk was lost. */
             *disk = (struct sim_replica_node){.node_id = node->node_id};
         if (node->core == NULL || node->stalled)
             continue;
         if (disk->incarnation != node->incarnation)
             load(sim, node);
-        while (core_replica_event_take(node->core, &event))
-            check_event(sim, node, &event);
-        while (core_replica_task_take(node->core, &task))
-            start_task(sim, node, &task);
         for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
             if (disk->copies[volume].task.number != 0 &&
                 disk->copies[volume].done_ms <= sim->now_ms)

@@ -131,11 +131,14 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
     if (target != NULL && target->core != NULL && !target->stalled) {
         bool node_is_off = is_off(sim, volume) && is_off(sim, volume == 0 ? 1 : volume);
         sim->replicas->nodes[target->index].copies[volume].requested_ms = sim->now_ms;
-        json_decref(core_failover_request(target->core, replicas_claim_keys[volume], plan,
-                                          node_is_off, &error));
+        const struct volume_event request = {.kind = VOLUME_FAILOVER_REQUESTED,
+                                             .claim_key = replicas_claim_keys[volume],
+                                             .plan = plan,
+                                             .node_is_off = node_is_off};
+        json_decref(core_failover_progress(target->core, &request, &error));
         sim_trace(sim, "administrator fails %s over to m%u%s: %s", replicas_claim_keys[volume],
                   target->index, node_is_off ? " (node is off)" : "", error.message);
-        node_step(sim, target, &(struct event){.kind = EVENT_TIMER});
+        node_step(sim, target, &(struct event){.kind = EVENT_VOLUME, .volume = &request});
     }
     json_decref(plan);
 }

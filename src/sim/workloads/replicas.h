@@ -45,6 +45,11 @@ struct sim_replicas {
 /* ---- cluster/replica_disks.c */
 /* Runs the replica tasks of all nodes, and checks the pods. Call it often. */
 void replica_disks_tick(struct sim *sim);
+/* These take a node's EFFECT_REPLICA_TASK and EFFECT_OBJECT_EVENT. */
+void replica_disks_start_task(struct sim *sim, struct sim_node *node,
+                              const struct replica_task *task);
+void replica_disks_check_event(struct sim *sim, const struct sim_node *node,
+                               const struct effect *effect);
 /* Returns the node on which a pod is using the volume, or NULL. */
 struct sim_node *replica_disks_writer(struct sim *sim, size_t volume);
 /* Returns false unless the node knows the volume's binding. */

@@ -254,7 +254,7 @@ START_TEST(replaced_data_begins_another_idle_period)
 {
     struct tracked_volume *volume = add_idle_volume();
     const uint32_t idle_id = volume->stored_idle_id;
-    control_volume_replaced(ctx.control, volume->claim.key);
+    fencing_note_replaced(ctx.control, volume->claim.key);
     fencing_reconcile(&ctx, volume, false);
     ck_assert(volume->idle_id != 0 && volume->idle_id != idle_id);
     respond(volume, CONTROL_REGISTER_WRITTEN);
@@ -294,6 +294,19 @@ START_TEST(a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar)
 }
 END_TEST
 
+/* Returns the message of the last Event since the previous call, or "". */
+static const char *take_event(void)
+{
+    static char message[1024];
+    struct effects *effects = ctx.output->effects;
+    message[0] = '\0';
+    for (size_t i = 0; i < effects->count; i++)
+        if (effects->items[i].kind == EFFECT_OBJECT_EVENT)
+            (void)snprintf(message, sizeof(message), "%s", effects->items[i].text.data);
+    effects_clear(effects);
+    return message;
+}
+
 /* The lease was last renewed at 100 s, and the maximum age is 15 s. */
 static const struct loss_example {
     int64_t captured_boot_ms; /* 0 if the age is unknown. */
@@ -314,7 +327,6 @@ START_TEST(a_failover_that_loses_too_much_is_withheld_with_one_event)
 {
     const struct loss_example *example = &loss_examples[_i];
     struct tracked_volume *volume = add_volume("data", 1);
-    struct replica_event event;
     volume->claim.binding.node = 2;
     volume->written_boot_ms = 100000;
     volume->stored_idle_id = example->stored_idle_id;
@@ -324,13 +336,14 @@ START_TEST(a_failover_that_loses_too_much_is_withheld_with_one_event)
     const struct volume_group group = {
         .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
     ck_assert(failover_withhold(&ctx, &group) == (example->reason != NULL));
-    ck_assert(control_replica_event_take(ctx.control, &event) == (example->reason != NULL));
+    const char *message = take_event();
+    ck_assert((message[0] != '\0') == (example->reason != NULL));
     if (example->reason != NULL) {
-        ck_assert_msg(strstr(event.message, example->reason) != NULL, "%s", event.message);
-        ck_assert_ptr_nonnull(strstr(event.message, "`shoal volume failover data -n default`"));
+        ck_assert_msg(strstr(message, example->reason) != NULL, "%s", message);
+        ck_assert_ptr_nonnull(strstr(message, "`shoal volume failover data -n default`"));
     }
     (void)failover_withhold(&ctx, &group);
-    ck_assert(!control_replica_event_take(ctx.control, &event));
+    ck_assert_str_eq(take_event(), "");
 }
 END_TEST
 
@@ -338,7 +351,6 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
 {
     struct tracked_volume *volume = add_volume("data", 1);
     struct model_binding *binding = &volume->claim.binding;
-    struct replica_event event;
     binding->node = 2;
     binding->epoch = 5;
     *(_i % 2 == 0 ? &binding->restored_epoch : &binding->adopted_epoch) = 5;
@@ -350,8 +362,7 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
     ck_assert(failover_withhold(&ctx, &group));
     ck_assert_ptr_nonnull(strstr(volume->withheld, "before its data was restored"));
     failover_announce(&ctx, volume); /* An administrator promotes it anyway. */
-    ck_assert(control_replica_event_take(ctx.control, &event));
-    ck_assert_ptr_nonnull(strstr(event.message, "is undone"));
+    ck_assert_ptr_nonnull(strstr(take_event(), "is undone"));
     volume->replica.epoch = 5;
     ck_assert(!failover_withhold(&ctx, &group));
 }

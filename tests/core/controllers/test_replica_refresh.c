@@ -54,16 +54,15 @@ static void finish_if_due(struct copy *copy)
     if (replica->task.number == 0 || running_ms < copy->takes_ms)
         return;
     copy->refreshes_count++;
-    control_replica_report(
-        world.nodes[0].control,
-        &(struct replica_report){.number = replica->task.number,
-                                 .claim_key = copy->volume->claim.key,
-                                 .claim_uid = {1},
-                                 .exists = true,
-                                 .instant_wall_ms = copy->fails
-                                                        ? replica->instant_wall_ms
-                                                        : now.wall_ms - running_ms - behind_ms,
-                                 .error = copy->fails ? &error : NULL});
+    replica_take_report(world.nodes[0].control,
+                        &(struct replica_report){
+                            .number = replica->task.number,
+                            .claim_key = copy->volume->claim.key,
+                            .claim_uid = {1},
+                            .exists = true,
+                            .instant_wall_ms = copy->fails ? replica->instant_wall_ms
+                                                           : now.wall_ms - running_ms - behind_ms,
+                            .error = copy->fails ? &error : NULL});
 }
 
 static void run(uint32_t intervals_count)
@@ -72,7 +71,9 @@ static void run(uint32_t intervals_count)
                                              {.node = 2, .record = &world.nodes[1].record}};
     struct control_view view = {
         .store = world.nodes[0].store, .members = members, .members_count = 2};
-    const struct reconcile_context ctx = {.control = world.nodes[0].control, .view = &view};
+    const struct control_output output = {.effects = &world.nodes[0].effects};
+    const struct reconcile_context ctx = {
+        .control = world.nodes[0].control, .view = &view, .output = &output};
     for (uint32_t ms = 0; ms < intervals_count * INTERVAL_MS; ms += VOLUME_TICK_MS) {
         now.boot_ms += VOLUME_TICK_MS;
         now.wall_ms += VOLUME_TICK_MS;

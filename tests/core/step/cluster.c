@@ -107,7 +107,9 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
     peer->woken_ms = cluster->now_ms;
     if (watched && cluster->step_begins != NULL)
         cluster->step_begins();
-    core_step(peer->core, cluster_now(cluster, index), event, &cluster->effects);
+    struct event input = *event;
+    input.traces_messages = peer->traces_messages;
+    core_step(peer->core, cluster_now(cluster, index), &input, &cluster->effects);
     if (watched && cluster->step_ended != NULL)
         cluster->step_ended(&cluster->effects);
     for (size_t i = 0; i < cluster->effects.count; i++) {

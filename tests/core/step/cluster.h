@@ -31,7 +31,7 @@ struct peer {
     struct core *core; /* NULL if the node is not running. */
     uint64_t node;
     int64_t wall_ahead_ms;
-    bool disk_stuck;
+    bool disk_stuck, traces_messages;
     uint64_t disk_extra_ms; /* Added to the duration of each commit. */
     /* Object blamed for crashes at the next start; an empty key means none. */
     struct trail_subject culprit;

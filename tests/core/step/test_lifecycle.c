@@ -373,7 +373,7 @@ START_TEST(messages_are_traced_only_while_watched)
     static const uint8_t garbage[] = {0xc1};
     start(2, CORE_PROFILE_LAN);
     ck_assert_uint_eq(c.peers[0].traces_fine, 0);
-    core_watch_protocol(c.peers[0].core, true);
+    c.peers[0].traces_messages = true;
     (void)cluster_write(&c, 1, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
     cluster_run(&c, 3000);
     ck_assert_uint_gt(c.peers[0].traces_fine, 10);
@@ -393,7 +393,7 @@ START_TEST(messages_are_traced_only_while_watched)
                                      .address = {.port = 1}});
     cluster_step(&c, 0, &(struct event){.kind = EVENT_STREAM_FAILED, .node = c.peers[1].node});
     ck_assert_uint_ge(c.peers[0].traces_fine, before + 3);
-    core_watch_protocol(c.peers[0].core, false);
+    c.peers[0].traces_messages = false;
     before = c.peers[0].traces_fine;
     cluster_run(&c, 2000);
     ck_assert_uint_eq(c.peers[0].traces_fine, before);
@@ -634,7 +634,7 @@ START_TEST(a_shutdown_moves_the_pods_and_keeps_the_member)
 {
     const size_t peer = start_with_pods(2), other = 1 - peer;
     const uint64_t started = c.peers[peer].pods_started;
-    core_begin_shutdown(c.peers[peer].core);
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_SHUTDOWN});
     cluster_run(&c, 3000);
     ck_assert(core_shutdown_is_done(c.peers[peer].core));
     ck_assert_uint_eq(c.peers[peer].pods_count, 0);
@@ -656,11 +656,11 @@ START_TEST(a_shutdown_waits_for_the_grace_period_but_not_forever)
     const size_t peer = start_with_pods(_i == 0 ? 1 : 2);
     c.pods_linger = true;
     cluster_cut(&c, 0, 1, _i == 2);
-    core_begin_shutdown(c.peers[peer].core);
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_SHUTDOWN});
     cluster_run(&c, 15000);
     ck_assert(c.peers[peer].pods[0].stopped);
     cluster_run(&c, 30000);
-    core_begin_shutdown(c.peers[peer].core); /* Does not extend the wait. */
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_SHUTDOWN}); /* Does not extend the wait. */
     ck_assert(!core_shutdown_is_done(c.peers[peer].core));
     cluster_run(&c, 30000);
     ck_assert(core_shutdown_is_done(c.peers[peer].core));

@@ -37,22 +37,32 @@ static bool equals(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
+/* Reports a problem of peer 0. Returns true if the peer's problem has changed. */
+static bool set_problem(const char *reason, enum problem_level level, const char *message)
+{
+    const struct core_problem before = core_problem(cluster.peers[0].core, reason);
+    const struct core_problem problem = core_problem_of(reason, level, message);
+    cluster_step(&cluster, 0, &(struct event){.kind = EVENT_PROBLEM, .problem = &problem});
+    const struct core_problem after = core_problem(cluster.peers[0].core, reason);
+    ck_assert(core_problem_equal(&after, &problem));
+    return !core_problem_equal(&before, &after);
+}
+
 START_TEST(a_problem_spreads_changes_and_clears)
 {
-    struct core *core = cluster.peers[0].core;
-    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_WARNING, "nearly"));
-    ck_assert(!core_set_problem(core, "DiskFull", PROBLEM_WARNING, "nearly"));
+    ck_assert(set_problem("DiskFull", PROBLEM_WARNING, "nearly"));
+    ck_assert(!set_problem("DiskFull", PROBLEM_WARNING, "nearly"));
     struct core_member member = seen_by(2);
     ck_assert_uint_eq(member.problems_count, 1);
     ck_assert(equals(member.problems[0].reason, "DiskFull") && member.problems[0].warning);
 
-    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_ERROR, "completely"));
+    ck_assert(set_problem("DiskFull", PROBLEM_ERROR, "completely"));
     member = seen_by(1);
     ck_assert_uint_eq(member.problems_count, 1);
     ck_assert(equals(member.problems[0].message, "completely") && !member.problems[0].warning);
 
-    ck_assert(core_set_problem(core, "DiskFull", PROBLEM_ERROR, NULL));
-    ck_assert(!core_set_problem(core, "DiskFull", PROBLEM_ERROR, ""));
+    ck_assert(set_problem("DiskFull", PROBLEM_ERROR, NULL));
+    ck_assert(!set_problem("DiskFull", PROBLEM_ERROR, ""));
     ck_assert_uint_eq(seen_by(2).problems_count, 0);
 }
 END_TEST
@@ -62,13 +72,12 @@ START_TEST(errors_are_published_when_there_are_too_many_problems)
 {
     static char reasons[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX][16];
     char message[2 * WIRE_PROBLEM_MESSAGE_BYTES_MAX] = "";
-    struct core *core = cluster.peers[0].core;
     memset(message, 'x', sizeof(message) - 1);
     for (size_t i = 0; i < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
         (void)snprintf(reasons[i], sizeof(reasons[i]), "Warning%zu", i);
-        (void)core_set_problem(core, reasons[i], PROBLEM_WARNING, message);
+        (void)set_problem(reasons[i], PROBLEM_WARNING, message);
     }
-    (void)core_set_problem(core, "Error", PROBLEM_ERROR, message);
+    (void)set_problem("Error", PROBLEM_ERROR, message);
     struct core_member member = seen_by(1);
     ck_assert_uint_eq(member.problems_count, WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX);
     ck_assert(equals(member.problems[0].reason, "Error"));

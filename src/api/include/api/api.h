@@ -65,10 +65,10 @@ void api_changed(struct api *api, const struct effect *effect);
 /* Logs the recorded changes and sends them to watches. Call it after the effects of each step of
  * the core, before its replies are delivered. */
 void api_stepped(struct api *api);
-/* Handles an EFFECT_ADMIT. Calls the host's `admitted` from a later `api_tick`. */
+/* Handles an EFFECT_ADMIT. Reports the result from a later `api_tick`. */
 void api_admit(struct api *api, const struct effect *effect);
-/* Records the Event for an EFFECT_FAILED_CREATE. */
-void api_failed_create(struct api *api, const struct effect *effect);
+/* Records the Event of an EFFECT_OBJECT_EVENT. */
+void api_record_event(struct api *api, const struct effect *effect);
 /* Tells the API that Services changed. Call it at agent start, and after each EFFECT_SERVICES once
  * `core_refresh_services` is done. */
 void api_services_changed(struct api *api);
@@ -81,6 +81,8 @@ void api_object_event(struct api *api, const struct api_object_event *event);
 #define API_CANARY_REQUESTS 100
 bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
                        uint64_t failed_count);
+/* Returns true if a client is tracing, so that events need `traces_messages`. */
+bool api_is_tracing(const struct api *api);
 /* Sends a protocol event to all clients that are tracing. */
 void api_traced(struct api *api, const struct api_event *event);
 /* Returns when `api_tick` is due, or BOOT_MS_NEVER. Call it again after each step of the core.

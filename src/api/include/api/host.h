@@ -21,7 +21,7 @@ enum api_log_state {
 
 struct api_host {
     void *context;
-    struct core *core; /* Only for reading; writes go through `submit`. */
+    struct core *core; /* Only for reading; input goes through `submit` and `report`. */
     const char *node_name;
     const char *version;    /* "0.1.0" */
     const char *commit;     /* Hex digits, then "-dirty" if the tree was modified. May be NULL. */
@@ -44,8 +44,9 @@ struct api_host {
                    void (*reply)(void *user, enum error_code code, const char *message,
                                  struct bytes object),
                    void *user);
-    /* Passes the result of `api_admit` to the core. */
-    void (*admitted)(void *context, const struct admit_response *response);
+    /* Steps the core with an event that has no reply. Like `submit`, it must not be called while an
+     * effect is being executed, and it invalidates what was read from the core. */
+    void (*report)(void *context, const struct event *event);
 
     const struct api_host_node *node;
     const struct api_host_peers *peers;

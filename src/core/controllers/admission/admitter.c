@@ -281,7 +281,8 @@ static void fail(const struct reconcile_context *ctx, struct control_workload *w
         records_failure(ctx->view->store, workload, self) != NULL)
         return;
     records_set_failure(ctx, workload, self, message);
-    effects_failed_create(ctx->output->effects, workload->key, message);
+    effects_object_event(ctx->output->effects, workload->key, true, "FailedCreate",
+                         "Error creating: %s", message);
 }
 
 /* Appends the mutated workload, or else why its pod cannot be created. */

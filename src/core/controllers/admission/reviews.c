@@ -207,7 +207,8 @@ static void take_object(const struct reconcile_context *ctx, struct review *revi
         review->expires_boot_ms = now_boot_ms + RESULT_MS;
     } else {
         review->retry_boot_ms = now_boot_ms + reviews_backoff_ms(++review->failures_count);
-        effects_failed_create(ctx->output->effects, owner->key, response->message);
+        effects_object_event(ctx->output->effects, owner->key, true, "FailedCreate",
+                             "Error creating: %s", response->message);
     }
     tasks_schedule(ctx->control, owner->key,
                    review->is_allowed ? now_boot_ms : review->retry_boot_ms);

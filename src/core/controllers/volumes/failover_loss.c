@@ -56,6 +56,16 @@ static struct tracked_volume *tracked_member(const struct reconcile_context *ctx
     return tracked_find(ctx->control, member->key, member->binding.claim_uid);
 }
 
+/* Logs the message and records it as an Event of the PVC. Frees `message`. */
+static void warn(const struct reconcile_context *ctx, const struct tracked_volume *volume,
+                 const char *reason, struct buf *message)
+{
+    effects_warn(ctx->output->effects, "%s: %s", volume->claim.key, buf_text(message));
+    effects_object_event(ctx->output->effects, volume->claim.key, true, reason, "%s",
+                         buf_text(message));
+    buf_fini(message);
+}
+
 bool failover_withhold(const struct reconcile_context *ctx, const struct volume_group *group)
 {
     char reason[MODEL_REPLICA_TEXT_BYTES] = "";
@@ -68,9 +78,11 @@ bool failover_withhold(const struct reconcile_context *ctx, const struct volume_
                                    group->failover_age_ms_max, reason);
     for (size_t i = 0; i < group->count; i++) {
         struct tracked_volume *volume = tracked_member(ctx, &group->volumes[i]);
-        if (withholds && volume->withheld[0] == '\0')
-            model_replica_explain_withheld(volume->claim.key, reason,
-                                           tracked_event(ctx->control, volume, "FailoverWithheld"));
+        if (withholds && volume->withheld[0] == '\0') {
+            struct buf message = BUF_INIT;
+            model_replica_explain_withheld(volume->claim.key, reason, &message);
+            warn(ctx, volume, "FailoverWithheld", &message);
+        }
         memcpy(volume->withheld, reason, sizeof(reason));
     }
     return withholds;
@@ -78,15 +90,16 @@ bool failover_withhold(const struct reconcile_context *ctx, const struct volume_
 
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
-    struct buf *message = tracked_event(ctx->control, volume, "FailedOver");
+    struct buf message = BUF_INIT;
     char time[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_printf(message, "the volume failed over to the replica on %s",
+    buf_printf(&message, "the volume failed over to the replica on %s",
                volume->claim.binding.node_name);
     if (has_every_write(volume))
-        buf_append_text(message, ", which has every write");
+        buf_append_text(&message, ", which has every write");
     else if (volume->replica.exists)
-        buf_printf(message, "; writes since %s may be lost",
+        buf_printf(&message, "; writes since %s may be lost",
                    timestamp_format(volume->replica.instant_wall_ms, time));
     if (volume->replica.exists && has_replaced_data(volume))
-        buf_append_text(message, ", and a later restore or adoption is undone");
+        buf_append_text(&message, ", and a later restore or adoption is undone");
+    warn(ctx, volume, "FailedOver", &message);
 }

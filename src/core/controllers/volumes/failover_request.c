@@ -146,40 +146,61 @@ static int check_request(const struct control *control, const struct control_vie
     return has_begun ? 0 : check_nodes(view, group, control->config.node, error);
 }
 
-static json_t *request(struct control *control, const struct control_view *view,
-                       const struct volume_group *group, const json_t *claims, bool node_is_off)
+/* Returns the group of a valid request, or NULL. */
+static struct volume_group *find_requested(struct control *control, const struct control_view *view,
+                                           const struct volume_event *request, struct error *error)
 {
-    const char *waits_for = NULL;
-    for (size_t i = 0; i < group->count; i++) {
+    const json_t *claims = json_object_get(request->plan, "claims");
+    struct volume_group *group = find_group(control, view, request->claim_key, error);
+    if (group == NULL ||
+        check_request(control, view, group, claims, request->node_is_off, error) == 0)
+        return group;
+    group_free(group);
+    return NULL;
+}
+
+void failover_take_request(struct control *control, const struct control_view *view,
+                           const struct volume_event *request)
+{
+    struct error ignored = ERROR_INIT; /* `control_failover_progress` reports it. */
+    struct volume_group *group = find_requested(control, view, request, &ignored);
+    for (size_t i = 0; group != NULL && i < group->count; i++) {
         const struct group_volume *member = &group->volumes[i];
         const struct model_binding *binding = &member->binding;
         if (binding->node == control->config.node && !binding->promoting)
             continue;
         struct tracked_volume *volume = tracked_ensure(control, member->key, binding->claim_uid);
-        const json_t *claim = field_find(claims, "name", name_of(member));
+        const json_t *claim =
+            field_find(json_object_get(request->plan, "claims"), "name", name_of(member));
         if (binding->node != control->config.node) {
             volume->requested_until_boot_ms = view->now.boot_ms + REQUEST_MS;
             volume->promised_wall_ms = (wall_ms_t)field_number(claim, "instantMs", 0);
-            volume->node_is_off = node_is_off;
+            volume->node_is_off = request->node_is_off;
         }
-        bool has_failed = binding->promoting && volume->replica.error[0] != '\0';
-        if (waits_for == NULL || has_failed)
-            waits_for = has_failed                  ? volume->replica.error
-                        : volume->waits_for != NULL ? volume->waits_for
-                                                    : "the failover is starting";
     }
-    return json_pack("{s:b, s:s*}", "done", waits_for == NULL, "waitsFor", waits_for);
+    group_free(group);
 }
 
-json_t *control_failover_request(struct control *control, const struct control_view *view,
-                                 const char *claim_key, const json_t *plan, bool node_is_off,
-                                 struct error *error)
+json_t *control_failover_progress(struct control *control, const struct control_view *view,
+                                  const struct volume_event *request, struct error *error)
 {
-    const json_t *claims = json_object_get(plan, "claims");
-    struct volume_group *group = find_group(control, view, claim_key, error);
-    json_t *progress = NULL;
-    if (group != NULL && check_request(control, view, group, claims, node_is_off, error) == 0)
-        progress = request(control, view, group, claims, node_is_off);
+    struct volume_group *group = find_requested(control, view, request, error);
+    const char *waits_for = NULL;
+    if (group == NULL)
+        return NULL;
+    for (size_t i = 0; i < group->count; i++) {
+        const struct group_volume *member = &group->volumes[i];
+        const struct model_binding *binding = &member->binding;
+        const struct tracked_volume *volume =
+            tracked_find(control, member->key, binding->claim_uid);
+        if (binding->node == control->config.node && !binding->promoting)
+            continue;
+        if (volume != NULL && binding->promoting && volume->replica.error[0] != '\0')
+            waits_for = volume->replica.error;
+        else if (waits_for == NULL)
+            waits_for = volume != NULL && volume->waits_for != NULL ? volume->waits_for
+                                                                    : "the failover is starting";
+    }
     group_free(group);
-    return progress;
+    return json_pack("{s:b, s:s*}", "done", waits_for == NULL, "waitsFor", waits_for);
 }

@@ -193,7 +193,7 @@ static void update_idle_period(const struct reconcile_context *ctx, struct track
                                       ++ctx->control->replication->idle_periods_count);
 }
 
-void control_volume_replaced(struct control *control, const char *claim_key)
+void fencing_note_replaced(struct control *control, const char *claim_key)
 {
     for (struct tracked_volume *volume = tracked_from(control, claim_key);
          volume != NULL && strcmp(volume->claim.key, claim_key) == 0;

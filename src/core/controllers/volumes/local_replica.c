@@ -66,22 +66,7 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
     memcpy(replica->task.claim_uid, volume->claim.binding.claim_uid, 16);
     replica->started_boot_ms = ctx->view->now.boot_ms;
     replica->is_verified = false;
-    replica->task_is_queued = replication->has_queued_tasks = true;
-}
-
-bool control_replica_task_take(struct control *control, struct replica_task *ret_task)
-{
-    if (!control->replication->has_queued_tasks)
-        return false;
-    for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
-         volume = tracked_after(volume))
-        if (volume->replica.task_is_queued) {
-            volume->replica.task_is_queued = false;
-            *ret_task = volume->replica.task;
-            return true;
-        }
-    control->replication->has_queued_tasks = false;
-    return false;
+    effects_replica_task(ctx->output->effects, &replica->task);
 }
 
 static void end_task(struct local_replica *replica, const struct error *error)
@@ -106,7 +91,7 @@ static void end_task(struct local_replica *replica, const struct error *error)
     replica->is_full = error != NULL && error->code == ERROR_NO_SPACE;
 }
 
-void control_replica_report(struct control *control, const struct replica_report *report)
+void replica_take_report(struct control *control, const struct replica_report *report)
 {
     struct tracked_volume *volume = tracked_ensure(control, report->claim_key, report->claim_uid);
     struct local_replica *replica = &volume->replica;
@@ -127,8 +112,8 @@ void control_replica_report(struct control *control, const struct replica_report
     }
 }
 
-void control_replica_orphans_set(struct control *control, const struct replica_orphan *orphans,
-                                 size_t count)
+void replica_take_orphans(struct control *control, const struct replica_orphan *orphans,
+                          size_t count)
 {
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume))
@@ -136,11 +121,6 @@ void control_replica_orphans_set(struct control *control, const struct replica_o
     for (size_t i = 0; i < count; i++)
         tracked_ensure(control, orphans[i].claim_key, orphans[i].claim_uid)
             ->replica.orphan_revision = orphans[i].revision;
-}
-
-void control_replicas_loaded(struct control *control)
-{
-    control->replication->is_loaded = true;
 }
 
 /* ---- Refreshing */

@@ -37,8 +37,7 @@ struct local_replica {
     uint32_t idle_id, refresh_idle_id;
     uint32_t orphan_revision; /* See `struct model_replica`. */
 
-    struct replica_task task; /* Its number is 0 if no task is queued or running. */
-    bool task_is_queued;
+    struct replica_task task;                 /* Its number is 0 if no task is running. */
     boot_ms_t started_boot_ms, ended_boot_ms; /* Of the last task. */
     uint64_t refresh_ms;                      /* How long the last refresh took. */
     bool refresh_is_due;                      /* Another volume of the group is being refreshed. */
@@ -91,9 +90,6 @@ struct tracked_volume {
     boot_ms_t committed_until_boot_ms;       /* Part of the group has failed over to this node. */
     const char *waits_for;                   /* What the failover waits for; a literal or NULL. */
     char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
-
-    const char *event_reason; /* A literal; NULL if no Event waits for the driver. */
-    struct buf event_message;
 };
 RB_HEAD(tracked_volumes, tracked_volume);
 
@@ -101,7 +97,6 @@ struct replication {
     struct tracked_volumes volumes; /* Ordered by key, then by UID. */
     boot_ms_t due_boot_ms;
     bool is_loaded; /* The driver has reported all replicas on this node's disk. */
-    bool has_queued_tasks, has_events;
     uint64_t tasks_count, idle_periods_count;
     size_t requests_count; /* Outstanding requests to registers. */
 };
@@ -119,9 +114,6 @@ void tracked_schedule(struct control *control, struct tracked_volume *volume, bo
 /* Writes an object that the PVC owns, unless it is unchanged. Takes ownership of `spec`. */
 void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
                      const char *key, json_t *spec);
-/* Queues an Event for the PVC. Returns the empty buffer for its message. */
-struct buf *tracked_event(struct control *control, struct tracked_volume *volume,
-                          const char *reason);
 
 /* ---- binding_requests.c. Both requests do nothing while another one is outstanding. */
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume);
@@ -138,6 +130,7 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
                        bool has_written);
 /* Returns true if the register's last value shows that no pod runs on the volume's node. */
 bool fencing_has_expired(const struct tracked_volume *volume);
+void fencing_note_replaced(struct control *control, const char *claim_key);
 bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume);
 
 /* ---- replica_nodes.c: the volume's node */
@@ -148,21 +141,28 @@ bool replica_is_complete(const struct control_view *view, const struct group_vol
                          uint64_t node);
 
 /* ---- local_replica.c: a node with a replica */
+void replica_take_report(struct control *control, const struct replica_report *report);
+void replica_take_orphans(struct control *control, const struct replica_orphan *orphans,
+                          size_t count);
 /* Reads the replica's idle period from what this node published before its agent restarted. */
 void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Refreshes, publishes and removes this node's replica. `may_refresh` is false in a failover. */
 void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,
                        bool may_refresh);
-/* Queues a task, unless one is running that cannot be replaced or the last one has just failed. */
+/* Starts a task, unless one is running that cannot be replaced or the last one has just failed. */
 void replica_start_task(const struct reconcile_context *ctx, struct tracked_volume *volume,
                         enum replica_verb verb);
 
 /* ---- failover_loss.c: a node with a replica. Both need the register's last value. */
 /* Returns true if an automatic failover of the group would lose too much. Sets `withheld` of its
- * volumes accordingly, and queues an Event when that begins. */
+ * volumes accordingly, and records an Event when that begins. */
 bool failover_withhold(const struct reconcile_context *ctx, const struct volume_group *group);
-/* Queues the Event for a volume whose replica is being promoted. */
+/* Records the Event for a volume whose replica is being promoted. */
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume);
+
+/* ---- failover_request.c */
+void failover_take_request(struct control *control, const struct control_view *view,
+                           const struct volume_event *request);
 
 /* ---- failover.c: a node with a replica */
 /* Takes over the volume's group if it is this node's turn. Returns true while that is under way. */

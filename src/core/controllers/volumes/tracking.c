@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
@@ -29,7 +30,6 @@ struct replication *replication_new(void)
 static void untrack(struct replication *replication, struct tracked_volume *volume)
 {
     RB_REMOVE(tracked_volumes, &replication->volumes, volume);
-    buf_fini(&volume->event_message);
     mem_free(volume);
 }
 
@@ -77,7 +77,6 @@ struct tracked_volume *tracked_ensure(struct control *control, const char *key,
     struct tracked_volume *volume = tracked_find(control, key, uid);
     if (volume == NULL) {
         volume = MEM_NEW(struct tracked_volume);
-        volume->event_message = BUF_INIT;
         identify(volume, key, uid);
         RB_INSERT(tracked_volumes, &control->replication->volumes, volume);
     }
@@ -104,32 +103,6 @@ void tracked_publish(const struct reconcile_context *ctx, const struct group_vol
         volumes_write_owned(ctx, pvc, key, json_incref(spec));
     json_decref(stored);
     json_decref(spec);
-}
-
-struct buf *tracked_event(struct control *control, struct tracked_volume *volume,
-                          const char *reason)
-{
-    control->replication->has_events = true;
-    volume->event_reason = reason;
-    buf_clear(&volume->event_message);
-    return &volume->event_message;
-}
-
-bool control_replica_event_take(struct control *control, struct replica_event *ret_event)
-{
-    if (!control->replication->has_events)
-        return false;
-    for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
-         volume = tracked_after(volume))
-        if (volume->event_reason != NULL) {
-            *ret_event = (struct replica_event){.claim_key = volume->claim.key,
-                                                .reason = volume->event_reason,
-                                                .message = buf_text(&volume->event_message)};
-            volume->event_reason = NULL;
-            return true;
-        }
-    control->replication->has_events = false;
-    return false;
 }
 
 /* ---- Which volumes concern this node */
@@ -196,6 +169,29 @@ void replication_object_written(struct control *control, const struct store *sto
             model_owners_of(object->body, owners) > 0 ? store_object(store, owners[0].key) : NULL;
     if (object != NULL && model_key_kind(object->key) == &model_kind_persistentvolumeclaim)
         (void)note_pvc(&change, object);
+}
+
+void control_volume_event(struct control *control, const struct control_view *view,
+                          const struct volume_event *event)
+{
+    switch (event->kind) {
+    case VOLUME_REPLICA_REPORTED:
+        replica_take_report(control, event->replica);
+        return;
+    case VOLUME_REPLICAS_LOADED:
+        control->replication->is_loaded = true;
+        return;
+    case VOLUME_ORPHANS_LISTED:
+        replica_take_orphans(control, event->orphans, event->orphans_count);
+        return;
+    case VOLUME_REPLACED:
+        fencing_note_replaced(control, event->claim_key);
+        return;
+    case VOLUME_FAILOVER_REQUESTED:
+        failover_take_request(control, view, event);
+        return;
+    }
+    UNREACHABLE();
 }
 
 /* ---- Reconciling */

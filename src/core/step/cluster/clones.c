@@ -15,7 +15,7 @@ static void report_copy(struct core *core, const struct address *address)
                    "a copy of this node's disk tried to start at %s and was rejected. Shut that "
                    "host down, or join it with a new, empty --data-dir",
                    address_format(address, where));
-    if (core_set_problem(core, "ClonedDisk", PROBLEM_WARNING, text))
+    if (problems_set(core, "ClonedDisk", PROBLEM_WARNING, text))
         effects_warn(core->effects, "%s", text);
     core->clone_seen_boot_ms = core->now.boot_ms;
 }

@@ -32,13 +32,10 @@ static bool is_same_report(const struct floating_report *a, const struct floatin
     return same;
 }
 
-bool core_report_floating(struct core *core, const struct floating_report *report)
+void floating_take_report(struct core *core, const struct floating_report *report)
 {
-    if (is_same_report(&core->floating, report))
-        return false;
+    core->status_unpublished |= !is_same_report(&core->floating, report);
     core->floating = *report;
-    core->status_unpublished = true;
-    return true;
 }
 
 static bool is_drained(const struct wire_member *record)

@@ -20,7 +20,7 @@ static void cordon_self(struct core *core)
     records_mark_node(core, core->node);
 }
 
-void core_begin_shutdown(struct core *core)
+void shutdown_begin(struct core *core)
 {
     if (core->shutdown.step == SHUTDOWN_NONE)
         core->shutdown.step = SHUTDOWN_REQUESTED;
@@ -55,7 +55,5 @@ void shutdown_tick(struct core *core)
 
 boot_ms_t shutdown_deadline(const struct core *core)
 {
-    if (core->shutdown.step == SHUTDOWN_REQUESTED && core->adoption_done)
-        return core->now.boot_ms;
     return core->shutdown.step == SHUTDOWN_STOPPING ? core->shutdown.until_boot_ms : BOOT_MS_NEVER;
 }

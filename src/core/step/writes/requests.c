@@ -41,6 +41,11 @@ void request_take(struct core *core, const struct core_request *request)
         leaving_begin(core, request);
         return;
     }
+    if (request->verb == CORE_VOLUME) {
+        effects_reply(core->effects, request->id, ERROR_UNSUPPORTED, (struct bytes){.data = NULL},
+                      "%s", "the operation is not supported");
+        return;
+    }
     if (request->verb == CORE_FETCH) {
         commits_fetch(core, request);
         return;

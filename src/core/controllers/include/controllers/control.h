@@ -64,6 +64,7 @@ struct control_view {
     /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
      * and is not held back by the isolation guard. */
     bool may_heal;
+    bool is_synced; /* The node believes that it has caught up with its peers. */
     bool leaving;
     /* Set by `control_plan`. Missing PVCs that a controller would create are then treated as
      * unbound PVCs. */
@@ -78,6 +79,10 @@ struct control_view {
     struct control_node (*find_node)(void *context, uint64_t node);
     /* Returns true if the pod may be receiving requests. If NULL, no pod is. */
     bool (*has_clients)(void *context, const struct wire_assignment *assignment);
+    /* Returns the node that decides the coordinated writes of `key`. O(members). */
+    uint64_t (*coordinator)(void *context, const char *key);
+    /* Processes at most `steps_max` changes of the Services. Returns NULL if more remain. */
+    const struct services *(*services)(void *context, size_t steps_max);
     void *context;
 };
 
@@ -90,6 +95,28 @@ struct control_write {
     /* The object whose namespace a new object belongs to; NULL for its first owner. */
     const char *creator_key;
     bool by_name; /* For a deletion: also discard concurrent creations, as for a client. */
+};
+
+/* A write whose outcome a controller needs. It succeeds once it is on this node's disk and either
+ * every live node has it or `spread_ms` has passed. */
+enum control_verb {
+    CONTROL_APPLY,
+    CONTROL_DELETE,
+    CONTROL_FETCH, /* Merges the coordinator's version into this node's store. */
+};
+struct control_request {
+    enum control_verb verb;
+    const char *key;
+    struct bytes body;
+    /* The key's coordinator decides, and fails the write with ERROR_CONFLICT unless its version is
+     * `base_hlc`, where 0 means that there is no object. */
+    bool is_coordinated;
+    uint64_t base_hlc;
+    uint32_t spread_ms;
+    /* Called once, at the end of this or a later step. It must not submit another request. */
+    void (*reply)(void *user, struct instant now, enum error_code code, const char *message,
+                  struct effects *effects);
+    void *user;
 };
 
 /* Leases on names, granted by a majority of the voters (proto/registers.md 5). */
@@ -128,6 +155,7 @@ struct control_output {
                             const struct wire_assignment *history);
     /* Writes an object. Returns false, and traces the reason, if that is not possible now. */
     bool (*write_object)(void *context, const struct control_write *write);
+    void (*submit)(void *context, const struct control_request *request);
     /* Requests the object with this UID, or its tombstone, from `node` and a few other peers. */
     void (*fetch_object)(void *context, const char *key, const uint8_t uid[static 16],
                          uint64_t node);

@@ -47,16 +47,26 @@ enum effect_kind {
      * account `text` of kube-system. EVENT_ADMIT_RESPONSE must follow, with the ticket `request`.
      * A response after `duration_ms` is of no use. */
     EFFECT_ADMIT,
-    /* Record that the controller of the object `key` could not create a pod or other object, for
-     * the reason `text`. */
-    EFFECT_FAILED_CREATE,
+    /* Record a Kubernetes Event about the object `key`, with the reason `payload` and the message
+     * `text`. It is a warning if `is_warning` is set. */
+    EFFECT_OBJECT_EVENT,
+    EFFECT_REPLICA_TASK, /* Start `replica_task` (effect/replica_task.h). */
+    /* Scan the cluster for problems, and report them in an EVENT_ALERTS. The driver may ignore the
+     * effect while a scan is running or has just ended. */
+    EFFECT_PROBLEM_SCAN,
+    /* POST `body` as JSON to the alert receiver `key`, and expect 2xx. EVENT_ALERTS must follow,
+     * with the ticket `request`. */
+    EFFECT_ALERT_POST,
+    /* Run a copy of `acme_step` (acme/call.h), and cancel it after `duration_ms`. EVENT_ACME must
+     * follow, with the ticket `request`. */
+    EFFECT_ACME_CALL,
     /* Services may have changed. This effect is not repeated until the driver has read the
      * Services. */
     EFFECT_SERVICES,
     /* Exit with the error `text`, for example because a newer host runs with this node's key. */
     EFFECT_FATAL,
     /* Log the line `text` and add it to the trace hash. The event name `key` (such as "ping"),
-     * `node` and `direction` are optional. If `fine` is set, only `core_watch_protocol` sees it. */
+     * `node` and `direction` are optional. If `fine` is set, it is not logged. */
     EFFECT_TRACE,
 };
 
@@ -110,6 +120,10 @@ struct effect {
     struct bytes payload;
     struct bytes body;
     struct bytes text; /* NUL-terminated. */
+    union {
+        const struct replica_task *replica_task;
+        const struct acme_step *acme_step; /* Owned by the core; valid until the next step. */
+    };
 };
 
 /* The result of EFFECT_ADMIT. */
@@ -148,7 +162,15 @@ void effects_services(struct effects *effects);
 void effects_track(struct effects *effects, const char *key);
 void effects_admit(struct effects *effects, uint64_t ticket, const char *key, const char *account,
                    struct bytes body, uint64_t timeout_ms);
-void effects_failed_create(struct effects *effects, const char *key, const char *reason);
+void effects_object_event(struct effects *effects, const char *key, bool is_warning,
+                          const char *reason, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+void effects_replica_task(struct effects *effects, const struct replica_task *task);
+void effects_problem_scan(struct effects *effects);
+void effects_alert_post(struct effects *effects, uint64_t ticket, const char *key,
+                        struct bytes body);
+void effects_acme_call(struct effects *effects, uint64_t ticket, const struct acme_step *step,
+                       uint64_t timeout_ms);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body);
 void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16], uint64_t grace_ms,
@@ -170,7 +192,7 @@ void effects_mark_warning(struct effects *effects);
 /* Traces an event about a member. `what` is a one-word event name. */
 void effects_trace_member(struct effects *effects, uint64_t node, const char *what,
                           const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Traces a message for `core_watch_protocol`. */
+/* Traces a message in a step with `traces_messages`. */
 void effects_trace_message(struct effects *effects, enum effect_direction direction, uint64_t node,
                            const char *what, const char *text);
 

@@ -1,10 +1,11 @@
-/* Work on this node's replica of a volume, which the core hands to its driver
- * (shoal/volume_replicas.h). A volume has one task at a time. A new task replaces a running
+/* The effects and events of volumes. EFFECT_REPLICA_TASK hands work on this node's replica of a
+ * volume to the driver. A volume has one task at a time. A new task replaces a running
  * REPLICA_REFRESH, which the driver cancels; all other tasks run to completion. */
 #ifndef SHOAL_EFFECT_REPLICA_TASK_H
 #define SHOAL_EFFECT_REPLICA_TASK_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -19,7 +20,6 @@ enum replica_verb {
     REPLICA_ORPHAN,  /* Keep it as an orphaned volume. */
 };
 
-/* The strings are valid until the next call into the core. */
 struct replica_task {
     enum replica_verb verb;
     uint64_t number; /* Identifies the task. */
@@ -41,18 +41,36 @@ struct replica_report {
     const struct error *error; /* NULL unless the task failed. */
 };
 
-/* A warning that the driver records as an Event of the PVC. Valid until the next call into the
- * core. */
-struct replica_event {
-    const char *claim_key, *reason, *message;
-};
-
 /* An orphaned volume on this node that has later data than its PVC's binding knows of, because the
  * cluster was restored from an earlier state. */
 struct replica_orphan {
     const char *claim_key;
     uint8_t claim_uid[16];
     uint32_t revision; /* The last revision of the binding at which it was the PVC's data. */
+};
+
+enum volume_event_kind {
+    VOLUME_REPLICA_REPORTED, /* `replica` was found at startup, or its task has ended. */
+    /* All replicas on the disk have been reported. No task starts before this. */
+    VOLUME_REPLICAS_LOADED,
+    VOLUME_ORPHANS_LISTED, /* `orphans` replaces the list of this node's newer orphans. */
+    /* The data of `claim_key` on this node was replaced, so no replica counts as complete. */
+    VOLUME_REPLACED,
+    /* An administrator asks to carry out `plan` (shoal/volume_replicas.h) for `claim_key`. The
+     * request lapses unless it is repeated every second or so, and is ignored if it is invalid.
+     * Volumes that are not fenced need `node_is_off`. */
+    VOLUME_FAILOVER_REQUESTED,
+};
+
+/* The content of an EVENT_VOLUME. */
+struct volume_event {
+    enum volume_event_kind kind;
+    const char *claim_key;
+    const struct replica_report *replica;
+    const struct replica_orphan *orphans;
+    size_t orphans_count;
+    const struct json_t *plan;
+    bool node_is_off;
 };
 
 #endif
