@@ -139,7 +139,7 @@ cli_lib = static_library('cli',
     'workloads/rollout.c',
     'workloads/run.c',
   ),
-  include_directories: cli_inc, dependencies: [base_dep, os_dep, tar_dep, dockerfile_dep, model_dep, websocket_dep, http1_dep, compose_dep, http_dep, jansson_dep, uv_dep, sodium_dep],
+  include_directories: cli_inc, dependencies: [base_dep, os_dep, tar_dep, dockerfile_dep, model_dep, websocket_dep, http1_dep, compose_dep, jansson_dep, uv_dep, sodium_dep],
   c_args: gnu_source)
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: cli_inc,
-  dependencies: [base_dep, model_dep, http_dep, jansson_dep, uv_dep])
+  dependencies: [base_dep, model_dep, http1_dep, jansson_dep, uv_dep])

@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "challenge.h"
-#include "http/response.h"
 #include "http/url.h"
+#include "http1/response.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
@@ -64,25 +64,24 @@ static void on_body(void *context, struct bytes data)
 
 static void parse_response(const uint8_t *data, size_t size_bytes, size_t piece_bytes)
 {
-    struct http_response response;
+    struct http1_response response = {.status = 0};
     struct error error = ERROR_INIT;
     size_t body_bytes = 0;
     int result = 0;
-    http_response_init(&response);
     response.on_body = on_body;
     response.context = &body_bytes;
     for (size_t at = 0; result == 0 && at < size_bytes; at += piece_bytes) {
         size_t left_bytes = size_bytes - at;
-        result = http_response_feed(
+        result = http1_response_feed(
             &response,
             (struct bytes){data + at, left_bytes < piece_bytes ? left_bytes : piece_bytes}, &error);
     }
     if (result == 0)
-        (void)http_response_eof(&response, &error);
+        (void)http1_response_eof(&response, &error);
     ASSERT(body_bytes <= size_bytes);
     for (size_t i = 0; i < response.headers_count; i++)
-        ASSERT(http_response_header(&response, response.headers[i].name, 0) != NULL);
-    http_response_fini(&response);
+        ASSERT(http1_response_header(&response, response.headers[i].name, 0) != NULL);
+    http1_response_fini(&response);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)

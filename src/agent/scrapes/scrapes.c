@@ -7,13 +7,16 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "gauges.h"
-#include "http/response.h"
+#include "http1/request.h"
+#include "http1/response.h"
 #include "pods/pod_object.h"
 #include "pods/pod_table.h"
 #include "shoal/autoscaling.h"
 #include "step.h"
+#include "tcp/stream.h"
 
 #define ROUND_MS           5000
 #define RESPONSE_BYTES_MAX ((size_t)2 << 20)
@@ -24,16 +27,12 @@
 #define READ_BYTES_MIN 512
 
 struct scrape {
-    uv_tcp_t tcp; /* Must be first; callbacks get a pointer to it. */
     LIST_ENTRY(scrape) link;
     struct scrapes *scrapes;
     uint8_t pod_uid[16];
-    uv_connect_t connect;
-    uv_write_t write;
-    bool is_connected;
-    struct buf request; /* Empty until the scrape has begun. */
+    struct tcp_stream *stream; /* NULL until the scrape has begun. */
     size_t received_bytes;
-    struct http_response response;
+    struct http1_response response;
     struct gauges gauges;
 };
 
@@ -50,20 +49,14 @@ struct scrapes {
 
 /* ---- One pod */
 
-static void on_scrape_closed(uv_handle_t *handle)
-{
-    struct scrape *scrape = (struct scrape *)(void *)handle;
-    buf_fini(&scrape->request);
-    http_response_fini(&scrape->response);
-    gauges_fini(&scrape->gauges);
-    mem_free(scrape);
-}
-
 static void scrape_close(struct scrape *scrape)
 {
     LIST_REMOVE(scrape, link);
     scrape->scrapes->open_count--;
-    uv_close((uv_handle_t *)&scrape->tcp, on_scrape_closed);
+    tcp_stream_close(scrape->stream);
+    http1_response_fini(&scrape->response);
+    gauges_fini(&scrape->gauges);
+    mem_free(scrape);
 }
 
 static void add_results(struct scrape *scrape)
@@ -87,47 +80,55 @@ static void on_body(void *context, struct bytes data)
     gauges_feed(context, data);
 }
 
-static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
-{
-    static char bytes[TICK_BYTES];
-    const size_t share_bytes = TICK_BYTES / ((struct scrape *)(void *)handle)->scrapes->open_count;
-    (void)suggested_bytes;
-    *ret_buffer =
-        uv_buf_init(bytes, (unsigned)(share_bytes > READ_BYTES_MIN ? share_bytes : READ_BYTES_MIN));
-}
-
 /* Only a complete response with status 200 counts. In particular, redirects are not followed. */
-static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+static void scrape_finish(struct scrape *scrape, bool is_valid)
 {
-    struct scrape *scrape = (struct scrape *)(void *)stream;
-    struct error ignored = ERROR_INIT;
-    bool is_valid = false;
-    (void)uv_read_stop(stream); /* The next tick resumes. */
-    if (count == 0)
-        return;
-    if (count == UV_EOF)
-        is_valid = http_response_eof(&scrape->response, &ignored) == 0;
-    else if (count > 0 && (scrape->received_bytes += (size_t)count) <= RESPONSE_BYTES_MAX)
-        is_valid = http_response_feed(&scrape->response,
-                                      (struct bytes){(const uint8_t *)buffer->base, (size_t)count},
-                                      &ignored) == 0;
-    if (is_valid && scrape->response.complete && scrape->response.status == 200)
+    if (is_valid && scrape->response.status == 200)
         add_results(scrape);
-    if (!is_valid || scrape->response.complete)
-        scrape_close(scrape);
+    scrape_close(scrape);
 }
 
-static void on_connected(uv_connect_t *request, int status)
+static void on_data(void *user, struct bytes data)
 {
-    struct scrape *scrape = (struct scrape *)(void *)request->handle;
-    if (uv_is_closing((uv_handle_t *)&scrape->tcp))
-        return;
-    const uv_buf_t buffer =
-        uv_buf_init((char *)scrape->request.data, (unsigned)scrape->request.size_bytes);
-    scrape->is_connected =
-        status == 0 && uv_write(&scrape->write, request->handle, &buffer, 1, NULL) == 0;
-    if (!scrape->is_connected)
-        scrape_close(scrape);
+    struct scrape *scrape = user;
+    tcp_stream_limit_reads(scrape->stream, 0); /* The next tick resumes. */
+    scrape->received_bytes += data.size_bytes;
+    const bool is_valid = scrape->received_bytes <= RESPONSE_BYTES_MAX &&
+                          http1_response_feed(&scrape->response, data, &ERROR_INIT) == 0;
+    if (!is_valid || scrape->response.complete)
+        scrape_finish(scrape, is_valid);
+}
+
+static void on_ended(void *user, int status)
+{
+    struct scrape *scrape = user;
+    scrape->stream = NULL;
+    scrape_finish(scrape,
+                  status == UV_EOF && http1_response_eof(&scrape->response, &ERROR_INIT) == 0);
+}
+
+static bool send_request(struct scrape *scrape, uint32_t ip, uint16_t port, const char *path)
+{
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(ip)}};
+    const struct tcp_stream_options options = {.address = (const struct sockaddr *)&address,
+                                               .fd = -1,
+                                               .user = scrape,
+                                               .on_data = on_data,
+                                               .on_ended = on_ended};
+    char host[INET_ADDRSTRLEN];
+    struct buf request = BUF_INIT;
+    if (tcp_stream_open(scrape->scrapes->agent->loop, &options, &scrape->stream) < 0)
+        return false;
+    http1_request_begin(&request, "GET", NULL, "%s", path);
+    buf_printf(&request,
+               "Host: %s:%u\r\nAccept: text/plain;version=0.0.4\r\nUser-Agent: "
+               "shoal\r\nConnection: close\r\n",
+               inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port);
+    http1_request_end(&request, HTTP1_BODY_NONE, 0);
+    tcp_stream_write(scrape->stream, bytes_of_buf(&request));
+    buf_fini(&request);
+    return true;
 }
 
 static bool is_plain_path(const char *path)
@@ -178,37 +179,25 @@ static bool scrape_begin(struct scrape *scrape)
 {
     struct agent *agent = scrape->scrapes->agent;
     const struct agent_pod *pod = agent_pod_find(agent, scrape->pod_uid);
-    char path[PATH_BYTES_MAX], host[INET_ADDRSTRLEN];
+    char path[PATH_BYTES_MAX];
     uint16_t port = 0;
     if (pod == NULL || pod->ip == 0)
         return false;
     struct podspec *podspec = describe(agent, scrape->pod_uid);
     const bool has_endpoint = podspec != NULL && read_endpoint(&podspec->spec, &port, path);
     podspec_free(podspec);
-    if (!has_endpoint)
-        return false;
-    const struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(pod->ip)}};
-    buf_printf(&scrape->request,
-               "GET %s HTTP/1.1\r\nHost: %s:%u\r\nAccept: text/plain;version=0.0.4\r\n"
-               "User-Agent: shoal\r\nConnection: close\r\n\r\n",
-               path, inet_ntop(AF_INET, &address.sin_addr, host, sizeof(host)), port);
-    return uv_tcp_connect(&scrape->connect, &scrape->tcp, (const struct sockaddr *)&address,
-                          on_connected) == 0;
+    return has_endpoint && send_request(scrape, pod->ip, port, path);
 }
 
 static struct scrape *scrape_new(struct scrapes *scrapes, const uint8_t pod_uid[static 16])
 {
     struct scrape *scrape = MEM_NEW(struct scrape);
-    ASSERT(uv_tcp_init(scrapes->agent->loop, &scrape->tcp) == 0);
     scrape->scrapes = scrapes;
     memcpy(scrape->pod_uid, pod_uid, sizeof(scrape->pod_uid));
     LIST_INSERT_HEAD(&scrapes->open, scrape, link);
     scrapes->open_count++;
-    http_response_init(&scrape->response);
     scrape->response.on_body = on_body;
     scrape->response.context = &scrape->gauges;
-    scrape->request = BUF_INIT;
     return scrape;
 }
 
@@ -230,7 +219,7 @@ static void add_gauge(void *context, const uint8_t pod_uid[static 16], const jso
 static void begin_next(struct scrapes *scrapes)
 {
     struct scrape *scrape = LIST_FIRST(&scrapes->open);
-    while (scrape != NULL && scrape->request.size_bytes > 0)
+    while (scrape != NULL && scrape->stream != NULL)
         scrape = LIST_NEXT(scrape, link);
     if (scrape == NULL)
         return;
@@ -246,9 +235,11 @@ static void on_tick(uv_timer_t *timer)
     struct scrape *scrape;
     begin_next(scrapes);
     if (scrapes->open_count > 0 && uv_now(agent->loop) < scrapes->until_ms) {
+        const size_t share_bytes = TICK_BYTES / scrapes->open_count;
         LIST_FOREACH (scrape, &scrapes->open, link)
-            if (scrape->is_connected)
-                (void)uv_read_start((uv_stream_t *)&scrape->tcp, on_alloc, on_read);
+            if (scrape->stream != NULL)
+                tcp_stream_limit_reads(scrape->stream,
+                                       share_bytes > READ_BYTES_MIN ? share_bytes : READ_BYTES_MIN);
         return;
     }
     const struct wire_usage usage = {.metrics = scrapes->results,

@@ -134,7 +134,7 @@ int offsite_operate(const struct offsite *offsite, const char *name, const char 
     struct buf path = BUF_INIT;
     buf_printf(&path, OFFSITE_PATH "/operations/%s%s", name, node != NULL ? "?node=" : "");
     if (node != NULL)
-        resource_escape(&path, node);
+        percent_escape(&path, node);
     if (offsite->storage != NULL)
         (void)json_object_set(request, "storage", offsite->storage);
     char *text = json_dumps(request, JSON_COMPACT);

@@ -228,9 +228,9 @@ static void format_query(const char *path, const struct model_key *key, const ch
                          struct buf *url)
 {
     buf_printf(url, "%s?namespace=%s&claim=", path, key->namespace_name);
-    resource_escape(url, key->name);
+    percent_escape(url, key->name);
     buf_append_text(url, "&node=");
-    resource_escape(url, node);
+    percent_escape(url, node);
 }
 
 /* Returns SCORE_NO_DRAWBACK or 0, or -1 if the PVC's pods cannot run on the node. */
@@ -286,7 +286,7 @@ static int adopt(const struct volume_restore *restore, const struct backup_objec
     struct buf url = BUF_INIT;
     format_query("/shoal/v1/volumes/adopt", &pvc->key, node, &url);
     buf_append_text(&url, "&volume=");
-    resource_escape(&url, volume);
+    percent_escape(&url, volume);
     /* Without this, the data outlives the PVC, as it does under the reclaim policy Retain. */
     if (json_is_false(field_at(pvc->volume, "retain")))
         buf_append_text(&url, "&discard=true");

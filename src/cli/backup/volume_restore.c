@@ -115,7 +115,7 @@ static int adopt_volume(struct replacement *replacement, const char *claim, cons
     json_t *response = NULL;
     buf_printf(&url, "/shoal/v1/volumes/adopt?namespace=%s&claim=%s&volume=%s&discard=true%s&node=",
                replacement->namespace_name, claim, volume, flags);
-    resource_escape(&url, node);
+    percent_escape(&url, node);
     int result = volume_await_adoption(replacement->client, buf_text(&url), replacement->timeout_ms,
                                        &response, error);
     replacement->epoch = field_number(response, "epoch", 0);
@@ -141,7 +141,7 @@ static int delete_leftovers(const struct replacement *replacement, struct error 
     struct buf selector = BUF_INIT;
     json_t *claims = NULL;
     buf_append_text(&selector, "labelSelector=");
-    resource_escape(&selector, MODEL_LABEL_RESTORE_OF "=");
+    percent_escape(&selector, MODEL_LABEL_RESTORE_OF "=");
     buf_printf(&selector, "%s&", field_text(replacement->claim, "metadata.uid"));
     int result = resource_select(replacement->client, &model_kind_persistentvolumeclaim,
                                  replacement->namespace_name, buf_text(&selector), &claims, error);

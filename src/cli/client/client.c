@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
-#include "http/response.h"
+#include "http1/request.h"
+#include "http1/response.h"
 #include "model/object/harm.h"
 
 /* Sec-WebSocket-Key. It only defeats caches (RFC 6455 1.3), so a constant is enough here. */
@@ -39,7 +41,7 @@ struct client {
     struct cli_transport transport;
     void *stream; /* NULL when not connected. */
     uint64_t idle_since_ms;
-    struct http_response http;
+    struct http1_response http;
     /* The exchange in progress. */
     const struct client_request *request;
     struct buf body;
@@ -126,7 +128,7 @@ static void on_data(void *context, struct bytes data)
     bool was_upgraded = client->http.upgraded;
     client->received = true;
     restart_idle_timeout(client);
-    int result = http_response_feed(&client->http, data, &error);
+    int result = http1_response_feed(&client->http, data, &error);
     if (result == 0 && client->body.overflowed)
         result = error_set(&error, ERROR_LIMIT, "the response exceeds %zu MiB",
                            RESPONSE_BODY_BYTES_MAX >> 20);
@@ -155,7 +157,7 @@ static void on_closed(void *context, const struct error *cause)
         return;
     if (cause != NULL) {
         fail(client, cause);
-    } else if (http_response_eof(&client->http, &error) < 0) {
+    } else if (http1_response_eof(&client->http, &error) < 0) {
         (void)error_prefix(&error, "the agent at %s", client->address);
         fail(client, &error);
     } else {
@@ -170,41 +172,37 @@ static void write_text(struct client *client, const struct buf *text)
     client->transport.write(client->stream, (struct bytes){text->data, text->size_bytes});
 }
 
-void client_format_upgrade(const char *protocol, struct buf *head)
+/* Begins a request with the headers that it needs to be accepted. `protocol` may be NULL. */
+static void begin_head(const struct client *client, const char *method, const char *path,
+                       const char *protocol, struct buf *head)
 {
-    buf_printf(head,
-               "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-               "Sec-WebSocket-Key: " WEBSOCKET_KEY "\r\nSec-WebSocket-Protocol: %s\r\n",
-               protocol);
-}
-
-void client_format_headers(const struct client *client, struct buf *head)
-{
-    buf_append_text(head, "Host: shoal\r\n");
+    http1_request_begin(head, method, "shoal", "%s", path);
     if (client->token != NULL)
         buf_printf(head, "Authorization: Bearer %s\r\n", client->token);
+    if (protocol != NULL)
+        buf_printf(head,
+                   "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+                   "Sec-WebSocket-Key: " WEBSOCKET_KEY "\r\nSec-WebSocket-Protocol: %s\r\n",
+                   protocol);
 }
 
 static void write_head(struct client *client, const struct client_request *request)
 {
     struct buf head = BUF_INIT;
-    buf_printf(&head, "%s %s HTTP/1.1\r\n", request->method, request->path);
-    client_format_headers(client, &head);
+    begin_head(client, request->method, request->path, request->websocket_protocol, &head);
     buf_printf(&head, "Accept: application/json;%s\r\n",
                request->wants_table ? "as=Table;v=v1;g=meta.k8s.io" : "shoal=diagnostics");
     if (client->asks)
         buf_append_text(&head, MODEL_CONFIRM_HEADER ": " MODEL_CONFIRM_VALUE "\r\n");
-    if (request->content_type != NULL)
-        buf_printf(&head, "Content-Type: %s\r\n", request->content_type);
-    if (request->body_next != NULL && request->body_size_bytes == CLIENT_BODY_UNKNOWN)
-        buf_append_text(&head, "Transfer-Encoding: chunked\r\n");
-    else if (request->body_next != NULL)
-        buf_printf(&head, "Content-Length: %" PRIu64 "\r\n", request->body_size_bytes);
-    else if (request->content_type != NULL)
-        buf_printf(&head, "Content-Length: %zu\r\n", request->body.size_bytes);
-    if (request->websocket_protocol != NULL)
-        client_format_upgrade(request->websocket_protocol, &head);
-    buf_append_text(&head, "\r\n");
+    (void)http1_request_field(&head, "Content-Type", request->content_type);
+    if (request->body_next != NULL)
+        http1_request_end(&head,
+                          request->body_size_bytes == CLIENT_BODY_UNKNOWN ? HTTP1_BODY_CHUNKED
+                                                                          : HTTP1_BODY_SIZED,
+                          request->body_size_bytes);
+    else
+        http1_request_end(&head, request->content_type != NULL ? HTTP1_BODY_SIZED : HTTP1_BODY_NONE,
+                          request->body.size_bytes);
     write_text(client, &head);
     if (request->body_next == NULL && request->body.size_bytes > 0)
         client->transport.write(client->stream, request->body);
@@ -219,10 +217,7 @@ static void write_piece(struct client *client, const struct buf *piece)
             write_text(client, piece);
         return;
     }
-    /* An empty chunk ends the body (RFC 9112 7.1). */
-    buf_printf(&frame, "%zx\r\n", piece->size_bytes);
-    buf_append(&frame, piece->data, piece->size_bytes);
-    buf_append_text(&frame, "\r\n");
+    http1_write_chunk(&frame, bytes_of_buf(piece));
     write_text(client, &frame);
     buf_fini(&frame);
 }
@@ -270,6 +265,23 @@ const struct cli_transport *client_transport(const struct client *client)
     return &client->transport;
 }
 
+int client_open_stream(struct client *client, const char *path, const char *websocket_protocol,
+                       const struct cli_stream_callbacks *callbacks, void **ret_stream,
+                       struct error *error)
+{
+    struct buf head = BUF_INIT;
+    if (client->transport.open(client->transport.context, callbacks, ret_stream, error) < 0) {
+        *ret_stream = NULL;
+        return -1;
+    }
+    begin_head(client, "GET", path, websocket_protocol, &head);
+    (void)http1_request_field(&head, "Connection", websocket_protocol == NULL ? "close" : NULL);
+    http1_request_end(&head, HTTP1_BODY_NONE, 0);
+    client->transport.write(*ret_stream, bytes_of_buf(&head));
+    buf_fini(&head);
+    return 0;
+}
+
 uv_loop_t *client_loop(struct client *client)
 {
     return &client->loop;
@@ -293,7 +305,7 @@ static int open_stream(struct client *client, struct error *error)
 static int exchange(struct client *client, const struct client_request *request,
                     struct error *error)
 {
-    http_response_clear(&client->http);
+    http1_response_clear(&client->http);
     buf_clear(&client->body);
     client->body.overflowed = false;
     client->received = client->done = client->failed = client->hung_up = false;
@@ -334,15 +346,15 @@ static char *warning_text(const char *value)
 
 static void take_response(struct client *client, struct client_response *response)
 {
-    const struct http_response *http = &client->http;
-    const char *result = http_response_header(http, "Shoal-Result", 0);
+    const struct http1_response *http = &client->http;
+    const char *result = http1_response_header(http, "Shoal-Result", 0);
     *response = (struct client_response){.status = http->status};
     (void)snprintf(response->result, sizeof(response->result), "%s", result != NULL ? result : "");
     response->body = client->body;
     client->body = (struct buf){.limit_bytes = RESPONSE_BODY_BYTES_MAX};
-    response->warnings = MEM_NEW_ARRAY(char *, HTTP_HEADERS_MAX);
+    response->warnings = MEM_NEW_ARRAY(char *, HTTP1_HEADERS_MAX);
     const char *warning = NULL;
-    while ((warning = http_response_header(http, "Warning", response->warnings_count)) != NULL)
+    while ((warning = http1_response_header(http, "Warning", response->warnings_count)) != NULL)
         response->warnings[response->warnings_count++] = warning_text(warning);
 }
 
@@ -387,7 +399,7 @@ static int request_once(struct client *client, const struct client_request *requ
 static bool should_retry(const struct client *client, const struct client_request *request)
 {
     return client->http.status == 503 && request->body_next == NULL && !request->is_proxied &&
-           http_response_header(&client->http, "Retry-After", 0) != NULL;
+           http1_response_header(&client->http, "Retry-After", 0) != NULL;
 }
 
 static int request_with_retries(struct client *client, const struct client_request *request,
@@ -578,7 +590,6 @@ struct client *client_new(cli_transport_factory factory, const struct cli_server
     client->idle_timeout.data = client;
     client->address = mem_strdup(server->address);
     client->token = server->token != NULL ? mem_strdup(server->token) : NULL;
-    http_response_init(&client->http);
     client->http.on_body = on_body;
     client->http.context = client;
     buf_init(&client->body, RESPONSE_BODY_BYTES_MAX);
@@ -603,7 +614,7 @@ void client_free(struct client *client)
         uv_close((uv_handle_t *)&client->signals[i], NULL);
     (void)uv_run(&client->loop, UV_RUN_DEFAULT);
     ASSERT(uv_loop_close(&client->loop) == 0);
-    http_response_fini(&client->http);
+    http1_response_fini(&client->http);
     buf_fini(&client->body);
     mem_free(client->address);
     mem_free(client->token);

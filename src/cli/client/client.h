@@ -84,12 +84,13 @@ bool client_can_send(const struct client *client);
 /* Returns the client's event loop. Close any handles added to it before client_free(). */
 uv_loop_t *client_loop(struct client *client);
 
-/* Returns the transport, for opening additional streams on the client's event loop. */
+/* Opens an additional stream on the client's event loop, and sends a GET on it.
+ * `websocket_protocol` may be NULL. On failure, `*ret_stream` is NULL. */
+int client_open_stream(struct client *client, const char *path, const char *websocket_protocol,
+                       const struct cli_stream_callbacks *callbacks, void **ret_stream,
+                       struct error *error);
+/* Returns the transport, which writes to, pauses and closes such streams. */
 const struct cli_transport *client_transport(const struct client *client);
-/* Appends the headers that every request needs, including its credentials. */
-void client_format_headers(const struct client *client, struct buf *head);
-/* Appends the headers that request a WebSocket with this subprotocol. */
-void client_format_upgrade(const char *protocol, struct buf *head);
 
 /* Sleeps while running the event loop. */
 void client_sleep(struct client *client, uint32_t duration_ms);

@@ -177,17 +177,6 @@ const char *resource_namespace(const struct cli_arguments *arguments)
 
 /* ---- API paths */
 
-void resource_escape(struct buf *path, const char *text)
-{
-    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
-        if ((*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9') ||
-            strchr("-._~", *c) != NULL)
-            buf_append_byte(path, *c);
-        else
-            buf_printf(path, "%%%02X", *c);
-    }
-}
-
 void resource_path(const struct model_kind_info *kind, const char *namespace_name, const char *name,
                    struct buf *path)
 {
@@ -197,12 +186,12 @@ void resource_path(const struct model_kind_info *kind, const char *namespace_nam
         buf_printf(path, "/apis/%s/%s", kind->group, kind->version);
     if (kind->namespaced && namespace_name != NULL) {
         buf_append_text(path, "/namespaces/");
-        resource_escape(path, namespace_name);
+        percent_escape(path, namespace_name);
     }
     buf_printf(path, "/%s", kind->plural);
     if (name != NULL) {
         buf_append_byte(path, '/');
-        resource_escape(path, name);
+        percent_escape(path, name);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "arguments.h"
 #include "base/buf.h"
+#include "base/percent.h"
 #include "cli_internal.h"
 #include "client.h"
 #include "model/kind.h"
@@ -48,8 +49,6 @@ void resource_path(const struct model_kind_info *kind, const char *namespace_nam
                    struct buf *path);
 /* Makes the deletion at `path` include the object's pods, unless its query has a policy. */
 void resource_default_to_background(const struct model_kind_info *kind, struct buf *path);
-/* Appends `text` percent-encoded for a path or query (RFC 3986 2.1). */
-void resource_escape(struct buf *path, const char *text);
 /* Appends a display name such as "deployment.apps/web" or "pod/x". */
 void resource_title(const struct model_kind_info *kind, const char *name, struct buf *title);
 

@@ -168,7 +168,7 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
     buf_append_text(&path, ACCESS_PATH "/");
-    resource_escape(&path, cli_operand(arguments, 0));
+    percent_escape(&path, cli_operand(arguments, 0));
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
         result = access_request(client, "DELETE", buf_text(&path), NULL, &reply, &error);

@@ -16,7 +16,7 @@ static int call(struct cli *cli, const struct cli_arguments *arguments,
     struct client *client = NULL;
     struct buf path = BUF_INIT;
     buf_append_text(&path, PATH "/");
-    resource_escape(&path, cli_operand(arguments, 0));
+    percent_escape(&path, cli_operand(arguments, 0));
     buf_append_text(&path, suffix);
     request.path = buf_text(&path);
     int result = cli_connect(cli, arguments, &client, error);

@@ -15,11 +15,11 @@ static int change(struct cli *cli, const struct cli_arguments *arguments, const 
     struct client *client = NULL;
     struct buf path = BUF_INIT;
     buf_append_text(&path, "/shoal/v1/nodes/");
-    resource_escape(&path, cli_operand(arguments, 0));
+    percent_escape(&path, cli_operand(arguments, 0));
     buf_append_text(&path, "/ban");
     if (reason != NULL) {
         buf_append_text(&path, "?reason=");
-        resource_escape(&path, reason);
+        percent_escape(&path, reason);
     }
     const struct client_request request = {.method = method, .path = buf_text(&path)};
     int result = cli_connect(cli, arguments, &client, error);

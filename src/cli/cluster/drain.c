@@ -220,7 +220,7 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
     size_t left_count = 1;
     int result = 0;
     buf_append_text(&query, "fieldSelector=spec.nodeName%3D");
-    resource_escape(&query, node);
+    percent_escape(&query, node);
     buf_append_byte(&query, '&');
     while (result == 0 && left_count > 0) {
         result = evict_all(&draining, buf_text(&query), &left_count, error);

@@ -42,7 +42,7 @@ static int get_token(struct client *client, const char *name, json_t **ret_acces
 {
     struct buf path = BUF_INIT;
     buf_append_text(&path, ACCESS_PATH "/");
-    resource_escape(&path, name != NULL ? name : ACCESS_DEFAULT);
+    percent_escape(&path, name != NULL ? name : ACCESS_DEFAULT);
     buf_append_text(&path, "/token");
     int result = access_request(client, "POST", buf_text(&path), NULL, ret_access, error);
     buf_fini(&path);

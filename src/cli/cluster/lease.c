@@ -131,7 +131,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     buf_append_text(&path, LEASES);
     if (!everywhere) {
         buf_append_text(&path, "/namespaces/");
-        resource_escape(&path, resource_namespace(arguments));
+        percent_escape(&path, resource_namespace(arguments));
     }
     buf_append_text(&path, "/leases");
     int result = cli_connect(cli, arguments, &client, &error);
@@ -186,9 +186,9 @@ static int run_show(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one lease: shoal lease show NAME");
     buf_append_text(&path, LEASES "/namespaces/");
-    resource_escape(&path, resource_namespace(arguments));
+    percent_escape(&path, resource_namespace(arguments));
     buf_append_text(&path, "/leases/");
-    resource_escape(&path, cli_operand(arguments, 0));
+    percent_escape(&path, cli_operand(arguments, 0));
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
         result = client_get(client, buf_text(&path), &lease, &error);

@@ -62,7 +62,7 @@ int images_pull_one(const struct images_scope *scope, const char *image, struct 
     else
         buf_append_text(&path, "/shoal/v1/images/pull");
     buf_append_text(&path, "?image=");
-    resource_escape(&path, image);
+    percent_escape(&path, image);
     const struct client_request request = {
         .method = "POST", .path = buf_text(&path), .on_body = on_state, .context = &pull};
     int result = client_call(scope->client, &request, NULL, error);
@@ -98,7 +98,7 @@ static int remove_images(const struct images_scope *scope, const char *image, st
     images_path(scope, &path);
     buf_append_text(&path, image != NULL ? "?image=" : "/unused");
     if (image != NULL)
-        resource_escape(&path, image);
+        percent_escape(&path, image);
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     int result = client_request(scope->client, &request, &response, error);
     buf_fini(&path);

@@ -49,7 +49,7 @@ int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, co
 void images_namespace_path(const char *namespace_name, const char *resource, struct buf *path)
 {
     buf_append_text(path, "/apis/shoal.dev/v1/namespaces/");
-    resource_escape(path, namespace_name);
+    percent_escape(path, namespace_name);
     buf_printf(path, "/%s", resource);
 }
 
@@ -74,7 +74,7 @@ void images_blob_path(const struct images_scope *scope, const char *image, const
 {
     blobs_path(scope, path);
     buf_printf(path, "/%s?size=%" PRIu64 "&image=", digest, size_bytes);
-    resource_escape(path, image); /* With the image name, the agent can pull a missing blob. */
+    percent_escape(path, image); /* With the image name, the agent can pull a missing blob. */
 }
 
 static int request_manifest(const struct images_scope *scope, const char *image,
@@ -84,7 +84,7 @@ static int request_manifest(const struct images_scope *scope, const char *image,
     struct buf path = BUF_INIT;
     blobs_path(scope, &path);
     buf_append_text(&path, "/manifest?of=");
-    resource_escape(&path, image);
+    percent_escape(&path, image);
     const struct client_request request = {.method = "GET", .path = buf_text(&path)};
     int result = client_request(scope->client, &request, &response, error);
     buf_fini(&path);

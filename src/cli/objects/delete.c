@@ -267,7 +267,7 @@ static void delete_selected(struct deletion *deletion, const struct model_kind_i
     json_t *items = NULL;
     if (selector != NULL) {
         buf_append_text(&query, "labelSelector=");
-        resource_escape(&query, selector);
+        percent_escape(&query, selector);
         buf_append_byte(&query, '&');
     }
     if (resource_select(deletion->client, kind, namespace_name, buf_text(&query), &items, &error) <

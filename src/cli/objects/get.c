@@ -399,7 +399,7 @@ static void put_selector(const struct cli_arguments *arguments, const char *opti
     if (value == NULL)
         return;
     buf_printf(selectors, "%s=", name);
-    resource_escape(selectors, value);
+    percent_escape(selectors, value);
     buf_append_byte(selectors, '&');
 }
 

@@ -57,7 +57,7 @@ static int prune_kind(const struct prune *prune, const struct model_kind_info *k
     struct buf query = BUF_INIT;
     json_t *items = NULL;
     buf_append_text(&query, "labelSelector=");
-    resource_escape(&query, prune->selector);
+    percent_escape(&query, prune->selector);
     buf_append_byte(&query, '&');
     int result =
         resource_select(prune->client, kind, namespace_name, buf_text(&query), &items, error);

@@ -138,7 +138,7 @@ static int await_selected(const struct waiting *waiting, const struct cli_argume
     json_t *items = NULL;
     if (selector != NULL) {
         buf_append_text(&query, "labelSelector=");
-        resource_escape(&query, selector);
+        percent_escape(&query, selector);
         buf_append_byte(&query, '&');
     }
     int result = resource_select(waiting->client, resource->kind, resource_namespace(arguments),

@@ -107,7 +107,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     session_path(remote->namespace_name, remote->pod, "exec", !out, false,
                  cli_value(arguments, "container"), &path);
     buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
-    resource_escape(&path, remote->path);
+    percent_escape(&path, remote->path);
     result = session_copy(cli, client, buf_text(&path), out ? NULL : stream, out ? stream : NULL,
                           ret_code, error);
     bool failed_locally = ferror(stream) != 0;

@@ -132,7 +132,7 @@ static int follow_log(const struct debugging *debugging, struct error *error)
     resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(debugging->arguments),
                   buf_text(&debugging->pod), &path);
     buf_append_text(&path, "/log?follow=true&container=");
-    resource_escape(&path, buf_text(&debugging->name));
+    percent_escape(&path, buf_text(&debugging->name));
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),

@@ -31,7 +31,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                      cli_value(arguments, "container"), &path);
         for (size_t i = 1; i < cli_operands_count(arguments); i++) {
             buf_append_text(&path, "&command=");
-            resource_escape(&path, cli_operand(arguments, i));
+            percent_escape(&path, cli_operand(arguments, i));
         }
         result = session_run(cli, client, buf_text(&path), input, terminal, &code, &error);
     }

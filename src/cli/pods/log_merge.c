@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "client/resource.h"
-#include "http/response.h"
+#include "http1/response.h"
 #include "model/encoding/json_field.h"
 
 /* Length of "2026-07-25T10:11:12.123456789Z" (node/runtime/logs/cri_format.h). */
@@ -24,7 +24,7 @@ struct source {
     char *pod, *uid, *container, *archive; /* As in `struct logs_item`. */
     unsigned number;
     void *stream; /* NULL once closed. */
-    struct http_response http;
+    struct http1_response http;
     struct buf text;            /* Received log text; the unprinted part starts at `at`. */
     size_t at;                  /* Offset in `text`; always the start of a line. */
     size_t ready_at;            /* Lines before this offset are ready to print. */
@@ -211,7 +211,7 @@ static void on_data(void *context, struct bytes data)
 {
     struct source *source = context;
     struct error error = ERROR_INIT;
-    int result = http_response_feed(&source->http, data, &error);
+    int result = http1_response_feed(&source->http, data, &error);
     if (result < 0)
         print_error(source, error.message);
     if (result == 0 && source->http.complete && source->http.status != 200)
@@ -242,32 +242,24 @@ static void on_writable(void *context)
 static void open_source(struct source *source)
 {
     const struct log_merge *merge = source->merge;
-    const struct cli_transport *transport = client_transport(merge->client);
     const struct cli_stream_callbacks callbacks = {
         .context = source, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
     struct error error = ERROR_INIT;
-    struct buf head = BUF_INIT;
-    http_response_clear(&source->http);
+    struct buf path = BUF_INIT;
+    http1_response_clear(&source->http);
     source->is_paused = false;
-    if (transport->open(transport->context, &callbacks, &source->stream, &error) < 0) {
-        source->stream = NULL;
-        print_error(source, error.message);
-        return;
-    }
-    buf_append_text(&head, "GET ");
     resource_path(model_kind_info(MODEL_KIND_POD), merge->options.namespace_name, source->pod,
-                  &head);
-    buf_printf(&head, "/log?%s%stimestamps=true&follow=%s&container=", source->archive,
+                  &path);
+    buf_printf(&path, "/log?%s%stimestamps=true&follow=%s&container=", source->archive,
                merge->options.query, merge->options.follow ? "true" : "false");
-    resource_escape(&head, source->container);
+    percent_escape(&path, source->container);
     /* `sinceTime` is rounded down to a second, so write_line() skips the repeated lines. */
     if (source->skip[0] != '\0')
-        buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
-    buf_append_text(&head, " HTTP/1.1\r\n");
-    client_format_headers(merge->client, &head);
-    buf_append_text(&head, "Connection: close\r\n\r\n");
-    transport->write(source->stream, (struct bytes){head.data, head.size_bytes});
-    buf_fini(&head);
+        buf_printf(&path, "&sinceTime=%.19sZ", source->skip);
+    if (client_open_stream(merge->client, buf_text(&path), NULL, &callbacks, &source->stream,
+                           &error) < 0)
+        print_error(source, error.message);
+    buf_fini(&path);
 }
 
 static struct source *source_new(struct log_merge *merge, const struct logs_item *item)
@@ -279,7 +271,6 @@ static struct source *source_new(struct log_merge *merge, const struct logs_item
     source->container = mem_strdup(item->container);
     source->archive = mem_strdup(item->archive);
     source->number = merge->count++;
-    http_response_init(&source->http);
     source->http.on_body = on_text;
     source->http.context = source;
     return source;
@@ -290,7 +281,7 @@ static void source_free(struct sources *sources, struct source *source)
     if (source->stream != NULL)
         client_transport(source->merge->client)->close(source->stream);
     TAILQ_REMOVE(sources, source, link);
-    http_response_fini(&source->http);
+    http1_response_fini(&source->http);
     buf_fini(&source->text);
     mem_free(source->pod);
     mem_free(source->uid);

@@ -72,7 +72,7 @@ static void build_path(const struct cli_arguments *arguments, const char *pod,
     buf_append_text(path, "/log?");
     if (container != NULL) {
         buf_append_text(path, "container=");
-        resource_escape(path, container);
+        percent_escape(path, container);
         buf_append_byte(path, '&');
     }
     buf_printf(path, "%sfollow=%s&timestamps=%s", query,

@@ -18,7 +18,7 @@ struct history {
 static void append_parameter(struct buf *path, const char *name, const char *value)
 {
     buf_printf(path, "%s=", name);
-    resource_escape(path, value);
+    percent_escape(path, value);
     buf_append_byte(path, '&');
 }
 

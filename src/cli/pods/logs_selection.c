@@ -92,7 +92,7 @@ static int list_pods(struct client *client, const struct logs_selection *selecti
         return -1;
     if (selection->selector != NULL) {
         buf_append_text(&selectors, "labelSelector=");
-        resource_escape(&selectors, selection->selector);
+        percent_escape(&selectors, selection->selector);
         buf_append_byte(&selectors, '&');
     }
     int result = resource_select(client, model_kind_info(MODEL_KIND_POD), selection->namespace_name,

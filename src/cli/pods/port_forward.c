@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "client/resource.h"
-#include "http/response.h"
+#include "http1/response.h"
 #include "output/output.h"
 #include "pod_select.h"
 #include "service_port.h"
@@ -58,7 +58,7 @@ struct relay {
     uv_tcp_t tcp;
     const struct cli_transport *transport;
     void *stream; /* The stream to the agent; NULL once closed. */
-    struct http_response http;
+    struct http1_response http;
     struct websocket_reader reader;
     uint8_t channel;
     /* Number of initial messages left to skip. They carry only the port number. */
@@ -76,7 +76,7 @@ struct output {
 static void on_relay_closed(uv_handle_t *handle)
 {
     struct relay *relay = handle->data;
-    http_response_fini(&relay->http);
+    http1_response_fini(&relay->http);
     LIST_REMOVE(relay, link);
     mem_free(relay);
 }
@@ -217,7 +217,7 @@ static void on_data(void *context, struct bytes data)
     struct relay *relay = context;
     struct error error = ERROR_INIT;
     bool was_upgraded = relay->http.upgraded;
-    if (http_response_feed(&relay->http, data, &error) < 0 || relay->http.complete) {
+    if (http1_response_feed(&relay->http, data, &error) < 0 || relay->http.complete) {
         print_error(relay,
                     relay->http.complete ? "the agent rejected the connection" : error.message);
         close_relay(relay);
@@ -240,49 +240,39 @@ static void on_stream_closed(void *context, const struct error *error)
 static void send_request(struct relay *relay)
 {
     const struct port *port = relay->port;
-    struct buf head = BUF_INIT;
-    buf_append_text(&head, "GET ");
+    const struct cli_stream_callbacks callbacks = {.context = relay,
+                                                   .on_data = on_data,
+                                                   .on_writable = on_writable,
+                                                   .on_closed = on_stream_closed};
+    struct error error = ERROR_INIT;
+    struct buf path = BUF_INIT;
     resource_path(model_kind_info(MODEL_KIND_POD), port->forward->namespace_name,
-                  buf_text(&port->forward->pod), &head);
-    buf_printf(&head, "/portforward?ports=%u HTTP/1.1\r\n", port->remote);
-    client_format_headers(port->forward->client, &head);
-    client_format_upgrade("v4.channel.k8s.io", &head);
-    buf_append_text(&head, "\r\n");
-    relay->http.may_upgrade = true;
-    relay->transport->write(relay->stream, (struct bytes){head.data, head.size_bytes});
-    buf_fini(&head);
+                  buf_text(&port->forward->pod), &path);
+    buf_printf(&path, "/portforward?ports=%u", port->remote);
+    if (client_open_stream(port->forward->client, buf_text(&path), "v4.channel.k8s.io", &callbacks,
+                           &relay->stream, &error) < 0)
+        on_stream_closed(relay, &error);
+    buf_fini(&path);
 }
 
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct port *port = listener->data;
-    struct error error = ERROR_INIT;
     if (status < 0)
         return;
     struct relay *relay = MEM_NEW(struct relay);
-    const struct cli_stream_callbacks callbacks = {.context = relay,
-                                                   .on_data = on_data,
-                                                   .on_writable = on_writable,
-                                                   .on_closed = on_stream_closed};
     LIST_INSERT_HEAD(&port->forward->relays, relay, link);
     relay->port = port;
     relay->greetings = 2;
     relay->transport = client_transport(port->forward->client);
-    http_response_init(&relay->http);
-    relay->http.on_body = on_frames;
-    relay->http.context = relay;
+    relay->http =
+        (struct http1_response){.on_body = on_frames, .context = relay, .may_upgrade = true};
     ASSERT(uv_tcp_init(listener->loop, &relay->tcp) == 0);
     relay->tcp.data = relay;
-    if (uv_accept(listener, (uv_stream_t *)&relay->tcp) < 0) {
+    if (uv_accept(listener, (uv_stream_t *)&relay->tcp) < 0)
         close_relay(relay);
-    } else if (relay->transport->open(relay->transport->context, &callbacks, &relay->stream,
-                                      &error) < 0) {
-        print_error(relay, error.message);
-        relay->stream = NULL;
-        close_relay(relay);
-    } else {
+    else
         send_request(relay);
-    }
 }
 
 /* ---- The command */

@@ -237,7 +237,7 @@ void session_path(const char *namespace_name, const char *pod, const char *verb,
                input ? "true" : "false", terminal ? "true" : "false");
     if (container != NULL) {
         buf_append_text(path, "&container=");
-        resource_escape(path, container);
+        percent_escape(path, container);
     }
 }
 

@@ -125,8 +125,8 @@ int project_list_kind(const struct project *project, const struct model_kind_inf
     struct buf query = BUF_INIT;
     json_t *items = NULL;
     buf_append_text(&query, "labelSelector=");
-    resource_escape(&query, COMPOSE_LABEL_PROJECT "=");
-    resource_escape(&query, project->compose->label);
+    percent_escape(&query, COMPOSE_LABEL_PROJECT "=");
+    percent_escape(&query, project->compose->label);
     buf_append_byte(&query, '&');
     int result = resource_select(project->client, kind, project->namespace_name, buf_text(&query),
                                  &items, error);

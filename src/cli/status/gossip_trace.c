@@ -93,7 +93,7 @@ static int build_path(const struct cli_arguments *arguments, struct buf *path, s
         return error_prefix(error, "--for");
     buf_printf(path,
                "/shoal/v1/gossip/trace?durationMs=%llu&node=", (unsigned long long)duration_ms);
-    resource_escape(path, node != NULL ? node : "");
+    percent_escape(path, node != NULL ? node : "");
     return 0;
 }
 

@@ -51,7 +51,7 @@ static void check_node(struct client *client, const char *node, struct summary *
     struct buf path = BUF_INIT;
     json_t *response = NULL;
     buf_append_text(&path, "/shoal/v1/nodes/");
-    resource_escape(&path, node);
+    percent_escape(&path, node);
     buf_append_text(&path, "/net");
     summary->nodes_count++;
     if (client_get(client, buf_text(&path), &response, &error) < 0)

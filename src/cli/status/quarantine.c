@@ -63,7 +63,7 @@ static int release(struct client *client, const char *id, struct error *error)
 {
     struct buf path = BUF_INIT;
     buf_append_text(&path, PATH "/");
-    resource_escape(&path, id);
+    percent_escape(&path, id);
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
     int result = client_call(client, &request, NULL, error);
     buf_fini(&path);

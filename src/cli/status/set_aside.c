@@ -48,7 +48,7 @@ static int send_change(struct client *client, const char *method, const char *ke
     buf_append_text(&path, PATH);
     if (key != NULL) {
         buf_append_text(&path, "?key=");
-        resource_escape(&path, key);
+        percent_escape(&path, key);
     }
     const struct client_request request = {.method = method, .path = buf_text(&path)};
     int result = client_call(client, &request, NULL, error);

@@ -54,7 +54,7 @@ static int read_report(struct status *status, struct client *client, const char 
     buf_append_text(&path, "/shoal/v1/problems");
     if (namespace_name != NULL) {
         buf_append_text(&path, "?namespace=");
-        resource_escape(&path, namespace_name);
+        percent_escape(&path, namespace_name);
     }
     int result = client_get(client, buf_text(&path), &status->report, error);
     buf_fini(&path);

@@ -209,7 +209,7 @@ static int read_metrics(struct top *top, const struct buf *selectors, struct err
     buf_append_text(&path, top->kind->plural);
     if (top->name != NULL) {
         buf_append_byte(&path, '/');
-        resource_escape(&path, top->name);
+        percent_escape(&path, top->name);
         if (top->since_ms > 0)
             buf_printf(&path, "?sinceSeconds=%" PRIu64, (top->since_ms + 999) / 1000);
     } else if (selectors->size_bytes > 0) {
@@ -236,7 +236,7 @@ static int run(struct top *top)
     struct table table = TABLE_INIT;
     if (top->selector != NULL) {
         buf_append_text(&selectors, "labelSelector=");
-        resource_escape(&selectors, top->selector);
+        percent_escape(&selectors, top->selector);
         buf_append_byte(&selectors, '&');
     }
     bool failed = read_metrics(top, &selectors, &error) < 0 ||

@@ -121,7 +121,7 @@ static int bind_claim(struct adoption *adoption, struct error *error)
     buf_append_text(&path, "/shoal/v1/volumes/adopt");
     for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
         buf_printf(&path, "%c%s=", i == 0 ? '?' : '&', parameters[i][0]);
-        resource_escape(&path, parameters[i][1]);
+        percent_escape(&path, parameters[i][1]);
     }
     int result = volume_await_adoption(adoption->client, buf_text(&path), ADOPTION_TIMEOUT_MS,
                                        &response, error);

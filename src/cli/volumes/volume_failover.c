@@ -26,7 +26,7 @@ static int read_plan(struct failover *failover, const char *node, struct error *
     buf_append_text(&path, buf_text(&failover->path));
     if (node != NULL) {
         buf_append_text(&path, "&node=");
-        resource_escape(&path, node);
+        percent_escape(&path, node);
     }
     int result = client_get(failover->client, buf_text(&path), &failover->plan, error);
     buf_fini(&path);
@@ -115,9 +115,9 @@ static int run_failover(struct cli *cli, const struct cli_arguments *arguments)
     if (strncmp(claim, "pvc/", 4) == 0)
         claim += 4;
     buf_append_text(&failover.path, "/shoal/v1/volumes/failover?namespace=");
-    resource_escape(&failover.path, resource_namespace(arguments));
+    percent_escape(&failover.path, resource_namespace(arguments));
     buf_append_text(&failover.path, "&claim=");
-    resource_escape(&failover.path, claim);
+    percent_escape(&failover.path, claim);
     bool is_done = cli_connect(cli, arguments, &failover.client, &error) == 0 &&
                    read_plan(&failover, cli_value(arguments, "to"), &error) == 0 &&
                    explain(&failover, &error) == 0 && cli_confirm(cli, arguments, &error) == 0 &&

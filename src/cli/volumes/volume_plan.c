@@ -12,12 +12,12 @@ void volume_request_path(const struct volume_plan *plan, const char *action, con
                          struct buf *path)
 {
     buf_printf(path, "/shoal/v1/volumes/%s?namespace=", action);
-    resource_escape(path, plan->namespace_name);
+    percent_escape(path, plan->namespace_name);
     buf_append_text(path, "&claim=");
-    resource_escape(path, name);
+    percent_escape(path, name);
     if (plan->node != NULL) {
         buf_append_text(path, "&node=");
-        resource_escape(path, plan->node);
+        percent_escape(path, plan->node);
     }
 }
 

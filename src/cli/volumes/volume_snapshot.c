@@ -56,7 +56,7 @@ static bool has_failed(struct client *client, const json_t *claim, struct error 
     struct buf selectors = BUF_INIT;
     json_t *events = NULL;
     buf_append_text(&selectors, "fieldSelector=involvedObject.name%3D");
-    resource_escape(&selectors, field_text(claim, "metadata.name"));
+    percent_escape(&selectors, field_text(claim, "metadata.name"));
     buf_append_text(&selectors, "%2Creason%3DProvisioningFailed&");
     (void)resource_select(client, &model_kind_event, field_text(claim, "metadata.namespace"),
                           buf_text(&selectors), &events, &ignored);
@@ -109,7 +109,7 @@ static void delete_snapshot(const struct snapshot *snapshot, const char *path)
     json_t *response = NULL;
     struct buf claim = BUF_INIT;
     buf_printf(&claim, "%s/", path);
-    resource_escape(&claim, snapshot->name);
+    percent_escape(&claim, snapshot->name);
     (void)access_request(snapshot->client, "DELETE", buf_text(&claim), NULL, &response, &ignored);
     json_decref(response);
     buf_fini(&claim);

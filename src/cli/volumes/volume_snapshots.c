@@ -40,9 +40,9 @@ static int fetch_list(struct client *client, const char *namespace_name, const c
 {
     struct buf path = BUF_INIT;
     buf_append_text(&path, "/shoal/v1/volumes/snapshots?namespace=");
-    resource_escape(&path, namespace_name);
+    percent_escape(&path, namespace_name);
     buf_append_text(&path, "&name=");
-    resource_escape(&path, strncmp(name, "pvc/", 4) == 0 ? name + 4 : name);
+    percent_escape(&path, strncmp(name, "pvc/", 4) == 0 ? name + 4 : name);
     int result = client_get(client, buf_text(&path), ret_list, error);
     buf_fini(&path);
     return result;

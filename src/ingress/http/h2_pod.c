@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "h2_fields.h"
 #include "http1/framing.h"
+#include "http1/request.h"
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
@@ -412,10 +413,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     if (call == NULL || size_bytes == 0)
         return 0;
     if (call->chunked)
-        buf_printf(&call->waiting, "%zx\r\n", size_bytes);
-    buf_append(&call->waiting, data, size_bytes);
-    if (call->chunked)
-        buf_append_text(&call->waiting, "\r\n");
+        http1_write_chunk(&call->waiting, (struct bytes){data, size_bytes});
+    else
+        buf_append(&call->waiting, data, size_bytes);
     call->unconsumed_bytes += size_bytes;
     return 0;
 }

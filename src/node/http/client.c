@@ -2,26 +2,21 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "connection.h"
-#include "http/response.h"
+#include "http1/request.h"
+#include "http1/response.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
-/* Invariant: `piece` holds the body bytes that have been read but not yet returned. */
+/* Invariant: `response.body` holds the body bytes that have been read but not yet returned. */
 struct http_exchange {
     struct conn conn;
-    struct http_response response;
-    struct buf piece;
+    struct http1_response response;
     bool ended; /* The connection has reached EOF. */
     uint8_t input[READ_BYTES];
 };
-
-static void on_body(void *context, struct bytes data)
-{
-    struct http_exchange *exchange = context;
-    buf_append(&exchange->piece, data.data, data.size_bytes);
-}
 
 static int send_request(struct http_exchange *exchange, const struct http_request *request,
                         struct error *error)
@@ -29,23 +24,26 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
     char authority[HTTP_AUTHORITY_BYTES_MAX];
     struct buf text = BUF_INIT;
     const char *method = request->form != NULL ? "POST" : "GET";
+    const bool is_forwarded = exchange->conn.is_forwarded;
     (void)http_url_authority(request->url, authority);
-    buf_printf(&text, "%s ", request->method != NULL ? request->method : method);
-    if (exchange->conn.is_forwarded)
-        buf_printf(&text, "http://%s", authority);
+    http1_request_begin(&text, request->method != NULL ? request->method : method, authority,
+                        "%s%s%s", is_forwarded ? "http://" : "", is_forwarded ? authority : "",
+                        request->url->target);
     buf_printf(&text,
-               "%s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal/" SHOAL_VERSION
+               "User-Agent: shoal/" SHOAL_VERSION
                "\r\nAccept-Encoding: identity\r\nConnection: close\r\n%s%s",
-               request->url->target, authority, exchange->conn.proxy_authorization,
+               exchange->conn.proxy_authorization,
                request->headers != NULL ? request->headers : "");
-    if (request->form != NULL)
-        buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n",
-                   request->form_type != NULL ? request->form_type
-                                              : "application/x-www-form-urlencoded",
-                   strlen(request->form));
-    else if (request->body.size_bytes > 0)
-        buf_printf(&text, "Content-Length: %zu\r\n", request->body.size_bytes);
-    buf_printf(&text, "\r\n%s", request->form != NULL ? request->form : "");
+    if (request->form != NULL) {
+        (void)http1_request_field(&text, "Content-Type",
+                                  request->form_type != NULL ? request->form_type
+                                                             : "application/x-www-form-urlencoded");
+        http1_request_end(&text, HTTP1_BODY_SIZED, strlen(request->form));
+        buf_append_text(&text, request->form);
+    } else {
+        http1_request_end(&text, request->body.size_bytes > 0 ? HTTP1_BODY_SIZED : HTTP1_BODY_NONE,
+                          request->body.size_bytes);
+    }
     int result = conn_write(&exchange->conn, text.data, text.size_bytes, error);
     buf_fini(&text);
     return result < 0
@@ -60,10 +58,10 @@ static int step(struct http_exchange *exchange, struct error *error)
     if (size < 0)
         return -1;
     if (size > 0)
-        return http_response_feed(&exchange->response,
-                                  (struct bytes){exchange->input, (size_t)size}, error);
+        return http1_response_feed(&exchange->response,
+                                   (struct bytes){exchange->input, (size_t)size}, error);
     exchange->ended = true;
-    return http_response_eof(&exchange->response, error);
+    return http1_response_eof(&exchange->response, error);
 }
 
 static int read_head(struct http_exchange *exchange, struct error *error)
@@ -92,9 +90,6 @@ int http_begin(const struct http_request *request, struct http_exchange **ret_ex
         return error_prefix(error, "%s", http_url_authority(request->url, authority));
     struct http_exchange *exchange = MEM_NEW(struct http_exchange);
     exchange->conn = conn;
-    http_response_init(&exchange->response);
-    exchange->response.on_body = on_body;
-    exchange->response.context = exchange;
     int result = send_request(exchange, request, error);
     if (result == 0 || was_rejected_early(exchange, error))
         result = read_head(exchange, error);
@@ -118,7 +113,7 @@ void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout
 
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth)
 {
-    return http_response_header(&exchange->response, name, nth);
+    return http1_response_header(&exchange->response, name, nth);
 }
 
 enum address_scope http_scope(const struct http_exchange *exchange)
@@ -126,10 +121,11 @@ enum address_scope http_scope(const struct http_exchange *exchange)
     return exchange->conn.scope;
 }
 
-/* Reads until `piece` has data or the body is complete. */
+/* Reads until there is a piece of the body, or the body is complete. */
 static int fill(struct http_exchange *exchange, struct error *error)
 {
-    while (exchange->piece.size_bytes == 0 && !exchange->response.complete && !exchange->ended)
+    while (exchange->response.body.size_bytes == 0 && !exchange->response.complete &&
+           !exchange->ended)
         if (step(exchange, error) < 0)
             return -1;
     return 0;
@@ -139,9 +135,9 @@ int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct er
 {
     if (fill(exchange, error) < 0)
         return -1;
-    *ret_piece = (struct bytes){exchange->piece.data, exchange->piece.size_bytes};
+    *ret_piece = bytes_of_buf(&exchange->response.body);
     /* Mark the buffer as empty. The returned bytes stay valid until the next read. */
-    exchange->piece.size_bytes = 0;
+    exchange->response.body.size_bytes = 0;
     return 0;
 }
 
@@ -165,7 +161,6 @@ void http_end(struct http_exchange *exchange)
     if (exchange == NULL)
         return;
     conn_close(&exchange->conn);
-    http_response_fini(&exchange->response);
-    buf_fini(&exchange->piece);
+    http1_response_fini(&exchange->response);
     mem_free(exchange);
 }

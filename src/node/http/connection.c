@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "http/response.h"
+#include "http1/request.h"
+#include "http1/response.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
@@ -157,27 +158,27 @@ static int open_tunnel(struct conn *conn, const struct http_url *url, const stru
 {
     char target[HTTP_AUTHORITY_BYTES_MAX];
     struct buf head = BUF_INIT;
-    struct http_response response;
+    struct http1_response response = {.status = 0};
     (void)snprintf(target, sizeof(target), strchr(url->host, ':') != NULL ? "[%s]:%u" : "%s:%u",
                    url->host, url->port);
-    buf_printf(&head, "CONNECT %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", target, target,
-               proxy->authorization);
+    http1_request_begin(&head, "CONNECT", target, "%s", target);
+    buf_append_text(&head, proxy->authorization);
+    http1_request_end(&head, HTTP1_BODY_NONE, 0);
     int result = conn_write(conn, head.data, head.size_bytes, error);
     buf_fini(&head);
-    http_response_init(&response);
     while (result == 0 && !response.head_complete) {
         uint8_t byte = 0;
         ssize_t size = conn_read(conn, &byte, 1, error);
         if (size == 0)
             (void)error_set(error, ERROR_UNAVAILABLE, "the connection was closed");
-        result = size > 0 ? http_response_feed(&response, (struct bytes){&byte, 1}, error) : -1;
+        result = size > 0 ? http1_response_feed(&response, (struct bytes){&byte, 1}, error) : -1;
     }
     if (result == 0 && response.status / 100 != 2)
         result = error_set(error, ERROR_UNAVAILABLE, "CONNECT failed with HTTP status %d%s",
                            response.status,
                            response.status == 407 ? "; check the user and password in HTTPS_PROXY"
                                                   : "; to bypass the proxy, set NO_PROXY");
-    http_response_fini(&response);
+    http1_response_fini(&response);
     return result;
 }
 

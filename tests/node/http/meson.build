@@ -1,8 +1,6 @@
-foreach name : ['response', 'url']
-  test('node/http/' + name,
-    executable('test_http_' + name, 'test_' + name + '.c', dependencies: [http_dep, check_dep], c_args: gnu_source),
-    suite: 'unit', timeout: 60)
-endforeach
+test('node/http/url',
+  executable('test_http_url', 'test_url.c', dependencies: [http_dep, check_dep], c_args: gnu_source),
+  suite: 'unit', timeout: 60)
 test('node/http/proxy',
   executable('test_http_proxy', 'test_proxy.c', dependencies: [http_dep, http_private_dep, check_dep], c_args: gnu_source),
   suite: 'unit', timeout: 60)

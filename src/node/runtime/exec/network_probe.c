@@ -9,236 +9,117 @@
 #include <netinet/in.h>
 
 #include "action_internal.h"
-#include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "common/ip.h"
 #include "common/netns.h"
-#include "http1/head.h"
+#include "http1/request.h"
+#include "http1/response.h"
 #include "os/sockaddr.h"
 #include "policy/grpc_health.h"
-#include "tls/session.h"
+#include "tcp/stream.h"
 
 /* Maximum request size. The path and headers come from the pod spec. */
-#define REQUEST_BYTES_MAX  RUNTIME_POD_BYTES_MAX
-#define RESPONSE_BYTES_MAX 65536 /* Longer response headers fail the probe. */
+#define REQUEST_BYTES_MAX       RUNTIME_POD_BYTES_MAX
+#define GRPC_RESPONSE_BYTES_MAX 65536
 
-/* A network probe in progress. It outlives its action until libuv closes the handle. */
+/* A network probe in progress. Finishing its action frees it. */
 struct socket_run {
-    uv_tcp_t tcp;
-    uv_connect_t connect;
-    uv_write_t write;
-    struct action_run *run; /* NULL once canceled. */
-    struct runtime *runtime;
-    struct buf request;
-    struct tls_session *tls; /* NULL without TLS. */
-    bool tls_open;           /* The handshake is complete. */
-    struct buf response;     /* Buffers the response until its headers are complete. */
+    struct action_run *run;
+    struct tcp_stream *stream; /* NULL once it has ended. */
+    bool is_open;
+    char host[ADDRESS_TEXT_BYTES_MAX];
+    struct http1_response response;
     struct grpc_health health;
     size_t received_bytes;
-    char bytes[2048];
 };
-
-static void on_closed(uv_handle_t *handle)
-{
-    struct socket_run *socket = handle->data;
-    struct runtime *runtime = socket->runtime;
-    buf_fini(&socket->request);
-    buf_fini(&socket->response);
-    tls_session_free(socket->tls);
-    mem_free(socket);
-    runtime->open_handles--;
-}
 
 void socket_cancel(struct socket_run *socket)
 {
-    if (socket->run == NULL)
-        return;
     socket->run->socket = NULL;
-    socket->run = NULL;
-    uv_close((uv_handle_t *)&socket->tcp, on_closed);
-}
-
-static void finish(struct socket_run *socket, bool success, const char *message)
-{
-    if (socket->run != NULL)
-        action_finish(socket->run, success, message);
-}
-
-static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
-{
-    struct socket_run *socket = handle->data;
-    (void)suggested_bytes;
-    *ret_buffer = uv_buf_init(socket->bytes, sizeof(socket->bytes));
+    tcp_stream_close(socket->stream);
+    http1_response_fini(&socket->response);
+    mem_free(socket);
 }
 
 static void read_health(struct socket_run *socket, struct bytes data)
 {
     const char *message = "";
     enum grpc_health_verdict verdict = grpc_health_feed(&socket->health, data, &message);
+    socket->received_bytes += data.size_bytes;
     if (verdict != GRPC_HEALTH_MORE)
-        finish(socket, verdict == GRPC_HEALTH_SERVING, message);
-    else if (socket->received_bytes > RESPONSE_BYTES_MAX)
-        finish(socket, false, "the response is not gRPC");
+        action_finish(socket->run, verdict == GRPC_HEALTH_SERVING, message);
+    else if (socket->received_bytes > GRPC_RESPONSE_BYTES_MAX)
+        action_finish(socket->run, false, "the response is not gRPC");
 }
 
-/* Parses the status code and ignores the body. */
+/* Only the status counts, even if the body is malformed. */
 static void read_http(struct socket_run *socket, struct bytes data)
 {
-    struct buf *response = &socket->response;
-    struct http1_head head;
-    enum http1_verdict verdict;
+    struct http1_response *response = &socket->response;
     char message[64];
-    buf_append(response, data.data, data.size_bytes);
-    while ((verdict = http1_read_response_as_client(
-                (struct bytes){response->data, response->size_bytes}, &head)) == HTTP1_COMPLETE &&
-           head.status < 200 && !head.upgrades)
-        buf_consume(response, head.size_bytes); /* Skip a 1xx response. */
-    if (verdict == HTTP1_COMPLETE) {
-        snprintf(message, sizeof(message), "HTTP status %u", head.status);
-        finish(socket, head.status >= 200 && head.status < 400, message);
-    } else if (verdict == HTTP1_REJECTED || socket->received_bytes > RESPONSE_BYTES_MAX) {
-        finish(socket, false, "the response is not HTTP");
+    const int result = http1_response_feed(response, data, &ERROR_INIT);
+    if (response->head_complete || response->upgraded) {
+        (void)snprintf(message, sizeof(message), "HTTP status %d", response->status);
+        action_finish(socket->run, response->status >= 200 && response->status < 400, message);
+    } else if (result < 0) {
+        action_finish(socket->run, false, "the response is not HTTP");
     }
 }
 
-/* ---- HTTPS. Like the kubelet, probes do not verify the certificate. */
-
-struct encrypted_write {
-    uv_write_t write;
-    struct buf data;
-};
-
-static void on_encrypted_written(uv_write_t *request, int status)
+static void on_data(void *user, struct bytes data)
 {
-    struct encrypted_write *encrypted = request->data;
-    (void)status; /* The read side detects a broken connection. */
-    buf_fini(&encrypted->data);
-    mem_free(encrypted);
-}
-
-static void send_encrypted(struct socket_run *socket)
-{
-    struct encrypted_write *encrypted = MEM_NEW(struct encrypted_write);
-    buf_init(&encrypted->data, 2 * REQUEST_BYTES_MAX);
-    encrypted->write.data = encrypted;
-    tls_session_take(socket->tls, &encrypted->data);
-    uv_buf_t buffer =
-        uv_buf_init((char *)encrypted->data.data, (unsigned)encrypted->data.size_bytes);
-    if (encrypted->data.size_bytes == 0 || uv_write(&encrypted->write, (uv_stream_t *)&socket->tcp,
-                                                    &buffer, 1, on_encrypted_written) < 0)
-        on_encrypted_written(&encrypted->write, 0);
-}
-
-/* Continues the TLS handshake and sends the request once it completes. */
-static void continue_handshake(struct socket_run *socket)
-{
-    enum tls_state state = tls_session_handshake(socket->tls);
-    socket->tls_open = state == TLS_OPEN;
-    if (socket->tls_open)
-        (void)tls_session_write(socket->tls,
-                                (struct bytes){socket->request.data, socket->request.size_bytes});
-    send_encrypted(socket);
-    if (state != TLS_OPEN && state != TLS_WAITING)
-        finish(socket, false, "the TLS handshake failed");
-}
-
-static void read_encrypted(struct socket_run *socket, struct bytes data)
-{
-    struct buf plain = BUF_INIT;
-    enum tls_state state = TLS_OPEN;
-    tls_session_put(socket->tls, data);
-    if (!socket->tls_open)
-        continue_handshake(socket);
-    if (socket->tls_open)
-        state = tls_session_read(socket->tls, &plain);
-    if (plain.size_bytes > 0)
-        read_http(socket, (struct bytes){plain.data, plain.size_bytes});
-    else if (state != TLS_OPEN)
-        finish(socket, false, "the connection was closed without a response");
-    buf_fini(&plain);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
-{
-    struct socket_run *socket = stream->data;
-    if (count == 0 || socket->run == NULL)
-        return;
-    if (count < 0) {
-        finish(socket, false, "the connection was closed without a response");
-        return;
-    }
-    const struct bytes data = {(const uint8_t *)buffer->base, (size_t)count};
-    socket->received_bytes += data.size_bytes;
+    struct socket_run *socket = user;
     if (socket->run->action->kind == RUNTIME_ACTION_GRPC)
         read_health(socket, data);
-    else if (socket->tls != NULL)
-        read_encrypted(socket, data);
     else
         read_http(socket, data);
 }
 
-static void on_written(uv_write_t *request, int status)
+static void on_ended(void *user, int status)
 {
-    struct socket_run *socket = request->data;
-    if (status < 0)
-        finish(socket, false, uv_strerror(status));
+    struct socket_run *socket = user;
+    socket->stream = NULL;
+    if (socket->is_open || status == UV_EOF)
+        action_finish(socket->run, false, "the connection was closed without a response");
+    else
+        action_finish(socket->run, false,
+                      status == UV_EPROTO ? "the TLS handshake failed" : uv_strerror(status));
 }
 
-static void build_grpc_request(struct socket_run *socket, const char *host)
+static void write_http_request(const struct runtime_action *action, const char *authority,
+                               struct buf *request)
 {
-    const struct runtime_action *action = socket->run->action;
-    char authority[ADDRESS_TEXT_BYTES_MAX + 8];
-    (void)snprintf(authority, sizeof(authority), "%s:%u", host, action->port);
-    grpc_health_request(authority, action->path != NULL ? action->path : "", &socket->request);
-}
-
-static void build_http_request(struct socket_run *socket, const char *host)
-{
-    const struct runtime_action *action = socket->run->action;
     bool has_host = false;
-    buf_printf(&socket->request, "GET %s HTTP/1.1\r\n", action->path ? action->path : "/");
-    for (size_t i = 0; i < action->headers_count; i++) {
+    for (size_t i = 0; i < action->headers_count; i++)
         has_host = has_host || strcasecmp(action->headers[i].name, "host") == 0;
-        buf_printf(&socket->request, "%s: %s\r\n", action->headers[i].name,
-                   action->headers[i].value);
-    }
-    if (!has_host)
-        buf_printf(&socket->request, "Host: %s:%u\r\n", host, action->port);
-    buf_append_text(&socket->request,
-                    "User-Agent: shoal-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n");
+    http1_request_begin(request, "GET", has_host ? NULL : authority, "%s",
+                        action->path != NULL ? action->path : "/");
+    for (size_t i = 0; i < action->headers_count; i++)
+        (void)http1_request_field(request, action->headers[i].name, action->headers[i].value);
+    buf_append_text(request, "User-Agent: shoal-probe\r\nAccept: */*\r\nConnection: close\r\n");
+    http1_request_end(request, HTTP1_BODY_NONE, 0);
 }
 
-static void on_connected(uv_connect_t *request, int status)
+static void on_open(void *user)
 {
-    struct socket_run *socket = request->data;
-    if (socket->run == NULL)
-        return;
-    if (status < 0) {
-        finish(socket, false, uv_strerror(status));
-        return;
-    }
-    if (socket->run->action->kind == RUNTIME_ACTION_TCP) {
-        finish(socket, true, "");
-        return;
-    }
-    if (socket->request.overflowed) {
-        finish(socket, false, "the request is too long");
-        return;
-    }
-    if (socket->run->action->tls) {
-        socket->tls = tls_session_new_client();
-        if (uv_read_start((uv_stream_t *)&socket->tcp, on_alloc, on_read) < 0)
-            finish(socket, false, "cannot read the response");
-        else
-            continue_handshake(socket);
-        return;
-    }
-    uv_buf_t buffer =
-        uv_buf_init((char *)socket->request.data, (unsigned)socket->request.size_bytes);
-    socket->write.data = socket;
-    if (uv_write(&socket->write, (uv_stream_t *)&socket->tcp, &buffer, 1, on_written) < 0 ||
-        uv_read_start((uv_stream_t *)&socket->tcp, on_alloc, on_read) < 0)
-        finish(socket, false, "cannot write the request");
+    struct socket_run *socket = user;
+    const struct runtime_action *action = socket->run->action;
+    struct buf request = {.limit_bytes = REQUEST_BYTES_MAX};
+    char authority[ADDRESS_TEXT_BYTES_MAX + 8];
+    socket->is_open = true;
+    (void)snprintf(authority, sizeof(authority), "%s:%u", socket->host, action->port);
+    if (action->kind == RUNTIME_ACTION_HTTP)
+        write_http_request(action, authority, &request);
+    else if (action->kind == RUNTIME_ACTION_GRPC)
+        grpc_health_request(authority, action->path != NULL ? action->path : "", &request);
+    if (action->kind == RUNTIME_ACTION_TCP)
+        action_finish(socket->run, true, "");
+    else if (request.overflowed)
+        action_finish(socket->run, false, "the request is too long");
+    else
+        tcp_stream_write(socket->stream, bytes_of_buf(&request));
+    buf_fini(&request);
 }
 
 static int target_of(const struct action_run *run, union sockaddr_any *ret_to, char *host,
@@ -296,20 +177,18 @@ void socket_start(struct action_run *run)
         return;
     }
     struct socket_run *socket = MEM_NEW(struct socket_run);
+    /* Like the kubelet, an HTTPS probe does not verify the certificate. */
+    const struct tcp_stream_options options = {.address = &to.sa,
+                                               .fd = fd,
+                                               .tls = run->action->tls,
+                                               .user = socket,
+                                               .on_open = on_open,
+                                               .on_data = on_data,
+                                               .on_ended = on_ended};
     socket->run = run;
     run->socket = socket;
-    ASSERT(uv_tcp_init(runtime->loop, &socket->tcp) == 0);
-    ASSERT(fd < 0 || uv_tcp_open(&socket->tcp, fd) == 0);
-    runtime->open_handles++;
-    socket->runtime = runtime;
-    socket->tcp.data = socket;
-    socket->connect.data = socket;
-    buf_init(&socket->request, REQUEST_BYTES_MAX);
-    socket->response = BUF_INIT;
-    if (run->action->kind == RUNTIME_ACTION_HTTP)
-        build_http_request(socket, host);
-    else if (run->action->kind == RUNTIME_ACTION_GRPC)
-        build_grpc_request(socket, host);
+    socket->response.may_upgrade = true; /* Status 101 is reported like any other. */
+    memcpy(socket->host, host, sizeof(host));
     /* If this fails at once, the probe fails by its timeout. */
-    (void)uv_tcp_connect(&socket->connect, &socket->tcp, &to.sa, on_connected);
+    (void)tcp_stream_open(runtime->loop, &options, &socket->stream);
 }

@@ -5,187 +5,83 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "common/netns.h"
 #include "runtime_internal.h"
-#include "tls/session.h"
+#include "tcp/stream.h"
 
 #define READ_BYTES ((size_t)32 << 10)
-/* More than a caller queues: the body of an API request is at most 3 MiB. */
-#define TLS_QUEUED_BYTES_MAX ((size_t)4 << 20)
 
 struct runtime_dial {
     LIST_ENTRY(runtime_dial) in_runtime;
-    struct runtime *runtime;
     char *namespace_name; /* A copy, because the dial can outlive the pod. */
     struct runtime_dial_callbacks callbacks;
     uint16_t port;
-    uv_tcp_t tcp;
-    uv_connect_t connect;
-    uv_shutdown_t shutdown;
-    bool connected, paused, closed;
-    struct tls_session *tls; /* NULL without TLS. */
-    bool is_secured;         /* The handshake is complete. */
-    struct buf early;        /* Data that waits for the handshake. */
-    char bytes[READ_BYTES];
+    struct tcp_stream *stream;
 };
 
-struct output {
-    uv_write_t write;
-    struct runtime_dial *dial;
-    uint8_t data[];
-};
-
-static void on_closed(uv_handle_t *handle)
+static void dial_free(struct runtime_dial *dial)
 {
-    struct runtime_dial *dial = handle->data;
-    dial->runtime->open_handles--;
-    tls_session_free(dial->tls);
-    buf_fini(&dial->early);
+    LIST_REMOVE(dial, in_runtime);
     mem_free(dial->namespace_name);
     mem_free(dial);
 }
 
 void runtime_dial_close(struct runtime_dial *dial)
 {
-    ASSERT(!dial->closed);
-    dial->closed = true;
-    LIST_REMOVE(dial, in_runtime);
-    uv_close((uv_handle_t *)&dial->tcp, on_closed);
+    tcp_stream_close(dial->stream);
+    dial_free(dial);
 }
 
-static void finish(struct runtime_dial *dial, int status)
+/* Frees the dial, and explains `status` in `error`. */
+static int dial_fail(struct runtime_dial *dial, int status, struct error *error)
 {
-    struct runtime_dial_callbacks callbacks = dial->callbacks;
-    struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s",
+    (void)error_set(error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s",
                     dial->port, uv_strerror(status));
-    runtime_dial_close(dial);
+    dial_free(dial);
+    return -1;
+}
+
+static void on_ended(void *user, int status)
+{
+    struct runtime_dial *dial = user;
+    const struct runtime_dial_callbacks callbacks = dial->callbacks;
+    struct error error = ERROR_INIT;
+    (void)dial_fail(dial, status, &error);
     callbacks.on_ended(callbacks.user, status == UV_EOF ? NULL : &error);
 }
 
-static void on_written(uv_write_t *write, int status)
+static void on_data(void *user, struct bytes data)
 {
-    struct output *output = write->data;
-    struct runtime_dial *dial = output->dial;
-    mem_free(output);
-    if (!dial->closed && status == 0 && runtime_dial_queued_bytes(dial) == 0)
-        dial->callbacks.on_writable(dial->callbacks.user);
+    const struct runtime_dial *dial = user;
+    dial->callbacks.on_data(dial->callbacks.user, data);
 }
 
-static void send_bytes(struct runtime_dial *dial, struct bytes data)
+static void on_writable(void *user)
 {
-    if (data.size_bytes == 0)
-        return;
-    struct output *output = mem_alloc(1, sizeof(*output) + data.size_bytes);
-    memcpy(output->data, data.data, data.size_bytes);
-    output->dial = dial;
-    output->write.data = output;
-    uv_buf_t buffer = uv_buf_init((char *)output->data, (unsigned)data.size_bytes);
-    if (uv_write(&output->write, (uv_stream_t *)&dial->tcp, &buffer, 1, on_written) < 0)
-        mem_free(output);
-}
-
-/* Sends the output of the TLS session, with the caller's data once the handshake is complete. */
-static void send_sealed(struct runtime_dial *dial)
-{
-    struct buf sealed = BUF_INIT;
-    if (dial->is_secured) {
-        /* The next read reports a failure. */
-        (void)tls_session_write(dial->tls,
-                                (struct bytes){dial->early.data, dial->early.size_bytes});
-        buf_fini(&dial->early);
-    }
-    tls_session_take(dial->tls, &sealed);
-    send_bytes(dial, (struct bytes){sealed.data, sealed.size_bytes});
-    buf_fini(&sealed);
-}
-
-static void receive_sealed(struct runtime_dial *dial, struct bytes sealed)
-{
-    struct buf plain = BUF_INIT;
-    tls_session_put(dial->tls, sealed);
-    enum tls_state state = dial->is_secured ? TLS_OPEN : tls_session_handshake(dial->tls);
-    dial->is_secured = state == TLS_OPEN;
-    if (dial->is_secured)
-        state = tls_session_read(dial->tls, &plain);
-    send_sealed(dial);
-    if (plain.size_bytes > 0)
-        dial->callbacks.on_data(dial->callbacks.user, (struct bytes){plain.data, plain.size_bytes});
-    buf_fini(&plain);
-    /* A pod that provokes replies without reading them would otherwise fill the write queue. */
-    if (!dial->closed && runtime_dial_queued_bytes(dial) > TLS_QUEUED_BYTES_MAX)
-        state = TLS_FAILED;
-    if (!dial->closed && (state == TLS_ENDED || state == TLS_FAILED))
-        finish(dial, state == TLS_ENDED ? UV_EOF : UV_EPROTO);
-}
-
-static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
-{
-    struct runtime_dial *dial = handle->data;
-    (void)suggested_bytes;
-    *ret_buffer = uv_buf_init(dial->bytes, sizeof(dial->bytes));
-}
-
-static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
-{
-    struct runtime_dial *dial = stream->data;
-    if (count > 0 && dial->tls != NULL)
-        receive_sealed(dial, (struct bytes){(const uint8_t *)buffer->base, (size_t)count});
-    else if (count > 0)
-        dial->callbacks.on_data(dial->callbacks.user,
-                                (struct bytes){(const uint8_t *)buffer->base, (size_t)count});
-    else if (count < 0)
-        finish(dial, (int)count);
-}
-
-static void update_reading(struct runtime_dial *dial)
-{
-    if (dial->paused)
-        (void)uv_read_stop((uv_stream_t *)&dial->tcp);
-    else if (dial->connected)
-        (void)uv_read_start((uv_stream_t *)&dial->tcp, on_alloc, on_read);
+    const struct runtime_dial *dial = user;
+    dial->callbacks.on_writable(dial->callbacks.user);
 }
 
 void runtime_dial_pause(struct runtime_dial *dial, bool paused)
 {
-    dial->paused = paused;
-    update_reading(dial);
-}
-
-static void on_connected(uv_connect_t *connect, int status)
-{
-    struct runtime_dial *dial = connect->data;
-    if (dial->closed)
-        return;
-    dial->connected = status == 0;
-    if (status < 0)
-        finish(dial, status);
-    else
-        update_reading(dial);
+    tcp_stream_limit_reads(dial->stream, paused ? 0 : READ_BYTES);
 }
 
 void runtime_dial_write(struct runtime_dial *dial, struct bytes data)
 {
-    if (dial->tls == NULL) {
-        send_bytes(dial, data);
-        return;
-    }
-    buf_append_bytes(&dial->early, data);
-    send_sealed(dial);
+    tcp_stream_write(dial->stream, data);
 }
 
 size_t runtime_dial_queued_bytes(const struct runtime_dial *dial)
 {
-    return uv_stream_get_write_queue_size((const uv_stream_t *)&dial->tcp) + dial->early.size_bytes;
+    return tcp_stream_queued_bytes(dial->stream);
 }
 
 void runtime_dial_shutdown(struct runtime_dial *dial)
 {
-    (void)uv_shutdown(&dial->shutdown, (uv_stream_t *)&dial->tcp, NULL);
+    tcp_stream_shutdown(dial->stream);
 }
 
 static bool is_below_limits(const struct runtime *runtime, const char *namespace_name)
@@ -207,35 +103,20 @@ static uint32_t exposed_ip(const struct managed_pod *pod)
     return ip >> 24 == IN_LOOPBACKNET ? 0 : ip;
 }
 
-/* Takes ownership of `fd`. Returns NULL if connecting fails at once, for example without a route.
- */
-static struct runtime_dial *connect_socket(struct runtime *runtime, int fd, uint32_t ip,
-                                           struct runtime_dial_target target, struct error *error)
+/* Takes ownership of `fd`. Returns an error of libuv if connecting fails at once, for example
+ * without a route. */
+static int connect_socket(uv_loop_t *loop, struct runtime_dial *dial, int fd, uint32_t ip, bool tls)
 {
     const struct sockaddr_in to = {
-        .sin_family = AF_INET, .sin_port = htons(target.port), .sin_addr.s_addr = htonl(ip)};
-    struct runtime_dial *dial = MEM_NEW(struct runtime_dial);
-    LIST_INSERT_HEAD(&runtime->dials, dial, in_runtime);
-    dial->runtime = runtime;
-    dial->port = target.port;
-    dial->tcp.data = dial->connect.data = dial;
-    ASSERT(uv_tcp_init(runtime->loop, &dial->tcp) == 0);
-    ASSERT(uv_tcp_open(&dial->tcp, fd) == 0);
-    runtime->open_handles++;
-    int status =
-        uv_tcp_connect(&dial->connect, &dial->tcp, (const struct sockaddr *)&to, on_connected);
-    if (status < 0) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s",
-                        target.port, uv_strerror(status));
-        runtime_dial_close(dial);
-        return NULL;
-    }
-    if (target.tls) {
-        dial->tls = tls_session_new_client();
-        (void)tls_session_handshake(dial->tls);
-        send_sealed(dial);
-    }
-    return dial;
+        .sin_family = AF_INET, .sin_port = htons(dial->port), .sin_addr.s_addr = htonl(ip)};
+    const struct tcp_stream_options options = {.address = (const struct sockaddr *)&to,
+                                               .fd = fd,
+                                               .tls = tls,
+                                               .user = dial,
+                                               .on_data = on_data,
+                                               .on_writable = on_writable,
+                                               .on_ended = on_ended};
+    return tcp_stream_open(loop, &options, &dial->stream);
 }
 
 int runtime_dial_open(struct runtime *runtime, const char *pod_id,
@@ -262,11 +143,14 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id,
     close(netns_fd);
     if (fd < 0)
         return -1;
-    struct runtime_dial *dial = connect_socket(runtime, fd, ip, target, error);
-    if (dial == NULL)
-        return -1;
-    dial->namespace_name = mem_strdup(namespace_name);
-    dial->callbacks = *callbacks;
+    struct runtime_dial *dial = MEM_NEW(struct runtime_dial);
+    *dial = (struct runtime_dial){
+        .namespace_name = mem_strdup(namespace_name), .callbacks = *callbacks, .port = target.port};
+    LIST_INSERT_HEAD(&runtime->dials, dial, in_runtime);
+    const int status = connect_socket(runtime->loop, dial, fd, ip, target.tls);
+    if (status < 0)
+        return dial_fail(dial, status, error);
+    runtime_dial_pause(dial, false);
     *ret_dial = dial;
     return 0;
 }

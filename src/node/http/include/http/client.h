@@ -62,7 +62,7 @@ int http_begin(const struct http_request *request, struct http_exchange **ret_ex
 int http_status(const struct http_exchange *exchange);
 /* Changes the idle timeout for the body. */
 void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms);
-/* See `http_response_header`. */
+/* See `http1_response_header`. */
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
 /* Scope of the server's address. It is global if the request went through a proxy. */
 enum address_scope http_scope(const struct http_exchange *exchange);

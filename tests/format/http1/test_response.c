@@ -1,10 +1,11 @@
 /* Tests the parsing of fragmented and invalid HTTP responses. */
-#include "http/response.h"
+#include "http1/response.h"
 
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 
 struct got {
@@ -67,29 +68,28 @@ START_TEST(test_valid_responses)
     for (size_t piece = 1; piece <= 4096; piece *= 64) {
         struct got got = {.body = BUF_INIT};
         struct error error = ERROR_INIT;
-        struct http_response response;
-        http_response_init(&response);
+        struct http1_response response = {.status = 0};
         response.on_body = on_body;
         response.context = &got;
         size_t length = strlen(expected->text);
         for (size_t at = 0; at < length; at += piece) {
             size_t size_bytes = length - at < piece ? length - at : piece;
             struct bytes data = {(const uint8_t *)expected->text + at, size_bytes};
-            ck_assert_int_eq(http_response_feed(&response, data, &error), 0);
+            ck_assert_int_eq(http1_response_feed(&response, data, &error), 0);
         }
         ck_assert_int_eq(response.complete, expected->complete);
         if (expected->complete)
             ck_assert_int_eq(response.keep_alive, expected->keep_alive);
-        ck_assert_int_eq(http_response_eof(&response, &error), expected->eof_is_end ? 0 : -1);
+        ck_assert_int_eq(http1_response_eof(&response, &error), expected->eof_is_end ? 0 : -1);
         if (!expected->eof_is_end)
             ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
         if (expected->eof_is_end)
             ck_assert_int_eq(response.status, expected->status);
         ck_assert_str_eq(buf_text(&got.body), expected->body);
-        const char *header = http_response_header(&response, "X", 0);
+        const char *header = http1_response_header(&response, "X", 0);
         ck_assert_str_eq(header != NULL ? header : "", expected->header ? expected->header : "");
         ck_assert_uint_eq(response.headers_count, expected->headers_count);
-        http_response_fini(&response);
+        http1_response_fini(&response);
         buf_fini(&got.body);
     }
 }
@@ -114,15 +114,14 @@ START_TEST(test_invalid_responses)
 {
     struct got got = {.body = BUF_INIT};
     struct error error = ERROR_INIT;
-    struct http_response response;
-    http_response_init(&response);
+    struct http1_response response = {.status = 0};
     response.on_body = on_body;
     response.context = &got;
     struct bytes data = {(const uint8_t *)garbage[_i], strlen(garbage[_i])};
-    ck_assert_int_eq(http_response_feed(&response, data, &error), -1);
+    ck_assert_int_eq(http1_response_feed(&response, data, &error), -1);
     ck_assert_int_eq(error.code, ERROR_CORRUPT);
     ck_assert_str_ne(error.message, "");
-    http_response_fini(&response);
+    http1_response_fini(&response);
     buf_fini(&got.body);
 }
 END_TEST
@@ -130,21 +129,20 @@ END_TEST
 START_TEST(test_unterminated_head)
 {
     struct error error = ERROR_INIT;
-    struct http_response response;
-    http_response_init(&response);
+    struct http1_response response = {.status = 0};
     response.on_body = on_body;
     static const char begin[] = "HTTP/1.1 200 OK\r\nX-Long: ";
-    int result = http_response_feed(&response,
-                                    (struct bytes){(const uint8_t *)begin, strlen(begin)}, &error);
+    int result = http1_response_feed(&response,
+                                     (struct bytes){(const uint8_t *)begin, strlen(begin)}, &error);
     size_t fed_bytes = 0;
     for (; result == 0 && fed_bytes < 1 << 20; fed_bytes += 1024) {
         uint8_t piece[1024];
         memset(piece, 'x', sizeof(piece));
-        result = http_response_feed(&response, (struct bytes){piece, sizeof(piece)}, &error);
+        result = http1_response_feed(&response, (struct bytes){piece, sizeof(piece)}, &error);
     }
     ck_assert_int_eq(result, -1);
     ck_assert_uint_lt(fed_bytes, 200 << 10);
-    http_response_fini(&response);
+    http1_response_fini(&response);
 }
 END_TEST
 
@@ -152,31 +150,61 @@ START_TEST(test_too_many_headers)
 {
     struct got got = {.body = BUF_INIT};
     struct error error = ERROR_INIT;
-    struct http_response response;
+    struct http1_response response = {.status = 0};
     struct buf text = BUF_INIT;
     buf_append_text(&text, "HTTP/1.1 200 OK\r\n");
     for (int i = 0; i < 1000; i++)
         buf_append_text(&text, "X: w\r\n");
     buf_append_text(&text, "Content-Length: 0\r\n\r\n");
-    http_response_init(&response);
     response.on_body = on_body;
     response.context = &got;
     ck_assert_int_eq(
-        http_response_feed(&response, (struct bytes){text.data, text.size_bytes}, &error), 0);
-    ck_assert_uint_eq(response.headers_count, HTTP_HEADERS_MAX);
-    http_response_fini(&response);
+        http1_response_feed(&response, (struct bytes){text.data, text.size_bytes}, &error), 0);
+    ck_assert_uint_eq(response.headers_count, HTTP1_HEADERS_MAX);
+    http1_response_fini(&response);
     buf_fini(&text);
+}
+END_TEST
+
+START_TEST(test_collected_body_is_limited)
+{
+    static const char *const texts[] = {
+        "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabcd",
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nabcd\r\n0\r\n\r\n"};
+    const bool fits = _i < 2;
+    struct error error = ERROR_INIT;
+    struct http1_response response = {.body.limit_bytes = fits ? 4 : 3};
+    ck_assert_int_eq(http1_response_feed(&response, bytes_of_string(texts[_i % 2]), &error),
+                     fits ? 0 : -1);
+    ck_assert_int_eq(error.code, fits ? ERROR_NONE : ERROR_LIMIT);
+    ck_assert_int_eq(response.complete, fits);
+    ck_assert_str_eq(buf_text(&response.body), fits ? "abcd" : "");
+    http1_response_fini(&response);
+}
+END_TEST
+
+START_TEST(test_endless_interim_responses)
+{
+    const struct bytes interim = bytes_of_string("HTTP/1.1 100 Continue\r\n\r\n");
+    struct http1_response response = {.status = 0};
+    size_t fed_bytes = 0;
+    while (fed_bytes < 1 << 20 && http1_response_feed(&response, interim, &ERROR_INIT) == 0)
+        fed_bytes += interim.size_bytes;
+    ck_assert_uint_le(fed_bytes, 2 * HTTP1_HEAD_BYTES_MAX);
+    http1_response_fini(&response);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("node/http/response");
+    Suite *suite = suite_create("format/http1/response");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, test_valid_responses, 0, sizeof(good) / sizeof(good[0]));
     tcase_add_loop_test(tcase, test_invalid_responses, 0, sizeof(garbage) / sizeof(garbage[0]));
     tcase_add_test(tcase, test_unterminated_head);
     tcase_add_test(tcase, test_too_many_headers);
+    tcase_add_loop_test(tcase, test_collected_body_is_limited, 0, 4);
+    tcase_add_test(tcase, test_endless_interim_responses);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
