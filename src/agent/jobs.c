@@ -1,14 +1,9 @@
 #include "jobs.h"
 
-#include <pthread.h>
-#include <signal.h>
-#include <sys/resource.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
+#include "pool/pool.h"
 #include "state/crashes.h"
-
-#define NICE 10
 
 /* A call to the event loop, stored on the calling thread's stack. */
 struct call {
@@ -30,8 +25,6 @@ struct jobs {
 
 struct job {
     struct jobs *jobs;
-    uv_thread_t thread;
-    uv_async_t async;
     void (*run)(void *context);
     void (*ended)(void *context);
     void *context;
@@ -41,27 +34,15 @@ struct job {
 static void in_thread(void *context)
 {
     struct job *job = context;
-    sigset_t all;
-    (void)sigfillset(&all); /* Block all signals; the event loop's thread handles them. */
-    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
-    /* On Linux, affects only this thread and its children. */
-    (void)setpriority(PRIO_PROCESS, 0, NICE);
     crashes_run(&job->subject, job->run, job->context);
-    (void)uv_async_send(&job->async);
 }
 
-static void on_closed(uv_handle_t *handle)
+static void on_ended(void *context)
 {
-    mem_free(handle->data);
-}
-
-static void on_ended(uv_async_t *async)
-{
-    struct job *job = async->data;
-    (void)uv_thread_join(&job->thread);
+    struct job *job = context;
     job->jobs->running_count--;
-    uv_close((uv_handle_t *)async, on_closed);
     job->ended(job->context);
+    mem_free(job);
 }
 
 bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(void *context),
@@ -70,10 +51,8 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
     struct job *job = MEM_NEW(struct job);
     *job = (struct job){.jobs = jobs, .run = run, .ended = ended, .context = context};
     crashes_capture(&job->subject);
-    ASSERT(uv_async_init(jobs->loop, &job->async, on_ended) == 0);
-    job->async.data = job;
-    if (uv_thread_create(&job->thread, in_thread, job) != 0) {
-        uv_close((uv_handle_t *)&job->async, on_closed);
+    if (!pool_spawn(jobs->loop, in_thread, on_ended, job)) {
+        mem_free(job);
         return false;
     }
     jobs->running_count++;

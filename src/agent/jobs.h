@@ -1,5 +1,5 @@
 /* Runs long jobs in dedicated low-priority threads, so that they block neither the event loop nor
- * the worker pool. A job can make short calls on the event loop. */
+ * a queue of the pool. A job can make short calls on the event loop. */
 #ifndef SHOAL_AGENT_JOBS_H
 #define SHOAL_AGENT_JOBS_H
 

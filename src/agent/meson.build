@@ -151,6 +151,6 @@ agent_lib = static_library('agent',
   ),
   include_directories: agent_inc,
   dependencies: [base_dep, os_dep, dirtree_dep, effect_dep, wire_dep, model_dep, seal_dep, step_dep, acme_dep, transport_dep, disk_dep, runtime_dep,
-                 image_dep, build_dep, http_dep, registry_dep, network_dep, device_dep, ingress_dep, dns_dep, http1_dep, routing_dep, tcp_dep, tls_dep, api_dep, tar_dep, volume_dep, repository_dep, uv_dep],
+                 image_dep, build_dep, http_dep, registry_dep, network_dep, device_dep, ingress_dep, dns_dep, http1_dep, routing_dep, pool_dep, tcp_dep, tls_dep, api_dep, tar_dep, volume_dep, repository_dep, uv_dep],
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
-agent_dep = declare_dependency(link_with: agent_lib, include_directories: agent_inc, dependencies: [base_dep, step_dep])
+agent_dep = declare_dependency(link_with: agent_lib, include_directories: agent_inc, dependencies: [base_dep, pool_dep, step_dep])

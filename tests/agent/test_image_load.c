@@ -9,6 +9,7 @@
 #include "images/image_api.h"
 #include "images/images_internal.h"
 #include "jobs.h"
+#include "pool/pool.h"
 
 static _Thread_local bool is_needed_for_commits;
 static int calls_count, blocking_calls_count;
@@ -42,9 +43,9 @@ int __wrap_image_load_finish(struct image_load *load, struct image_load_result *
     return error_set(error, ERROR_INVALID, "empty archive");
 }
 
-static void mark_thread(uv_work_t *work)
+static void mark_thread(void *context)
 {
-    (void)work;
+    (void)context;
     is_needed_for_commits = true;
 }
 
@@ -58,13 +59,11 @@ START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
 {
     static struct images images;
     static struct agent agent = {.images = &images};
-    uv_work_t work;
     void *load = NULL;
-    ck_assert_int_eq(setenv("UV_THREADPOOL_SIZE", "1", 1), 0);
     agent.loop = uv_default_loop();
     agent.jobs = jobs_new(agent.loop, &agent);
     mark_thread(NULL);
-    ck_assert_int_eq(uv_queue_work(agent.loop, &work, mark_thread, NULL), 0);
+    pool_wait(pool_start(POOL_STORE, mark_thread, NULL));
 
     ck_assert_int_eq(host_images.load_begin(&agent, NULL, &load, &ERROR_INIT), 0);
     if (_i == 0)

@@ -39,6 +39,7 @@
 #include "../../src/ingress/http/http_internal.h"
 #include "../../src/node/network/nft.h"
 #include "../../src/node/network/podnet_internal.h"
+#include "pool/pool.h"
 
 #define POD_NETWORK 0x0ac80000 /* 10.200.0.0/16 */
 /* The pods of one workload are nearly alike, so only the first few of a step get a pod spec. */
@@ -77,14 +78,13 @@ int __wrap_uv_timer_start(uv_timer_t *timer, uv_timer_cb callback, uint64_t dela
     return delay_ms < 100 && repeat_ms == 0 ? __real_uv_timer_start(timer, callback, 0, 0) : 0;
 }
 
-WRAP(uv_queue_work);
-int __wrap_uv_queue_work(uv_loop_t *work_loop, uv_work_t *request, uv_work_cb work,
-                         uv_after_work_cb after)
+WRAP(pool_submit);
+void __wrap_pool_submit(uv_loop_t *work_loop, enum pool_queue queue, pool_function run,
+                        pool_function done, void *context)
 {
-    (void)work_loop;
-    work(request);
-    after(request, 0);
-    return 0;
+    (void)work_loop, (void)queue;
+    run(context);
+    done(context);
 }
 
 /* The socket is not connected, so the batch is built but not sent. */

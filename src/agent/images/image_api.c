@@ -174,7 +174,7 @@ static void finish_done(void *context)
         pods_try_waiting(agent);
 }
 
-/* Unpacking can take minutes. In the thread pool, four loads would block the agent's commits. */
+/* Unpacking can take minutes. A few loads would fill a queue of the thread pool. */
 static void on_pipe_closed(uv_handle_t *pipe)
 {
     struct upload *upload = pipe->data;

@@ -14,6 +14,7 @@
 #include "jobs.h"
 #include "pods/pod_table.h"
 #include "pods/pods.h"
+#include "pool/pool.h"
 #include "pulls.h"
 
 /* Maximum concurrent pulls; the rest are queued. Each uses three connections. */
@@ -59,7 +60,6 @@ struct pulls {
     size_t running_count;
     uv_timer_t tick, review;
     size_t handles_count;
-    uv_work_t clean_work;
     bool cleaning, dirty; /* `dirty` means that another cleanup must follow the current one. */
 };
 
@@ -101,9 +101,9 @@ bool pulls_are_running(const struct agent *agent)
 
 /* ---- Leftovers */
 
-static void clean_in_worker(uv_work_t *work)
+static void clean_in_worker(void *context)
 {
-    const struct pulls *pulls = work->data;
+    const struct pulls *pulls = context;
     struct error ignored = ERROR_INIT;
     /* Ignore errors; the next cleanup tries again. */
     (void)image_store_clean(pulls->agent->image_store, &ignored);
@@ -111,10 +111,9 @@ static void clean_in_worker(uv_work_t *work)
 
 static void clean(struct pulls *pulls);
 
-static void on_cleaned(uv_work_t *work, int status)
+static void on_cleaned(void *context)
 {
-    struct pulls *pulls = work->data;
-    (void)status;
+    struct pulls *pulls = context;
     pulls->cleaning = false;
     if (pulls->dirty && !pulls->agent->closing)
         clean(pulls);
@@ -131,8 +130,7 @@ static void clean(struct pulls *pulls)
     if (pulls->cleaning)
         return;
     pulls->cleaning = true;
-    pulls->clean_work.data = pulls;
-    ASSERT(uv_queue_work(pulls->agent->loop, &pulls->clean_work, clean_in_worker, on_cleaned) == 0);
+    pool_submit(pulls->agent->loop, POOL_DISK, clean_in_worker, on_cleaned, pulls);
 }
 
 /* ---- Waiters */

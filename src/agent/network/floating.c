@@ -11,6 +11,7 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/api_port.h"
 #include "network_internal.h"
+#include "pool/pool.h"
 #include "problems.h"
 #include "services.h"
 #include "shoal/coordinator.h"
@@ -38,7 +39,6 @@ struct floating {
     struct podnet_host host;
     bool host_is_stale;
     /* The worker has exclusive use of `listed` and `error` while `listing` is set. */
-    uv_work_t work;
     bool listing;
     struct podnet_host listed;
     struct error error;
@@ -55,9 +55,9 @@ static void schedule(struct floating *floating, uint64_t delay_ms)
 
 /* ---- The host's addresses */
 
-static void list_host(uv_work_t *request)
+static void list_host(void *context)
 {
-    struct floating *floating = request->data;
+    struct floating *floating = context;
     floating->error = ERROR_INIT;
     (void)podnet_read_host(floating->agent->podnet, &floating->listed, &floating->error);
 }
@@ -85,7 +85,7 @@ static bool take_listing(struct floating *floating)
     return true;
 }
 
-static void on_listed(uv_work_t *request, int status);
+static void on_listed(void *context);
 
 static void refresh_host(struct floating *floating)
 {
@@ -93,13 +93,12 @@ static void refresh_host(struct floating *floating)
         return;
     floating->host_is_stale = false;
     floating->listing = true;
-    ASSERT(uv_queue_work(floating->agent->loop, &floating->work, list_host, on_listed) == 0);
+    pool_submit(floating->agent->loop, POOL_NETWORK, list_host, on_listed, floating);
 }
 
-static void on_listed(uv_work_t *request, int status)
+static void on_listed(void *context)
 {
-    struct floating *floating = request->data;
-    (void)status;
+    struct floating *floating = context;
     floating->listing = false;
     if (floating->stopped)
         return;
@@ -300,9 +299,9 @@ void floating_open(struct agent *agent)
     *floating = (struct floating){.agent = agent, .is_active = true};
     arena_init(&floating->arena, SIZE_MAX);
     ASSERT(uv_timer_init(agent->loop, &floating->timer) == 0);
-    floating->timer.data = floating->work.data = floating;
+    floating->timer.data = floating;
     agent->network->floating = floating;
-    list_host(&floating->work);
+    list_host(floating);
     floating->host_is_stale = !take_listing(floating);
     floating->holder = holder_new(agent, &floating->host);
 }

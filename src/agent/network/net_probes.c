@@ -13,6 +13,7 @@
 #include "network_internal.h"
 #include "os/file.h"
 #include "peer_paths.h"
+#include "pool/pool.h"
 #include "services.h"
 
 /* Time limit for a batch. It bounds the wait of a client that checks all nodes. */
@@ -21,7 +22,6 @@
 #define REPEAT_MS 100
 
 struct probe_run {
-    uv_work_t work;
     struct net_probes probes;
     int netns_fds[PATH_KINDS];
     void (*done)(void *user, const struct net_probes *results);
@@ -167,9 +167,9 @@ static bool await_probes(struct net_probes *probes, struct pollfd *waits, boot_m
     }
 }
 
-static void run_probes(uv_work_t *request)
+static void run_probes(void *context)
 {
-    struct probe_run *run = request->data;
+    struct probe_run *run = context;
     struct net_probes *probes = &run->probes;
     struct pollfd *waits = MEM_NEW_ARRAY(struct pollfd, probes->count + 1);
     bool is_finished = false;
@@ -195,10 +195,9 @@ static void run_probes(uv_work_t *request)
         firewall_survey_read(&probes->firewalls);
 }
 
-static void on_probes_run(uv_work_t *request, int status)
+static void on_probes_run(void *context)
 {
-    struct probe_run *run = request->data;
-    (void)status;
+    struct probe_run *run = context;
     run->done(run->user, &run->probes);
     mem_free(run->probes.items);
     mem_free(run);
@@ -209,8 +208,7 @@ void net_probes_run(struct agent *agent, const struct net_probes *probes,
 {
     struct probe_run *run = MEM_NEW(struct probe_run);
     *run = (struct probe_run){.probes = *probes, .done = done, .user = user};
-    run->work.data = run;
     for (enum path_kind kind = 0; kind < PATH_KINDS; kind++)
         run->netns_fds[kind] = peer_paths_netns(agent, kind);
-    ASSERT(uv_queue_work(agent->loop, &run->work, run_probes, on_probes_run) == 0);
+    pool_submit(agent->loop, POOL_NET_PROBES, run_probes, on_probes_run, run);
 }

@@ -16,6 +16,7 @@
 #include "node_address.h"
 #include "peer_paths.h"
 #include "policies.h"
+#include "pool/pool.h"
 #include "problems.h"
 #include "runtime/runtime.h"
 #include "self_test.h"
@@ -41,7 +42,6 @@ struct network_watch {
     struct agent *agent;
     uv_poll_t poll;
     uv_timer_t timer, moved_timer, check_timer;
-    uv_work_t work;
     bool working, stopped;
     bool unsettled; /* `podnet_sync` has not succeeded yet. */
     bool nodes_changed, paths_changed, check_due;
@@ -102,9 +102,9 @@ static void configure_network(struct network_watch *watch)
 }
 
 /* A failure with one peer must not stop the probes of the others. */
-static void work(uv_work_t *request)
+static void work(void *context)
 {
-    struct network_watch *watch = request->data;
+    struct network_watch *watch = context;
     struct podnet *podnet = watch->agent->podnet;
     struct error later = ERROR_INIT;
     configure_network(watch);
@@ -288,11 +288,10 @@ static void hand_over_paths(struct network_watch *watch)
     watch->paths = NULL;
 }
 
-static void on_worked(uv_work_t *request, int status)
+static void on_worked(void *context)
 {
-    struct network_watch *watch = request->data;
+    struct network_watch *watch = context;
     const struct error *error = &watch->error;
-    (void)status;
     watch->working = false;
     if (watch->stopped)
         return;
@@ -333,7 +332,7 @@ static void on_timer(uv_timer_t *timer)
     watch->changes = (struct podnet_changes){.repaired = false};
     watch->error = ERROR_INIT;
     watch->working = true;
-    ASSERT(uv_queue_work(watch->agent->loop, &watch->work, work, on_worked) == 0);
+    pool_submit(watch->agent->loop, POOL_NETWORK, work, on_worked, watch);
 }
 
 static void wake(struct network_watch *watch)
@@ -361,7 +360,6 @@ void network_start_reconciling(struct agent *agent)
     }
     ASSERT(uv_poll_init(agent->loop, &watch->poll, podnet_watch_fd(agent->podnet)) == 0);
     watch->poll.data = watch;
-    watch->work.data = watch;
     agent->network->watch = watch;
     on_timer(&watch->timer);
 }

@@ -12,6 +12,7 @@
 #include "listeners/connections.h"
 #include "model/object/owner.h"
 #include "network_internal.h"
+#include "pool/pool.h"
 #include "problems.h"
 #include "shoal/quarantine.h"
 #include "state/crashes.h"
@@ -24,7 +25,6 @@
 struct policy_feed {
     struct agent *agent;
     uv_timer_t timer;
-    uv_work_t work;
     struct trail_subject suspect; /* The object to blame if the worker crashes. */
     bool working, stopped;
     uint64_t revision; /* Revision of the installed rules; 0 forces a rebuild. */
@@ -85,9 +85,9 @@ static void install(void *context)
                               &feed->error);
 }
 
-static void work(uv_work_t *request)
+static void work(void *context)
 {
-    struct policy_feed *feed = request->data;
+    struct policy_feed *feed = context;
     crashes_run(&feed->suspect, install, feed);
 }
 
@@ -172,11 +172,10 @@ static void schedule(struct policy_feed *feed, uint64_t delay_ms)
         (void)uv_timer_start(&feed->timer, on_timer, delay_ms, 0);
 }
 
-static void on_worked(uv_work_t *request, int status)
+static void on_worked(void *context)
 {
-    struct policy_feed *feed = request->data;
+    struct policy_feed *feed = context;
     const struct error *error = &feed->error;
-    (void)status;
     feed->working = false;
     if (feed->stopped)
         return;
@@ -207,7 +206,7 @@ static void on_timer(uv_timer_t *timer)
     feed->policies = policies_convert(&feed->result, &feed->arena);
     core_leave(core);
     feed->working = true;
-    ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
+    pool_submit(feed->agent->loop, POOL_NETWORK, work, on_worked, feed);
 }
 
 void policies_update(struct agent *agent)
@@ -244,7 +243,7 @@ void policies_open(struct agent *agent)
     feed->agent = agent;
     arena_init(&feed->arena, SIZE_MAX);
     ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0);
-    feed->timer.data = feed->work.data = feed;
+    feed->timer.data = feed;
     agent->network->policies = feed;
 }
 

@@ -17,6 +17,7 @@
 #include "model/decode/address_pool.h"
 #include "network_internal.h"
 #include "policies.h"
+#include "pool/pool.h"
 #include "problems.h"
 #include "service/floating.h"
 #include "service/service.h"
@@ -41,8 +42,7 @@ struct spared {
 struct service_feed {
     struct agent *agent;
     uv_timer_t timer, retry_timer;
-    uint64_t retry_ms; /* Doubles up to RETRY_MS. */
-    uv_work_t work;
+    uint64_t retry_ms;            /* Doubles up to RETRY_MS. */
     struct trail_subject suspect; /* The object to blame if the worker crashes. */
     bool working, stopped;
     bool changed;          /* Set if anything changed since the last batch. */
@@ -399,9 +399,9 @@ static void install(void *context)
         (void)podnet_sync_frontends(podnet, &feed->error);
 }
 
-static void work(uv_work_t *request)
+static void work(void *context)
 {
-    struct service_feed *feed = request->data;
+    struct service_feed *feed = context;
     crashes_run(&feed->suspect, install, feed);
 }
 
@@ -438,11 +438,10 @@ static void report_port_conflicts(struct service_feed *feed)
     feed->retry_ms = 2 * feed->retry_ms < RETRY_MS ? 2 * feed->retry_ms : RETRY_MS;
 }
 
-static void on_worked(uv_work_t *request, int status)
+static void on_worked(void *context)
 {
-    struct service_feed *feed = request->data;
+    struct service_feed *feed = context;
     const struct error *error = &feed->error;
-    (void)status;
     feed->working = false;
     if (feed->stopped)
         return;
@@ -506,7 +505,7 @@ static void on_timer(uv_timer_t *timer)
     feed->settle = listeners_are_ready(feed->agent);
     core_leave(core);
     feed->working = true;
-    ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
+    pool_submit(feed->agent->loop, POOL_NETWORK, work, on_worked, feed);
 }
 
 static void wake(struct service_feed *feed)
@@ -567,7 +566,7 @@ void services_open(struct agent *agent)
     arena_init(&feed->arena, SIZE_MAX);
     ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0 &&
            uv_timer_init(agent->loop, &feed->retry_timer) == 0);
-    feed->timer.data = feed->retry_timer.data = feed->work.data = feed;
+    feed->timer.data = feed->retry_timer.data = feed;
     agent->network->services = feed;
     services_changed(agent);
 }

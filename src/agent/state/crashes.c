@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "os/thread.h"
 
 #define FILE_NAME "crashes"
 /* Must be changed whenever `struct table` changes. */
@@ -48,7 +49,7 @@ static struct {
     atomic_flag recorded; /* Only the first failure is recorded. */
     struct sigaction previous[FATAL_SIGNALS_COUNT];
     stack_t stack, previous_stack;
-    uv_thread_t watchdog;
+    pthread_t watchdog;
     uv_mutex_t lock;
     uv_cond_t woken;
     bool closing; /* Guarded by `lock`. */
@@ -240,14 +241,11 @@ static uint64_t current_visit(void)
 
 /* The watchdog thread. Blames a hang on the outermost object being processed, because an infinite
  * loop may keep entering and leaving inner ones. */
-static void watch(void *unused)
+static void *watch(void *unused)
 {
     const struct crashes_limits *limits = &crashes.limits;
     struct watched_span visit = {.number = 0}, iteration = {.number = 0};
-    sigset_t all;
     (void)unused;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     uv_mutex_lock(&crashes.lock);
     while (!crashes.closing) {
         (void)uv_cond_timedwait(&crashes.woken, &crashes.lock,
@@ -268,6 +266,7 @@ static void watch(void *unused)
         (void)pthread_kill(crashes.loop_thread, SIGABRT);
     }
     uv_mutex_unlock(&crashes.lock);
+    return NULL;
 }
 
 static void on_watchdog_ping(uv_async_t *ping)
@@ -358,7 +357,7 @@ int crashes_open(const char *data_dir, const struct trail *trail, struct crashes
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         ASSERT(sigaction(fatal_signals[i], &action, &crashes.previous[i]) == 0);
     ASSERT(uv_mutex_init(&crashes.lock) == 0 && uv_cond_init(&crashes.woken) == 0);
-    ASSERT(uv_thread_create(&crashes.watchdog, watch, NULL) == 0);
+    ASSERT(thread_start(&crashes.watchdog, 0, watch, NULL, &ERROR_INIT) == 0);
     return 0;
 }
 
@@ -370,7 +369,7 @@ void crashes_close(void)
     crashes.closing = true;
     uv_cond_signal(&crashes.woken);
     uv_mutex_unlock(&crashes.lock);
-    (void)uv_thread_join(&crashes.watchdog);
+    (void)pthread_join(crashes.watchdog, NULL);
     uv_cond_destroy(&crashes.woken);
     uv_mutex_destroy(&crashes.lock);
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)

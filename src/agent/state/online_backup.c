@@ -7,13 +7,12 @@
 
 #include "agent_internal.h"
 #include "backup/operations.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "offline_backup.h"
+#include "pool/pool.h"
 #include "state_internal.h"
 
 struct backup {
-    uv_work_t work;
     struct agent *agent;
     char path[4096];
     bool with_keys;
@@ -23,9 +22,9 @@ struct backup {
     void *user;
 };
 
-static void copy_in_worker(uv_work_t *work)
+static void copy_in_worker(void *context)
 {
-    struct backup *backup = work->data;
+    struct backup *backup = context;
     if (backup_copy(backup->agent->disk, backup->agent->options->data_dir, backup->path,
                     backup->with_keys, &backup->error) < 0)
         return;
@@ -35,10 +34,9 @@ static void copy_in_worker(uv_work_t *work)
     (void)unlink(backup->path);
 }
 
-static void copy_done(uv_work_t *work, int status)
+static void copy_done(void *context)
 {
-    struct backup *backup = work->data;
-    (void)status;
+    struct backup *backup = context;
     if (backup->fd >= 0) {
         backup->done(backup->user, backup, NULL);
         return;
@@ -58,11 +56,10 @@ static void backup_begin(void *context, bool with_keys,
     backup->with_keys = with_keys;
     backup->done = done;
     backup->user = user;
-    backup->work.data = backup;
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
                    (unsigned long long)++agent->state->backups_created_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
-    ASSERT(uv_queue_work(agent->loop, &backup->work, copy_in_worker, copy_done) == 0);
+    pool_submit(agent->loop, POOL_DISK, copy_in_worker, copy_done, backup);
 }
 
 static int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster/key_ring_file.h"
 #include "cluster/keys.h"
 #include "crash_quarantine.h"
+#include "pool/pool.h"
 #include "problems.h"
 #include "seal/random.h"
 #include "shoal/durability.h"
@@ -220,9 +220,9 @@ static int write_changes(struct agent *agent, const struct disk_batch *batch,
                                  (struct bytes){ring->data, ring->size_bytes}, error);
 }
 
-static void commit_in_worker(uv_work_t *work)
+static void commit_in_worker(void *context)
 {
-    struct agent *agent = work->data;
+    struct agent *agent = context;
     if (agent->state->commit_error.code != ERROR_NONE)
         disk_batch_compact(agent->state->writing, agent->disk);
     agent->state->commit_error = ERROR_INIT;
@@ -262,10 +262,9 @@ static void commit_failed(struct agent *agent)
     (void)uv_timer_start(&agent->state->commit_retry, on_commit_retry, delay_ms, 0);
 }
 
-static void commit_done(uv_work_t *work, int status)
+static void commit_done(void *context)
 {
-    struct agent *agent = work->data;
-    (void)status;
+    struct agent *agent = context;
     agent_failure(agent, "StateNotWritable",
                   "the state cannot be written, so the node rejects writes and starts no pods",
                   &agent->state->commit_error);
@@ -288,9 +287,7 @@ static void commit_done(uv_work_t *work, int status)
 
 static void start_commit(struct agent *agent)
 {
-    agent->state->commit_work.data = agent;
-    ASSERT(uv_queue_work(agent->loop, &agent->state->commit_work, commit_in_worker, commit_done) ==
-           0);
+    pool_submit(agent->loop, POOL_STORE, commit_in_worker, commit_done, agent);
 }
 
 void state_commit(struct agent *agent)

@@ -15,7 +15,6 @@ struct state {
     bool committing;
     struct error disk_error; /* ERROR_NONE if the last commit succeeded. */
     struct error commit_error;
-    uv_work_t commit_work;
     uv_timer_t commit_retry, commit_gather;
 
     struct state_origin origin;

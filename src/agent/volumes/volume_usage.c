@@ -1,11 +1,11 @@
 #include "volume_usage.h"
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "os/space.h"
+#include "pool/pool.h"
 #include "transfer/volume_send.h"
 #include "volume/import.h"
 #include "volume/manifest.h"
@@ -18,7 +18,6 @@
 #define MEASURE_MS_MAX 800
 
 struct volume_usage {
-    uv_work_t work;
     struct agent *agent;
     boot_ms_t until_boot_ms;
     json_t *volumes, *discarded, *replicated;
@@ -84,9 +83,9 @@ static json_t *describe_filesystem(const char *path)
                      (json_int_t)(disk.total_bytes - disk.free_bytes));
 }
 
-static void work(uv_work_t *request)
+static void work(void *context)
 {
-    struct volume_usage *volume_usage = request->data;
+    struct volume_usage *volume_usage = context;
     const char *data_dir = volume_usage->agent->options->data_dir;
     struct error ignored = ERROR_INIT; /* Unreadable volumes are omitted. */
     (void)volume_each(data_dir, add_volume, volume_usage, &ignored);
@@ -111,10 +110,9 @@ static bool add_state(const struct agent *agent, json_t *volume)
     return exists;
 }
 
-static void on_worked(uv_work_t *request, int status)
+static void on_worked(void *context)
 {
-    struct volume_usage *volume_usage = request->data;
-    (void)status;
+    struct volume_usage *volume_usage = context;
     for (size_t i = json_array_size(volume_usage->volumes); i > 0; i--)
         if (!add_state(volume_usage->agent, json_array_get(volume_usage->volumes, i - 1)))
             (void)json_array_remove(volume_usage->volumes, i - 1);
@@ -139,6 +137,5 @@ void volume_usage_begin(void *context, void (*done)(void *user, json_t *volumes)
                                           .replicated = json_object(),
                                           .done = done,
                                           .user = user};
-    volume_usage->work.data = volume_usage;
-    ASSERT(uv_queue_work(agent->loop, &volume_usage->work, work, on_worked) == 0);
+    pool_submit(agent->loop, POOL_DISK, work, on_worked, volume_usage);
 }

@@ -1,3 +1,4 @@
 os_inc = include_directories('include')
-os_lib = static_library('os', files('file.c', 'program.c', 'sockaddr.c', 'space.c'), include_directories: os_inc, dependencies: [base_dep], c_args: gnu_source)
+os_lib = static_library('os', files('file.c', 'program.c', 'sockaddr.c', 'space.c', 'thread.c'), include_directories: os_inc,
+  dependencies: [base_dep, dependency('threads')], c_args: gnu_source)
 os_dep = declare_dependency(link_with: os_lib, include_directories: os_inc, dependencies: [base_dep])

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,12 @@ static int spawn_program(char *const *words, enum program_output output, int out
 {
     char path[sizeof("/usr/sbin/") + COMMAND_BYTES_MAX];
     posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none; /* The caller may be a thread that blocks signals. */
+    (void)sigemptyset(&none);
+    ASSERT(posix_spawnattr_init(&attributes) == 0);
+    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
     ASSERT(posix_spawn_file_actions_init(&actions) == 0);
     if (output != PROGRAM_SHOW_ALL)
         (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
@@ -27,12 +34,13 @@ static int spawn_program(char *const *words, enum program_output output, int out
     if (output_fd >= 0)
         (void)posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
     (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-    int errnum = posix_spawnp(ret_pid, words[0], &actions, NULL, words, environ);
+    int errnum = posix_spawnp(ret_pid, words[0], &actions, &attributes, words, environ);
     if (errnum == ENOENT) { /* `su` keeps the user's PATH. */
         (void)snprintf(path, sizeof(path), "/usr/sbin/%s", words[0]);
-        errnum = posix_spawn(ret_pid, path, &actions, NULL, words, environ);
+        errnum = posix_spawn(ret_pid, path, &actions, &attributes, words, environ);
     }
     (void)posix_spawn_file_actions_destroy(&actions);
+    (void)posix_spawnattr_destroy(&attributes);
     return errnum;
 }
 

@@ -12,6 +12,7 @@
 #include "dockerfile/dockerfile.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
+#include "os/thread.h"
 #include "pods/session.h"
 #include "tar/tarball.h"
 
@@ -163,7 +164,7 @@ static bool is_ignored(void *user, const char *path, bool is_directory)
            !(is_directory && dockerfile_may_except_below(ignore, path));
 }
 
-static void pack(void *user)
+static void *pack(void *user)
 {
     struct packing *packing = user;
     const struct build_context *context = packing->context;
@@ -174,24 +175,25 @@ static void pack(void *user)
             0 &&
         packing->error.errnum != EPIPE;
     (void)close(packing->fd);
+    return NULL;
 }
 
 int build_context_send(const struct build_context *context, struct cli *cli, struct client *client,
                        const char *path, struct buf *ret_digest, struct error *error)
 {
     int fds[2];
-    uv_thread_t thread;
+    pthread_t thread;
     char digest[128] = "";
     if (pipe2(fds, O_CLOEXEC) < 0)
         return error_set_errno(error, errno, "cannot create a pipe for the build context");
     (void)signal(SIGPIPE, SIG_IGN); /* The builder may fail before it has read everything. */
     struct packing packing = {.context = context, .err = cli->io.err, .fd = fds[1]};
     FILE *in = fdopen(fds[0], "r"), *out = fmemopen(digest, sizeof(digest) - 1, "w");
-    ASSERT(in != NULL && out != NULL && uv_thread_create(&thread, pack, &packing) == 0);
+    ASSERT(in != NULL && out != NULL && thread_start(&thread, 0, pack, &packing, &ERROR_INIT) == 0);
     int result = session_call(cli, client, path, in, out, cli->io.out, error);
     (void)fclose(in);
     (void)fclose(out);
-    (void)uv_thread_join(&thread);
+    (void)pthread_join(thread, NULL);
     if (packing.failed)
         return error_set(error, packing.error.code,
                          "%s: %s; list what the build does not need in .dockerignore",

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "client/resource.h"
+#include "os/thread.h"
 #include "session.h"
 #include "tar/tarball.h"
 
@@ -64,7 +65,7 @@ static void print(void *user, const char *text)
     (void)fprintf(cli->io.err, "shoal: %s\n", text);
 }
 
-static void work(void *user)
+static void *work(void *user)
 {
     struct files *files = user;
     const struct tarball_notes notes = {files->cli, print};
@@ -72,6 +73,7 @@ static void work(void *user)
     files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
                                  : tarball_unpack(files->fd, &target, &notes, &files->error);
     close(files->fd);
+    return NULL;
 }
 
 /* Returns the last component of the container path, which names the local copy. */
@@ -92,7 +94,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
                 int *ret_code, struct error *error)
 {
     int fds[2];
-    uv_thread_t thread;
+    pthread_t thread;
     struct buf path = BUF_INIT;
     char *name = base_name(remote->path);
     struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
@@ -101,7 +103,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     (void)signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
     files.fd = fds[out ? 0 : 1];
     FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
-    int result = uv_thread_create(&thread, work, &files);
+    int result = thread_start(&thread, 0, work, &files, &ERROR_INIT);
     if (stream == NULL || result < 0)
         abort(); /* Out of memory. */
     session_path(remote->namespace_name, remote->pod, "exec", !out, false,
@@ -112,7 +114,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
                           ret_code, error);
     bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
-    (void)uv_thread_join(&thread);
+    (void)pthread_join(thread, NULL);
     /* Report a local failure, unless the remote command's failure caused it. That error is already
      * printed. */
     if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "os/thread.h"
 
 /* The event loop gets three quarters of a CPU that both need. */
 #define NICE        5
@@ -12,7 +13,7 @@
 
 /* The thread owns `attempt` and `matches` between a post of `has_work` and one of `is_idle`. */
 struct password_worker {
-    uv_thread_t thread;
+    pthread_t thread;
     uv_sem_t has_work, is_idle;
     uv_async_t result;
     struct password_attempt attempt;
@@ -21,7 +22,7 @@ struct password_worker {
     void *context;
 };
 
-static void run(void *context)
+static void *run(void *context)
 {
     struct password_worker *worker = context;
     (void)setpriority(PRIO_PROCESS, 0, NICE); /* On Linux, affects only this thread. */
@@ -33,16 +34,15 @@ static void run(void *context)
         uv_sem_post(&worker->is_idle);
         (void)uv_async_send(&worker->result);
     }
+    return NULL;
 }
 
 struct password_worker *password_worker_new(struct error *error)
 {
-    const uv_thread_options_t options = {UV_THREAD_HAS_STACK_SIZE, STACK_BYTES};
     struct password_worker *worker = MEM_NEW(struct password_worker);
     ASSERT(uv_sem_init(&worker->has_work, 0) == 0 && uv_sem_init(&worker->is_idle, 0) == 0);
-    int result = uv_thread_create_ex(&worker->thread, &options, run, worker);
-    if (result < 0) {
-        (void)error_set_errno(error, -result, "cannot start the thread that verifies passwords");
+    if (thread_start(&worker->thread, STACK_BYTES, run, worker, error) < 0) {
+        (void)error_prefix(error, "cannot verify passwords");
         mem_free(worker);
         return NULL;
     }

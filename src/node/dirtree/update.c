@@ -3,7 +3,6 @@
 #include "update.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -13,6 +12,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/space.h"
+#include "os/thread.h"
 #include "record.h"
 
 #define BLOCK_BYTES 4096
@@ -132,7 +132,7 @@ static int update_extent(struct updater *updater, int from_fd, int to_fd, off_t 
                                    .wanted = buffers,
                                    .present = buffers + UPDATE_PIECE_BYTES};
         shares[i].has_thread =
-            i > 0 && pthread_create(&shares[i].thread, NULL, update_share, &shares[i]) == 0;
+            i > 0 && thread_start(&shares[i].thread, 0, update_share, &shares[i], &ERROR_INIT) == 0;
     }
     for (unsigned i = 0; i < count; i++) {
         if (shares[i].has_thread)

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "os/thread.h"
 #include "ring.h"
 
 /* Without SHA instructions, hashing is the slowest part of a load, so a thread hashes large inputs.
@@ -43,7 +44,7 @@ static void start_thread(struct digest *digest)
     digest->ring = ring_new();
     digest->chunk = ring_reserve(digest->ring);
     digest->filled_bytes = 0;
-    if (image_thread_start(&digest->thread, hash_chunks, digest, &ignored) == 0)
+    if (thread_start(&digest->thread, 0, hash_chunks, digest, &ignored) == 0)
         return;
     ring_free(digest->ring);
     digest->ring = NULL;

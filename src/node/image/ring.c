@@ -1,6 +1,6 @@
 #include "ring.h"
 
-#include <signal.h>
+#include <pthread.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -83,16 +83,4 @@ bool ring_take(struct ring *ring, const uint8_t **ret_data, size_t *ret_size_byt
     }
     pthread_mutex_unlock(&ring->mutex);
     return has_chunk;
-}
-
-int image_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
-                       struct error *error)
-{
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all); /* The new thread inherits the signal mask. */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int errnum = pthread_create(thread, NULL, run, context);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return errnum == 0 ? 0 : error_set_errno(error, errnum, "cannot start a thread for the image");
 }

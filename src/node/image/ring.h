@@ -3,12 +3,9 @@
 #ifndef SHOAL_IMAGE_RING_H
 #define SHOAL_IMAGE_RING_H
 
-#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include "base/error.h"
 
 #define RING_CHUNK_BYTES_MAX ((size_t)256 << 10)
 /* Less data than this is processed faster without a second thread. */
@@ -29,9 +26,5 @@ void ring_submit(struct ring *ring, size_t size_bytes);
 /* Waits for the next chunk, which is valid until the next call. Returns false if the ring is closed
  * and empty. */
 bool ring_take(struct ring *ring, const uint8_t **ret_data, size_t *ret_size_bytes);
-
-/* Starts a thread with all signals blocked. */
-int image_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
-                       struct error *error);
 
 #endif

@@ -131,8 +131,8 @@ runtime_lib = static_library('runtime',
   ),
   c_args: gnu_source,
   include_directories: runtime_inc,
-  dependencies: [base_dep, os_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, tcp_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
+  dependencies: [base_dep, os_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, pool_dep, tcp_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 runtime_dep = declare_dependency(link_with: runtime_lib, include_directories: runtime_inc,
   dependencies: [base_dep, os_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 # Exposes the internal headers to the fuzz harness.
-runtime_private_dep = declare_dependency(include_directories: '.')
+runtime_private_dep = declare_dependency(include_directories: '.', dependencies: [pool_dep])

@@ -31,8 +31,6 @@
 #define ORPHAN_TRIES_MAX        200
 #define ORPHAN_WAIT_MS          5
 #define QUIT_TRASH_MS_MAX       1000
-/* Lowers the background worker's priority below the event loop and the main worker. */
-#define BACKGROUND_NICENESS 10
 
 struct managed_pod *runtime_find(const struct runtime *runtime, const char *id)
 {
@@ -339,10 +337,10 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     LIST_INIT(&runtime->logs);
     LIST_INIT(&runtime->actions);
     deadlines_init(&runtime->deadlines, loop);
-    worker_init(&runtime->worker, loop, 0);
-    worker_init(&runtime->background, loop, BACKGROUND_NICENESS);
-    worker_init(&runtime->volume_worker, loop, 0);
-    runtime->open_handles = 4;
+    runtime->worker = (struct worker){.loop = loop, .queue = POOL_PODS};
+    runtime->background = (struct worker){.loop = loop, .queue = POOL_BACKGROUND};
+    runtime->volume_worker = (struct worker){.loop = loop, .queue = POOL_VOLUMES};
+    runtime->open_handles = 1;
     deadline_init(&runtime->dirty_timer, status_flush, runtime);
     deadline_init(&runtime->link_retry, on_link_retry, runtime);
     deadline_init(&runtime->adopt_timer, on_adopt_timer, runtime);
@@ -432,12 +430,12 @@ void runtime_close(struct runtime *runtime)
     runtime->closing = true;
     shim_client_close(runtime->client);
     runtime->client = NULL;
-    worker_close(&runtime->worker, on_handle_closed, runtime);
-    worker_close(&runtime->background, on_handle_closed, runtime);
+    worker_close(&runtime->worker);
+    worker_close(&runtime->background);
     struct managed_pod *pod;
     RB_FOREACH (pod, pod_tree, &runtime->pods)
         volume_job_cancel(pod);
-    worker_close(&runtime->volume_worker, on_handle_closed, runtime);
+    worker_close(&runtime->volume_worker);
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         managed_pod_free(pod);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);

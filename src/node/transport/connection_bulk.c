@@ -1,4 +1,4 @@
-/* Encrypts and decrypts the bulk transfers of tunnels in libuv's thread pool (docs/adr/0134). Each
+/* Encrypts and decrypts the bulk transfers of tunnels in the thread pool (docs/adr/0134). Each
  * direction has at most one batch there, which keeps the chunks in order. */
 #include <string.h>
 
@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "connection_internal.h"
 #include "net_internal.h"
+#include "pool/pool.h"
 
 /* A tunnel first carries this much, so that ordinary requests never wait for a thread. */
 #define CARRIED_BYTES_MIN ((uint64_t)8 << 20)
@@ -13,7 +14,6 @@
 #define BATCH_BYTES_MIN ((size_t)32 << 10)
 
 struct batch {
-    uv_work_t work;
     struct connection *connection;
     struct buf plain; /* Only for sealing, like `sealed`. */
     struct write *sealed;
@@ -26,14 +26,14 @@ bool connection_is_bulk(const struct connection *connection, size_t size_bytes)
 }
 
 /* Takes ownership of `plain`. The batch counts as a handle, so the connection outlives it. */
-static void batch_start(struct connection *connection, struct buf plain, uv_work_cb run,
-                        uv_after_work_cb done)
+static void batch_start(struct connection *connection, struct buf plain, pool_function run,
+                        pool_function done)
 {
     struct batch *batch = MEM_NEW(struct batch);
-    *batch = (struct batch){.work.data = batch, .connection = connection, .plain = plain};
+    *batch = (struct batch){.connection = connection, .plain = plain};
     connection->handles_count++;
     connection->net->handles_count++;
-    ASSERT(uv_queue_work(connection->net->loop, &batch->work, run, done) == 0);
+    pool_submit(connection->net->loop, POOL_CRYPTO, run, done, batch);
 }
 
 static void batch_free(struct batch *batch)
@@ -45,15 +45,15 @@ static void batch_free(struct batch *batch)
 
 /* ---- Sealing */
 
-static void seal_in_worker(uv_work_t *work)
+static void seal_in_worker(void *context)
 {
-    struct batch *batch = work->data;
+    struct batch *batch = context;
     batch->sealed = connection_seal(&batch->connection->stream,
                                     (struct bytes){batch->plain.data, batch->plain.size_bytes},
                                     SEAL_CHUNK_PART);
 }
 
-static void on_sealed(uv_work_t *work, int status);
+static void on_sealed(void *context);
 
 static void seal_next(struct connection *connection)
 {
@@ -67,11 +67,10 @@ static void seal_next(struct connection *connection)
     }
 }
 
-static void on_sealed(uv_work_t *work, int status)
+static void on_sealed(void *context)
 {
-    struct batch *batch = work->data;
+    struct batch *batch = context;
     struct connection *connection = batch->connection;
-    (void)status;
     connection->queued_bytes -= batch->plain.size_bytes;
     if (connection->state == CONNECTION_OPEN) {
         connection_submit(connection, batch->sealed);
@@ -102,9 +101,9 @@ struct opened {
 _Static_assert(sizeof(struct opened) <= SEAL_CHUNK_EXTRA_BYTES, "the header must fit in a frame");
 
 /* Stops at an invalid frame. The event loop then fails to open it too, and rejects it. */
-static void open_in_worker(uv_work_t *work)
+static void open_in_worker(void *context)
 {
-    struct connection *connection = ((struct batch *)work->data)->connection;
+    struct connection *connection = ((struct batch *)context)->connection;
     uint8_t plain[SEAL_CHUNK_PLAIN_BYTES_MAX];
     struct opened header = {.plain_bytes = 0};
     size_t used_bytes = 0;
@@ -120,10 +119,9 @@ static void open_in_worker(uv_work_t *work)
     }
 }
 
-static void on_opened(uv_work_t *work, int status)
+static void on_opened(void *context)
 {
-    struct batch *batch = work->data;
-    (void)status;
+    struct batch *batch = context;
     batch->connection->is_opening = false;
     connection_deliver(batch->connection);
     batch_free(batch);

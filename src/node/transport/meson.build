@@ -15,8 +15,8 @@ transport_lib = static_library('transport',
     'udp.c',
     'watch.c',
   ),
-  include_directories: transport_inc, dependencies: [base_dep, os_dep, seal_dep, resolver_dep, uv_dep, cares_dep], c_args: gnu_source)
+  include_directories: transport_inc, dependencies: [base_dep, os_dep, pool_dep, seal_dep, resolver_dep, uv_dep, cares_dep], c_args: gnu_source)
 transport_dep = declare_dependency(link_with: transport_lib, include_directories: transport_inc,
   dependencies: [base_dep, seal_dep, resolver_dep, uv_dep, cares_dep])
 # Exposes the internal headers to tests.
-transport_private_dep = declare_dependency(include_directories: '.')
+transport_private_dep = declare_dependency(include_directories: '.', dependencies: [pool_dep])

@@ -1,5 +1,5 @@
 runtime_test_inc = include_directories('../../../src/node/runtime')
-runtime_test_deps = [runtime_dep, dirtree_dep, network_dep, check_dep, cgroup_dep]
+runtime_test_deps = [runtime_dep, pool_dep, dirtree_dep, network_dep, check_dep, cgroup_dep]
 runtime_test_args = gnu_source
 
 foreach name : ['device_rules', 'disk', 'grpc_health', 'policy', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client', 'worker']

@@ -42,10 +42,9 @@ static void job_done(struct worker_job *job, bool closing)
 START_TEST(jobs_run_in_order_after_their_writes)
 {
     uv_loop_t loop;
-    struct worker worker;
+    struct worker worker = {.loop = &loop, .queue = POOL_PODS};
     run_count = done_count = 0;
     ck_assert(uv_loop_init(&loop) == 0 && uv_sem_init(&all_written, 0) == 0);
-    worker_init(&worker, &loop, 0);
     for (size_t i = 0; i < JOBS_COUNT; i++) {
         jobs[i] = (struct counted_job){
             .job = {.write = i % 3 == 2 ? write_job : NULL,
@@ -53,7 +52,7 @@ START_TEST(jobs_run_in_order_after_their_writes)
                     .done = job_done}};
         worker_post(&worker, &jobs[i].job);
     }
-    worker_close(&worker, NULL, NULL);
+    worker_close(&worker);
     ck_assert_uint_eq(done_count, JOBS_COUNT);
     ck_assert_uint_eq(faults_count, 0);
     uv_run(&loop, UV_RUN_DEFAULT);

@@ -1,6 +1,7 @@
 /* Tests tunnels, including backpressure and half-close. */
 #include "net_fixture.h"
 #include "net_internal.h"
+#include "pool/pool.h"
 
 #define ECHO_BYTES  ((size_t)64 << 20)
 #define BULK_BYTES  ((size_t)12 << 20)
@@ -198,10 +199,15 @@ END_TEST
 #define POOL_THREADS 4
 static uv_sem_t pool_gate;
 
-static void wait_at_gate(uv_work_t *work)
+static void wait_at_gate(void *context)
 {
-    (void)work;
+    (void)context;
     uv_sem_wait(&pool_gate);
+}
+
+static void on_gate_passed(void *context)
+{
+    (void)context;
 }
 
 static bool has_batch(void)
@@ -213,10 +219,9 @@ static bool has_batch(void)
 /* Blocks the thread pool, and transfers data until the server has a batch waiting for it. */
 static void stall_in_pool(struct end *sender)
 {
-    static uv_work_t works[POOL_THREADS];
     ck_assert_int_eq(uv_sem_init(&pool_gate, 0), 0);
     for (size_t i = 0; i < POOL_THREADS; i++)
-        ck_assert_int_eq(uv_queue_work(&fixture_loop, &works[i], wait_at_gate, NULL), 0);
+        pool_submit(&fixture_loop, POOL_CRYPTO, wait_at_gate, on_gate_passed, NULL);
     open_client_and_server();
     open_near(0, &server.address);
     run_until(far_end.opened_count == 1);

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "os/file.h"
+#include "os/thread.h"
 #include "ring.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)
@@ -351,7 +352,7 @@ static void start_thread(struct stream *stream)
 {
     struct error ignored = ERROR_INIT;
     stream->ring = ring_new();
-    if (image_thread_start(&stream->thread, decompress_ahead, stream, &ignored) == 0)
+    if (thread_start(&stream->thread, 0, decompress_ahead, stream, &ignored) == 0)
         return;
     ring_free(stream->ring);
     stream->ring = NULL;

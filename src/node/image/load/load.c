@@ -9,7 +9,7 @@
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "os/file.h"
-#include "ring.h"
+#include "os/thread.h"
 #include "store/store_internal.h"
 
 void image_load_result_fini(struct image_load_result *result)
@@ -148,7 +148,7 @@ int image_load_begin(struct image_store *store, const struct image_load_options 
                      ? error_set_errno(error, errno, "cannot create a socket pair")
                      : 0;
     load->fd = fds[1];
-    if (result < 0 || image_thread_start(&load->thread, extract_upload, load, error) < 0) {
+    if (result < 0 || thread_start(&load->thread, 0, extract_upload, load, error) < 0) {
         fd_close(fds[0]);
         load_free(load);
         return -1;

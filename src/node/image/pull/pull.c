@@ -18,7 +18,7 @@
 #include "format/platform.h"
 #include "image/digest.h"
 #include "image/namespace.h"
-#include "ring.h"
+#include "os/thread.h"
 #include "store/layer_fixup.h"
 #include "string_list.h"
 
@@ -278,7 +278,7 @@ static int get_all_layers(struct pull *pull, struct error *error)
     struct error ignored = ERROR_INIT;
     while (pull->options.prefetch.bytes_max == 0 && count < THREADS_MAX - 1 &&
            count + 1 < pull->layers_count &&
-           image_thread_start(&threads[count], get_layers, pull, &ignored) == 0)
+           thread_start(&threads[count], 0, get_layers, pull, &ignored) == 0)
         count++;
     (void)get_layers(pull);
     for (size_t i = 0; i < count; i++)

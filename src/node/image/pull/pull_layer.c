@@ -15,8 +15,8 @@
 #include "files.h"
 #include "image/digest.h"
 #include "os/file.h"
+#include "os/thread.h"
 #include "pull.h"
-#include "ring.h"
 #include "store/unpacked.h"
 
 #define READ_BYTES ((size_t)128 << 10)
@@ -83,7 +83,7 @@ static int start_unpacking(struct fetch *fetch, struct error *error)
         return error_set_errno(error, errno, "cannot create a socket pair");
     fetch->to_fd = fds[0];
     fetch->from_fd = fds[1];
-    return image_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
+    return thread_start(&fetch->thread, 0, unpack_in_thread, fetch, error);
 }
 
 /* ---- Downloading */

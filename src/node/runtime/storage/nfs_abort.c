@@ -1,7 +1,6 @@
 #include "nfs_abort.h"
 
 #include <fcntl.h>
-#include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 
 #include "base/memory.h"
 #include "os/file.h"
+#include "os/thread.h"
 
 /* Allows one thread at a time, so that threads blocked in the kernel do not pile up. */
 static atomic_flag is_busy = ATOMIC_FLAG_INIT;
@@ -66,7 +66,8 @@ void nfs_abort_requests(const struct managed_pod *pod)
     if (pod->pause_pid <= 0 || atomic_flag_test_and_set(&is_busy))
         return;
     struct abort_job *abort_job = prepare(pod);
-    if (abort_job->namespace_fd >= 0 && pthread_create(&thread, NULL, run, abort_job) == 0) {
+    if (abort_job->namespace_fd >= 0 &&
+        thread_start(&thread, 0, run, abort_job, &ERROR_INIT) == 0) {
         (void)pthread_detach(thread);
         return;
     }

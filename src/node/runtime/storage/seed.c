@@ -6,7 +6,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +18,7 @@
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
 #include "os/file.h"
+#include "os/thread.h"
 #include "runtime/root.h"
 #include "runtime_internal.h"
 
@@ -110,9 +110,8 @@ static int open_in_image(const struct seed *seed, int *ret_fd, struct error *err
 {
     struct source source = {.seed = seed, .fd = -1};
     pthread_t thread;
-    int errnum = pthread_create(&thread, NULL, open_source, &source);
-    if (errnum != 0)
-        return error_set_errno(error, errnum, "cannot start a thread");
+    if (thread_start(&thread, 0, open_source, &source, error) < 0)
+        return -1;
     (void)pthread_join(thread, NULL);
     *ret_fd = source.fd;
     return source.failure.step == STEP_NONE ? 0
