@@ -76,7 +76,7 @@ static void check_runs(const struct model_object *object, bool may_fail)
         if (podspec->spec.volumes[i].kind == MODEL_VOLUME_CLAIM)
             json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
                                 json_string("/var/lib/shoal/volumes/v/data"));
-        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_NFS)
+        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_REMOTE)
             json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
                                 json_string("192.0.2.1"));
         else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_IMAGE)

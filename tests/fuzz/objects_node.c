@@ -33,8 +33,8 @@
 #include "../../src/agent/pods/pod_status.h"
 #include "../../src/agent/pods/pod_table.h"
 #include "../../src/agent/pods/pods_internal.h"
-#include "../../src/agent/volumes/nfs_servers.h"
 #include "../../src/agent/volumes/pvc.h"
+#include "../../src/agent/volumes/remote_servers.h"
 #include "../../src/ingress/http/http.h"
 #include "../../src/ingress/http/http_internal.h"
 #include "../../src/node/network/nft.h"
@@ -184,13 +184,13 @@ int __wrap_pvc_read(struct agent *agent, struct podspec *podspec, struct error *
     return 0;
 }
 
-WRAP(nfs_servers_find);
-int __wrap_nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+WRAP(remote_servers_find);
+int __wrap_remote_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     (void)agent, (void)error;
     podspec->servers = json_object();
     for (size_t i = 0; i < podspec->spec.volumes_count; i++)
-        if (podspec->spec.volumes[i].kind == MODEL_VOLUME_NFS)
+        if (podspec->spec.volumes[i].kind == MODEL_VOLUME_REMOTE)
             (void)json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
                                       json_string("192.0.2.1"));
     return 0;

@@ -7,6 +7,7 @@
 #include "../../src/model/encoding/protobuf/tables.h"
 #include "../../src/model/schema/tables.h"
 #include "base/memory.h"
+#include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
 #include "support.h"
 
@@ -240,11 +241,53 @@ START_TEST(every_field_of_a_wide_table_is_found)
 }
 END_TEST
 
+START_TEST(every_volume_source_has_a_type)
+{
+    for (size_t i = 0; i < model_schema_volume.fields_count; i++) {
+        const struct model_schema_field *field = &model_schema_volume.fields[i];
+        bool is_source = field->support == MODEL_SUPPORTED && field->object != NULL;
+        ck_assert_msg(is_source == (model_volume_type_find(field->name) != NULL),
+                      "%s must be in both tables of volumes/types.c, or in neither", field->name);
+    }
+    for (const struct model_volume_type *type = model_volume_types; type->name != NULL; type++) {
+        bool is_remote = type->kind == MODEL_VOLUME_REMOTE;
+        ck_assert_msg(model_schema_find(&model_schema_volume, type->name) != NULL,
+                      "a Volume has no field %s", type->name);
+        ck_assert_msg(type->decode != NULL && is_remote == (type->title != NULL) &&
+                          is_remote == (type->option_problem != NULL),
+                      "the type %s is incomplete", type->name);
+    }
+}
+END_TEST
+
+START_TEST(a_remote_volume_is_described_for_its_node)
+{
+    struct error error = ERROR_INIT;
+    json_t *spec =
+        json_pack("{s:{s:s}, s:{s:s, s:s, s:b}, s:[s]}", "hostPath", "path", "/h", "nfs", "server",
+                  "files", "path", "/export", "readOnly", true, "mountOptions", "hard");
+    json_t *expected = json_pack("{s:s, s:s, s:s, s:s}", "type", "nfs", "server", "files", "path",
+                                 "/export", "options", "ro,hard");
+    const struct model_volume_type *type = model_volume_remote_type_of(spec);
+    ck_assert_ptr_eq(type, model_volume_type_find("nfs"));
+    json_t *described = model_volume_describe_remote(type, spec, &error);
+    ck_assert(json_equal(described, expected));
+    json_array_insert_new(json_object_get(spec, "mountOptions"), 0, json_string("addr=192.0.2.1"));
+    ck_assert_ptr_null(model_volume_describe_remote(type, spec, &error));
+    ck_assert_int_eq(error.code, ERROR_UNSUPPORTED);
+    json_decref(described);
+    json_decref(expected);
+    json_decref(spec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/schema");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, every_field_of_a_wide_table_is_found);
+    tcase_add_test(tcase, every_volume_source_has_a_type);
+    tcase_add_test(tcase, a_remote_volume_is_described_for_its_node);
     tcase_add_test(tcase, every_row_is_consistent);
     tcase_add_test(tcase, the_published_table_matches_the_schema);
     tcase_add_test(tcase, every_kubernetes_field_is_classified);

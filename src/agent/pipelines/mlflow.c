@@ -16,7 +16,7 @@
 #include "network/outbound.h"
 #include "pods/configs.h"
 #include "submit.h"
-#include "volumes/nfs_servers.h"
+#include "volumes/remote_servers.h"
 
 /* Maximum concurrent exports. The controller retries any that exceed it. */
 #define EXPORTS_MAX 8
@@ -284,7 +284,7 @@ static void build_base_url(struct mlflow_export *task)
     while (uri_bytes > 0 && uri[uri_bytes - 1] == '/')
         uri_bytes--;
     (void)snprintf(name, sizeof(name), "%.*s", (int)host_bytes, host);
-    bool found = nfs_servers_find_service(task->agent, name, address);
+    bool found = remote_servers_find_service(task->agent, name, address);
     (void)snprintf(task->base, sizeof(task->base), "%.*s%s%.*s", (int)(host - uri), uri,
                    found ? address : name, (int)(uri_bytes - (size_t)(host - uri) - host_bytes),
                    host + host_bytes);

@@ -24,8 +24,8 @@
 #include "service_account.h"
 #include "service_links.h"
 #include "shoal/priority.h"
-#include "volumes/nfs_servers.h"
 #include "volumes/pvc.h"
+#include "volumes/remote_servers.h"
 
 /* Limit on the total size of a pod's image configurations, which are typically 10 KB each. They are
  * parsed on the event loop, once for each container or volume. */
@@ -284,7 +284,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
     if (result == 0 &&
         (check_runtime_class(agent, podspec->spec.runtime_class, error) < 0 ||
-         pvc_read(agent, podspec, error) < 0 || nfs_servers_find(agent, podspec, error) < 0)) {
+         pvc_read(agent, podspec, error) < 0 || remote_servers_find(agent, podspec, error) < 0)) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
         result = -1;
     }

@@ -8,18 +8,13 @@
 
 #include "base/ascii.h"
 #include "base/assert.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
-#include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/pod/process.h"
-#include "model/pod/seed_volumes.h"
 #include "model/pod/user.h"
 #include "pod_table.h"
 #include "resolv_conf.h"
-#include "secret_dir.h"
-#include "volume/volume.h"
 
 /* Size limit of an expanded pod: the runtime's maximum, plus space for the pod's tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
@@ -38,7 +33,7 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
 }
 
 /* Fails if images, ConfigMaps and $(NAME) expansion have made the pod too large. Call it after
- * adding each container or volume. */
+ * adding each container. */
 static int check_size(const struct podspec *podspec, struct error *error)
 {
     return podspec->arena.used_bytes > EXPANDED_BYTES_MAX
@@ -143,8 +138,7 @@ static void build_mounts(struct podspec *podspec, const struct model_container *
             .propagation = !spec->mounts[i].is_shared               ? RUNTIME_PROPAGATION_NONE
                            : volume->kind == MODEL_VOLUME_HOST_PATH ? RUNTIME_PROPAGATION_NODE
                                                                     : RUNTIME_PROPAGATION_POD,
-            .read_only = spec->mounts[i].read_only || volume->read_only ||
-                         volume->kind == MODEL_VOLUME_FILES || volume->kind == MODEL_VOLUME_IMAGE,
+            .read_only = spec->mounts[i].read_only || volume->read_only,
         };
     }
     container->mounts = mounts;
@@ -325,121 +319,6 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
 
 /* ---- The pod */
 
-static enum runtime_host_path_kind host_path_kind(enum model_host_path_type type)
-{
-    switch (type) {
-    case MODEL_HOST_PATH_DIRECTORY_OR_CREATE:
-        return RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE;
-    case MODEL_HOST_PATH_DIRECTORY:
-        return RUNTIME_HOST_PATH_DIRECTORY;
-    case MODEL_HOST_PATH_FILE_OR_CREATE:
-        return RUNTIME_HOST_PATH_FILE_OR_CREATE;
-    case MODEL_HOST_PATH_FILE:
-        return RUNTIME_HOST_PATH_FILE;
-    case MODEL_HOST_PATH_SOCKET:
-        return RUNTIME_HOST_PATH_SOCKET;
-    case MODEL_HOST_PATH_CHAR_DEVICE:
-        return RUNTIME_HOST_PATH_CHAR_DEVICE;
-    case MODEL_HOST_PATH_BLOCK_DEVICE:
-        return RUNTIME_HOST_PATH_BLOCK_DEVICE;
-    case MODEL_HOST_PATH_UNCHECKED:
-        return RUNTIME_HOST_PATH_ANY;
-    }
-    UNREACHABLE();
-}
-
-static void build_nfs(struct podspec *podspec, const char *server, const char *path,
-                      const char *options, struct runtime_volume *volume)
-{
-    const char *address = json_string_value(json_object_get(podspec->servers, server));
-    volume->kind = RUNTIME_VOLUME_NFS;
-    volume->nfs =
-        (struct runtime_nfs){.server = podspec_strdup(podspec, server),
-                             .address = address != NULL ? podspec_strdup(podspec, address) : NULL,
-                             .path = podspec_strdup(podspec, path),
-                             .options = podspec_strdup(podspec, options)};
-}
-
-static void build_claim(struct podspec *podspec, const char *claim, struct runtime_volume *volume)
-{
-    const json_t *data = json_object_get(podspec->claims, claim);
-    if (json_is_object(data)) {
-        build_nfs(podspec, field_text(data, "server"), field_text(data, "path"),
-                  field_text(data, "options"), volume);
-        return;
-    }
-    volume->kind = RUNTIME_VOLUME_HOST_PATH;
-    volume->host_path = podspec_strdup(podspec, json_text(data));
-    volume->host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
-    volume->persistent = true;
-}
-
-/* Builds an image volume. `image` is NULL for an ephemeral container, which uses the running pod's
- * existing volume. */
-static void build_image(const struct image *image, struct runtime_volume *volume)
-{
-    volume->kind = RUNTIME_VOLUME_IMAGE;
-    volume->layers = image != NULL ? (const char *const *)image->lowerdirs.items : NULL;
-    volume->layers_count = image != NULL ? image->lowerdirs.count : 0;
-}
-
-/* The directory of a static PersistentVolume is a host path, which is never seeded. */
-static bool can_be_seeded(const struct runtime_volume *volume, const char *data_dir)
-{
-    return volume->kind == RUNTIME_VOLUME_EMPTY_DIR ||
-           (volume->persistent && volume_is_data_path(data_dir, volume->host_path));
-}
-
-static int build_volumes(struct podspec *podspec, const struct podspec_place *place,
-                         struct error *error)
-{
-    const struct model_pod *spec = &podspec->spec;
-    const char *seeded = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_SEED_VOLUMES);
-    struct runtime_volume *volumes =
-        arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
-    for (size_t i = 0; i < spec->volumes_count; i++) {
-        const struct model_volume *volume = &spec->volumes[i];
-        volumes[i] = (struct runtime_volume){.name = volume->name,
-                                             .size_limit_bytes = volume->size_limit_bytes};
-        if (volume->kind == MODEL_VOLUME_HOST_PATH) {
-            volumes[i].kind = RUNTIME_VOLUME_HOST_PATH;
-            volumes[i].host_path = volume->host_path;
-            volumes[i].host_path_kind = host_path_kind(volume->host_path_type);
-        } else if (volume->kind == MODEL_VOLUME_FILES) {
-            struct buf path = BUF_INIT;
-            buf_printf(&path, "%s/%s/%s/%s", volume->secret ? place->run_dir : place->data_dir,
-                       volume->secret ? SECRET_DIR_NAME : PODSPEC_CONFIGS_NAME, podspec->id,
-                       volume->name);
-            volumes[i].kind = RUNTIME_VOLUME_HOST_PATH;
-            volumes[i].host_path = podspec_strdup(podspec, buf_text(&path));
-            volumes[i].host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
-            volumes[i].has_node_ids = volume->secret;
-            volumes[i].is_generated = true;
-            buf_fini(&path);
-        } else if (volume->kind == MODEL_VOLUME_CLAIM) {
-            build_claim(podspec, volume->claim, &volumes[i]);
-        } else if (volume->kind == MODEL_VOLUME_NFS) {
-            build_nfs(podspec, volume->server, volume->path, volume->read_only ? "ro" : "rw",
-                      &volumes[i]);
-        } else if (volume->kind == MODEL_VOLUME_IMAGE) {
-            build_image(podspec->volume_images[i], &volumes[i]);
-        } else if (volume->has_unknown_medium) {
-            return error_set(error, ERROR_INVALID,
-                             "volume %s: the medium of an emptyDir must be Memory or empty",
-                             volume->name);
-        } else {
-            volumes[i].kind = volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
-        }
-        volumes[i].is_seeded = model_seed_volumes_has(seeded, volume->name) &&
-                               can_be_seeded(&volumes[i], place->data_dir);
-        if (check_size(podspec, error) < 0)
-            return -1;
-    }
-    podspec->pod.volumes = volumes;
-    podspec->pod.volumes_count = spec->volumes_count;
-    return 0;
-}
-
 /* Returns the pod's DNS domain, such as "db.shop.svc.cluster.local" for the headless Service "db",
  * or NULL. */
 static const char *domain_of(struct podspec *podspec)
@@ -582,7 +461,7 @@ int podspec_translate(struct podspec *podspec, const struct podspec_place *place
     ASSERT(count == podspec->spec.init_containers_count + podspec->spec.containers_count);
     podspec_set_facts(podspec, place);
     build_pod(podspec, place);
-    if (build_volumes(podspec, place, error) < 0 || build_ports(podspec, error) < 0)
+    if (podspec_build_volumes(podspec, place, error) < 0 || build_ports(podspec, error) < 0)
         return -1;
     struct runtime_container *containers = arena_alloc(&podspec->arena, count, sizeof(*containers));
     for (size_t i = 0; i < count; i++)

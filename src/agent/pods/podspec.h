@@ -44,7 +44,7 @@ struct podspec {
     struct image *volume_images[RUNTIME_VOLUMES_MAX];
     json_t *configs; /* Objects that the pod uses (model/pod/config_refs.h). Owned; may be NULL. */
     json_t *claims;  /* Data locations (see `pvc_data`) by PVC name. Owned. */
-    json_t *servers; /* NFS server addresses by name. Owned. */
+    json_t *servers; /* The addresses of remote volumes' servers, by name. Owned. */
     struct arena arena;
     char id[RUNTIME_POD_ID_CHARS + 1];
     char uid[37];
@@ -86,5 +86,15 @@ void podspec_set_facts(struct podspec *podspec, const struct podspec_place *plac
 /* Calls `podspec_set_facts` and fills in `pod`. Requires the images of all containers. */
 int podspec_translate(struct podspec *podspec, const struct podspec_place *place,
                       struct error *error);
+
+/* Defined in podspec_volumes.c. */
+
+/* The step of `podspec_translate` that fills in `pod.volumes`. */
+int podspec_build_volumes(struct podspec *podspec, const struct podspec_place *place,
+                          struct error *error);
+/* Returns true if the volume, or the PersistentVolume of its claim, is on a server. Requires
+ * `claims`. The address is NULL unless it is in `servers`. The strings belong to the podspec. */
+bool podspec_remote(const struct podspec *podspec, const struct model_volume *volume,
+                    struct runtime_remote *ret_remote);
 
 #endif

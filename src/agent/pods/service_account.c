@@ -89,6 +89,7 @@ static void add_volume(struct podspec *podspec)
     volumes[spec->volumes_count++] =
         (struct model_volume){.name = name,
                               .kind = MODEL_VOLUME_FILES,
+                              .read_only = true,
                               .items = items,
                               .items_count = sizeof(items) / sizeof(items[0]),
                               .secret = true};

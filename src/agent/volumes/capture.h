@@ -43,7 +43,8 @@ struct capture_request {
 
 /* Exactly one of `capture` and `error` is NULL. `error` is valid only during the call:
  * - ERROR_NOT_FOUND: the PVC is not bound to this node, or has no data yet.
- * - ERROR_UNSUPPORTED: Shoal does not manage the data (NFS, hostPath or local PersistentVolumes).
+ * - ERROR_UNSUPPORTED: Shoal does not manage the data (remote, hostPath or local
+ * PersistentVolumes).
  * - ERROR_NO_SPACE: the tree would leave too little of the disk free.
  * - ERROR_TIMEOUT: the pods would have been frozen for too long.
  * - Other codes: a hook failed, an I/O error occurred, or the agent is stopping. */

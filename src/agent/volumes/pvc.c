@@ -14,8 +14,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
+#include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
-#include "model/validation/nfs.h"
 #include "pods/pods.h"
 #include "state/persistence.h"
 #include "volume/manifest.h"
@@ -102,30 +102,6 @@ void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, co
                                                 .message = message});
 }
 
-/* Returns {"server", "path", "options"}, with the options formatted for mount(2). Fails if an
- * option is not supported. */
-static json_t *describe_nfs(const json_t *volume, struct error *error)
-{
-    const json_t *list = field_at(volume, "spec.mountOptions");
-    struct buf options = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *option = json_text(json_array_get(list, i));
-        const char *problem = model_nfs_option_problem(option);
-        if (problem != NULL) {
-            (void)error_set(error, ERROR_UNSUPPORTED, "mount option '%.40s' %s", option, problem);
-            return NULL;
-        }
-    }
-    buf_append_text(&options, field_true(volume, "spec.nfs.readOnly") ? "ro" : "rw");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&options, ",%s", json_text(json_array_get(list, i)));
-    json_t *json =
-        json_pack("{s:O, s:O, s:s}", "server", field_at(volume, "spec.nfs.server"), "path",
-                  field_at(volume, "spec.nfs.path"), "options", buf_text(&options));
-    buf_fini(&options);
-    return json;
-}
-
 json_t *pvc_static_volume_data(const struct agent *agent, const char *name, struct error *error)
 {
     model_privileges_t forbidden = 0;
@@ -139,8 +115,9 @@ json_t *pvc_static_volume_data(const struct agent *agent, const char *name, stru
     if (path == NULL)
         path = field_at(volume, "spec.hostPath.path");
     json_t *data = path != NULL ? json_incref(path) : NULL;
-    if (field_at(volume, "spec.nfs") != NULL)
-        data = describe_nfs(volume, error);
+    const struct model_volume_type *remote = model_volume_remote_type_of(field_at(volume, "spec"));
+    if (remote != NULL)
+        data = model_volume_describe_remote(remote, field_at(volume, "spec"), error);
     else if (host_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
              (forbidden & model_privilege_find("hostPath")) != 0)
         (void)error_set(error, ERROR_DENIED,

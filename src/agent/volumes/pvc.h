@@ -46,8 +46,8 @@ int pvc_check_owner(const struct agent *agent, const char *claim_key,
  * pods are retried afterward. Other errors mean that the PVC is gone or its data is not on this
  * node. */
 int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error);
-/* Returns a new reference to the location of a PVC bound to this node: a path, or an object with
- * "server", "path" and "options" for NFS. Returns NULL without an error if the volume does not
+/* Returns a new reference to the location of a PVC bound to this node: a path, or the object of
+ * `model_volume_describe_remote`. Returns NULL without an error if the volume does not
  * exist yet. Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */
 json_t *pvc_data(const struct agent *agent, const char *claim_key,
                  const struct model_binding *binding, struct error *error);

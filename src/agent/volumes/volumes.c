@@ -3,7 +3,7 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "capture.h"
-#include "nfs_servers.h"
+#include "remote_servers.h"
 #include "replica_tasks.h"
 #include "snapshots/snapshots.h"
 #include "transfer/transfer_send.h"
@@ -27,7 +27,7 @@ void volumes_init(struct agent *agent)
 
 void volumes_close(struct agent *agent)
 {
-    nfs_servers_close(agent);
+    remote_servers_close(agent);
     replica_tasks_close(agent);
 }
 

@@ -9,7 +9,7 @@
 #include "model/kind.h"
 
 struct volumes {
-    struct nfs_servers *nfs_servers; /* NULL until the first lookup. */
+    struct remote_servers *remote_servers; /* NULL until the first lookup. */
 
     bool creating;
     /* The volume whose creation failed most recently. */

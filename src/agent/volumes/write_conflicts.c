@@ -33,8 +33,9 @@ static bool is_same_data(const struct runtime_volume *a, const struct runtime_vo
 {
     if (a->kind != b->kind)
         return false;
-    if (a->kind == RUNTIME_VOLUME_NFS)
-        return strcmp(a->nfs.server, b->nfs.server) == 0 && strcmp(a->nfs.path, b->nfs.path) == 0;
+    if (a->kind == RUNTIME_VOLUME_REMOTE)
+        return strcmp(a->remote.server, b->remote.server) == 0 &&
+               strcmp(a->remote.path, b->remote.path) == 0;
     return a->kind == RUNTIME_VOLUME_HOST_PATH && strcmp(a->host_path, b->host_path) == 0;
 }
 
@@ -127,7 +128,7 @@ int writers_admit(struct agent *agent, const struct podspec *podspec, struct err
     for (size_t i = 0; i < spec->volumes_count; i++) {
         enum model_volume_kind kind = spec->volumes[i].kind;
         has_data = has_data || kind == MODEL_VOLUME_CLAIM || kind == MODEL_VOLUME_HOST_PATH ||
-                   kind == MODEL_VOLUME_NFS;
+                   kind == MODEL_VOLUME_REMOTE;
         search.modes[i] = modes_of(agent, spec->namespace_name, &spec->volumes[i]);
     }
     wire_arena_init(&search.arena, TAG_ARENA_BYTES_MAX);

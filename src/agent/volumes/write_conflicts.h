@@ -13,7 +13,7 @@ struct agent;
 
 /* Fails with ERROR_CONFLICT, naming the volume and the other pod, if the translated pod must wait:
  * - for any pod that uses one of its ReadWriteOncePod PVCs;
- * - for the terminating pod that it replaces, if both write to the same PVC, host path or NFS
+ * - for the terminating pod that it replaces, if both write to the same PVC, host path or remote
  *   directory;
  * - for a pod of a deleted workload, if both write to a PVC that is not ReadWriteMany.
  * O(pods of the node * their volumes * volumes of the pod). */

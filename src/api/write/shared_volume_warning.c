@@ -52,7 +52,7 @@ static bool is_same_volume(const struct model_volume *a, const struct model_volu
 {
     if (a->kind != b->kind)
         return false;
-    if (a->kind == MODEL_VOLUME_NFS)
+    if (a->kind == MODEL_VOLUME_REMOTE)
         return strcmp(a->server, b->server) == 0 && strcmp(a->path, b->path) == 0;
     return a->kind == MODEL_VOLUME_CLAIM
                ? strcmp(a->claim, b->claim) == 0
@@ -91,7 +91,7 @@ static bool is_host_data(const struct model_volume *volume)
 
 static bool is_directory(const struct model_volume *volume)
 {
-    return volume->kind == MODEL_VOLUME_NFS ||
+    return volume->kind == MODEL_VOLUME_REMOTE ||
            (volume->kind == MODEL_VOLUME_HOST_PATH && is_host_data(volume));
 }
 

@@ -7,6 +7,7 @@
 #include "encoding/json/json.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_slice.h"
+#include "model/pod/volume_type.h"
 #include "pod_security.h"
 #include "validation/checker.h"
 
@@ -277,7 +278,8 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct mo
         json_t *source;
         json_object_foreach(json_array_get(volumes, i), kind, source)
         {
-            if (strcmp(kind, "hostPath") == 0)
+            const struct model_volume_type *type = model_volume_type_find(kind);
+            if (type != NULL && type->kind == MODEL_VOLUME_HOST_PATH)
                 violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
             if (!string_in_list(kind, kinds))
                 violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
@@ -408,13 +410,13 @@ model_privileges_t model_privileges_of(struct bytes canonical)
     return privileges;
 }
 
-static bool has_nfs_volume(const json_t *spec)
+static const struct model_volume_type *find_remote_volume(const json_t *spec)
 {
     const json_t *volumes = json_object_get(spec, "volumes");
-    for (size_t i = 0; i < json_array_size(volumes); i++)
-        if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
-            return true;
-    return false;
+    const struct model_volume_type *type = NULL;
+    for (size_t i = 0; i < json_array_size(volumes) && type == NULL; i++)
+        type = model_volume_remote_type_of(json_array_get(volumes, i));
+    return type;
 }
 
 bool model_needs_administrator(struct bytes canonical, struct buf *reason)
@@ -424,13 +426,16 @@ bool model_needs_administrator(struct bytes canonical, struct buf *reason)
     const char *priority = model_json_text(spec, "priorityClassName");
     model_privileges_t privileges =
         pod != NULL ? model_pod_privileges(pod) & ~((model_privileges_t)1 << RULE_HOST_PORT) : 0;
+    const struct model_volume_type *remote = find_remote_volume(spec);
     bool needs = true;
     if (privileges != 0)
         buf_printf(reason, "its pods use %s, which gives root access to the node",
                    model_privilege_name(privileges));
-    else if (has_nfs_volume(spec))
-        buf_append_text(reason, "its pods have an nfs volume, which the node mounts as root (claim "
-                                "a PersistentVolume that an administrator created instead)");
+    else if (remote != NULL)
+        buf_printf(reason,
+                   "its pods have an %s volume, which the node mounts as root (claim "
+                   "a PersistentVolume that an administrator created instead)",
+                   remote->name);
     else if (priority != NULL &&
              model_priority_builtin_find(priority) < MODEL_PRIORITY_BUILTINS_COUNT)
         buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",

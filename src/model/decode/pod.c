@@ -1,65 +1,22 @@
 #include "model/decode/pod.h"
 
-#include <string.h>
-
 #include "container.h"
 #include "decoder.h"
-#include "model/encoding/json_field.h"
 #include "pod/pvc_templates.h"
 #include "validation/formats.h"
-#include "value_sources.h"
+#include "volumes/source.h"
 
 #define ID_MAX 2147483647
 
 static void decode_volumes(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
 {
-    static const char *const types[] = {
-        "",           "DirectoryOrCreate", "Directory", "FileOrCreate", "File", "Socket",
-        "CharDevice", "BlockDevice",       NULL};
     const json_t *list = model_decode_list(decoder, spec, "volumes");
     size_t count = json_array_size(list);
     if (count == 0)
         return;
     struct model_volume *volumes = MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        const json_t *host = model_decode_object(decoder, item, "hostPath");
-        const json_t *empty = model_decode_object(decoder, item, "emptyDir");
-        const json_t *claim = model_decode_object(decoder, item, "persistentVolumeClaim");
-        const json_t *nfs = model_decode_object(decoder, item, "nfs");
-        const json_t *image = model_decode_object(decoder, item, "image");
-        const json_t *ephemeral = model_decode_object(decoder, item, "ephemeral");
-        const char *medium = model_decode_text(decoder, empty, "medium");
-        volumes[i] = (struct model_volume){
-            .name = model_decode_text(decoder, item, "name"),
-            .kind = host != NULL    ? MODEL_VOLUME_HOST_PATH
-                    : claim != NULL ? MODEL_VOLUME_CLAIM
-                    : nfs != NULL   ? MODEL_VOLUME_NFS
-                    : image != NULL ? MODEL_VOLUME_IMAGE
-                                    : MODEL_VOLUME_EMPTY_DIR,
-            .claim = model_decode_text(decoder, claim, "claimName"),
-            .server = model_decode_text(decoder, nfs, "server"),
-            .path = model_decode_text(decoder, nfs, "path"),
-            .image = model_decode_text(decoder, image, "reference"),
-            .pull_policy = model_decode_pull_policy(decoder, image, "pullPolicy"),
-            .read_only =
-                model_decode_boolean(decoder, nfs != NULL ? nfs : claim, "readOnly", false),
-            .memory = strcmp(medium, "Memory") == 0,
-            .has_unknown_medium = medium[0] != '\0' && strcmp(medium, "Memory") != 0,
-            .size_limit_bytes = model_decode_whole(decoder, empty, "sizeLimit"),
-            .host_path = model_decode_text(decoder, host, "path"),
-            .host_path_type =
-                (enum model_host_path_type)model_decode_choice(decoder, host, "type", types, 0)};
-        if (ephemeral != NULL)
-            volumes[i].size_limit_bytes = model_decode_whole(
-                decoder, field_at(ephemeral, "volumeClaimTemplate.spec.resources.requests"),
-                "storage");
-        if (model_decode_files(decoder, item, &volumes[i]))
-            volumes[i].kind = MODEL_VOLUME_FILES;
-        else if (host == NULL && empty == NULL && claim == NULL && nfs == NULL && image == NULL &&
-                 ephemeral == NULL)
-            model_decode_fail(decoder, "volumes");
-    }
+    for (size_t i = 0; i < count; i++)
+        volumes[i] = model_decode_volume(decoder, model_decode_item(decoder, list, i));
     pod->volumes = volumes;
     pod->volumes_count = count;
 }

@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/volume.h"
+#include "model/pod/volume_type.h"
 #include "schema/tables.h"
 
 static json_t *begin(struct bytes canonical, struct model_decoder *ret_decoder)
@@ -106,7 +107,7 @@ bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
         .class = model_decode_text(&decoder, spec, "storageClassName"),
         .labels = model_decode_pairs(&decoder, metadata, "labels"),
         .is_provisioned = json_object_get(spec, "csi") != NULL,
-        .is_remote = json_object_get(spec, "nfs") != NULL,
+        .is_remote = model_volume_remote_type_of(spec) != NULL,
         .claim_namespace = model_decode_text(&decoder, claim, "namespace"),
         .claim_name = model_decode_text(&decoder, claim, "name"),
         .claim_uid = model_decode_text(&decoder, claim, "uid"),

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "model/pod/config_refs.h"
+#include "model/pod/volume_type.h"
 
 #define MODE_DEFAULT 0644
 
@@ -121,7 +122,7 @@ struct model_value model_decode_value(struct model_decoder *decoder, const json_
 /* --- volumes --- */
 
 /* The sources shared by file volumes and projected volumes. */
-static const struct {
+static const struct file_source {
     const char *name;
     const char *plural; /* "" for the downward API. */
     const char *object; /* The field of the volume that holds the ConfigMap or Secret name. */
@@ -148,17 +149,24 @@ static struct model_volume_item decode_item(struct model_decoder *decoder, const
     return item;
 }
 
-/* Appends the items of one source, or all keys of its object if it lists no items. */
-static void decode_source(struct model_decoder *decoder, const json_t *json, const char *object,
-                          uint32_t mode, struct model_volume_item *items, size_t *count)
+/* Appends the items of one source, or all keys of its object if it lists no items. `field` holds
+ * the object's name. */
+static void decode_source(struct model_decoder *decoder, const struct file_source *source,
+                          const json_t *json, const char *field, uint32_t mode,
+                          struct model_volume *volume, struct model_volume_item *items)
 {
     const json_t *list = model_decode_list(decoder, json, "items");
     bool optional = model_decode_boolean(decoder, json, "optional", false);
+    const char *object = NULL;
+    if (source->plural[0] != '\0')
+        object = model_decode_reference(decoder, source->plural,
+                                        model_decode_text(decoder, json, field));
+    volume->secret = volume->secret || strcmp(source->plural, "secrets") == 0;
     for (size_t i = 0; i < json_array_size(list); i++)
-        items[(*count)++] =
+        items[volume->items_count++] =
             decode_item(decoder, model_decode_item(decoder, list, i), object, optional, mode);
     if (json_array_size(list) == 0 && object != NULL)
-        items[(*count)++] = (struct model_volume_item){
+        items[volume->items_count++] = (struct model_volume_item){
             .mode = mode,
             .value = {
                 .source = MODEL_VALUE_KEY, .text = "", .object = object, .optional = optional}};
@@ -184,60 +192,50 @@ static void decode_token(struct model_decoder *decoder, const json_t *json, uint
     buf_fini(&name);
 }
 
-/* Decodes the source in `json`. Returns false if there is none. */
-static bool decode_sources(struct model_decoder *decoder, const json_t *json, bool projected,
-                           uint32_t mode, struct model_volume *volume,
-                           struct model_volume_item *items)
+/* Returns an upper bound for the number of items of one source. */
+static size_t count_items(const json_t *source)
 {
-    const json_t *token = model_decode_object(decoder, json, "serviceAccountToken");
-    if (projected && token != NULL) {
-        decode_token(decoder, token, mode, volume, items);
-        return true;
-    }
-    for (size_t i = 0; i < SOURCES_COUNT; i++) {
-        const json_t *source = model_decode_object(decoder, json, sources[i].name);
-        if (source == NULL)
-            continue;
-        const char *field = projected ? "name" : sources[i].object;
-        const char *object = NULL;
-        if (sources[i].plural[0] != '\0')
-            object = model_decode_reference(decoder, sources[i].plural,
-                                            model_decode_text(decoder, source, field));
-        volume->secret = volume->secret || strcmp(sources[i].plural, "secrets") == 0;
-        if (!projected)
-            mode = (uint32_t)model_decode_integer(decoder, source, "defaultMode", mode, 0, 0777);
-        decode_source(decoder, source, object, mode, items, &volume->items_count);
-        return true;
-    }
-    return false;
+    return 1 + json_array_size(json_object_get(source, "items"));
 }
 
-static size_t count_items(struct model_decoder *decoder, const json_t *json)
+static uint32_t decode_default_mode(struct model_decoder *decoder, const json_t *json)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < SOURCES_COUNT; i++)
-        count += 1 + json_array_size(model_decode_list(
-                         decoder, model_decode_object(decoder, json, sources[i].name), "items"));
-    return count;
+    return (uint32_t)model_decode_integer(decoder, json, "defaultMode", MODE_DEFAULT, 0, 0777);
 }
 
-bool model_decode_files(struct model_decoder *decoder, const json_t *json,
+void model_decode_files(struct model_decoder *decoder, const json_t *json,
                         struct model_volume *volume)
 {
-    const json_t *projected = model_decode_object(decoder, json, "projected");
-    const json_t *list = model_decode_list(decoder, projected, "sources");
-    size_t count = count_items(decoder, json);
+    struct model_volume_item *items =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume_item, count_items(json));
+    volume->items = items;
+    volume->read_only = true;
+    for (size_t i = 0; i < SOURCES_COUNT; i++)
+        if (strcmp(sources[i].name, volume->type->name) == 0)
+            decode_source(decoder, &sources[i], json, sources[i].object,
+                          decode_default_mode(decoder, json), volume, items);
+}
+
+void model_decode_projected(struct model_decoder *decoder, const json_t *json,
+                            struct model_volume *volume)
+{
+    const json_t *list = model_decode_list(decoder, json, "sources");
+    const uint32_t mode = decode_default_mode(decoder, json);
+    size_t count = 1;
     for (size_t i = 0; i < json_array_size(list); i++)
-        count += count_items(decoder, json_array_get(list, i));
+        for (size_t k = 0; k < SOURCES_COUNT; k++)
+            count += count_items(json_object_get(json_array_get(list, i), sources[k].name));
     struct model_volume_item *items =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume_item, count);
-    uint32_t mode =
-        (uint32_t)model_decode_integer(decoder, projected, "defaultMode", MODE_DEFAULT, 0, 0777);
     volume->items = items;
-    if (projected == NULL)
-        return decode_sources(decoder, json, false, mode, volume, items);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        (void)decode_sources(decoder, model_decode_item(decoder, list, i), true, mode, volume,
-                             items);
-    return true;
+    volume->read_only = true;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        const json_t *source = model_decode_object(decoder, item, "serviceAccountToken");
+        if (source != NULL)
+            decode_token(decoder, source, mode, volume, items);
+        for (size_t k = 0; k < SOURCES_COUNT && source == NULL; k++)
+            if ((source = model_decode_object(decoder, item, sources[k].name)) != NULL)
+                decode_source(decoder, &sources[k], source, "name", mode, volume, items);
+    }
 }

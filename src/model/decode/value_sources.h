@@ -13,8 +13,11 @@ const char *model_decode_reference(struct model_decoder *decoder, const char *pl
                                    const char *name);
 /* Decodes the fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef in `from`. */
 struct model_value model_decode_value(struct model_decoder *decoder, const json_t *from);
-/* Decodes a configMap, secret, downwardAPI or projected volume. Returns false for other volumes. */
-bool model_decode_files(struct model_decoder *decoder, const json_t *json,
+/* The decoders (model/pod/volume_type.h) of configMap, secret and downwardAPI volumes, and of
+ * projected volumes. */
+void model_decode_files(struct model_decoder *decoder, const json_t *json,
                         struct model_volume *volume);
+void model_decode_projected(struct model_decoder *decoder, const json_t *json,
+                            struct model_volume *volume);
 
 #endif

@@ -14,6 +14,7 @@
 #include "model/pod/admitted.h"
 #include "model/pod/qos.h"
 #include "model/pod/status.h"
+#include "model/pod/volume_type.h"
 #include "pod/pvc_templates.h"
 
 #define TEMPLATE_HASH_SEED 0
@@ -288,19 +289,13 @@ bool model_claim_of_slot(const struct model_workload *workload, const struct mod
            model_key_set(ret_key, MODEL_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
 }
 
-/* Returns true if the pod has a volume with local data. Volumes from objects, images or NFS do not
- * count, because another node can provide them too. */
+/* Returns true if the pod has a volume whose contents another node cannot provide. */
 static bool has_data(const json_t *pod_spec)
 {
-    static const char *const reproducible[] = {"configMap", "secret", "downwardAPI",
-                                               "projected", "nfs",    "image"};
     const json_t *volumes = json_object_get(pod_spec, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
-        bool is_reproducible = false;
-        for (size_t j = 0; j < sizeof(reproducible) / sizeof(reproducible[0]); j++)
-            is_reproducible = is_reproducible ||
-                              json_object_get(json_array_get(volumes, i), reproducible[j]) != NULL;
-        if (!is_reproducible)
+        const struct model_volume_type *type = model_volume_type_of(json_array_get(volumes, i));
+        if (type == NULL || !type->is_reproducible)
             return true;
     }
     return false;

@@ -5,6 +5,7 @@
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/volume_type.h"
 #include "schema/tables.h"
 #include "validation/checker.h"
 
@@ -30,10 +31,9 @@ void model_check_seed_volumes(struct model_checker *checker, const json_t *pod,
     const struct model_path *at = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "volumes");
     for (size_t i = 0; list != NULL && i < json_array_size(volumes); i++) {
         const json_t *volume = json_array_get(volumes, i);
-        bool is_on_disk = json_object_get(volume, "persistentVolumeClaim") != NULL ||
-                          json_object_get(volume, "ephemeral") != NULL ||
-                          (json_object_get(volume, "emptyDir") != NULL &&
-                           field_text(volume, "emptyDir.medium")[0] == '\0');
+        const struct model_volume_type *type = model_volume_type_of(volume);
+        bool is_on_disk = type != NULL && type->can_be_seeded &&
+                          field_text(json_object_get(volume, type->name), "medium")[0] == '\0';
         if (!is_on_disk && model_seed_volumes_has(list, field_text(volume, "name")))
             model_check_warn(checker, MODEL_PATH_INDEX(at, i),
                              "ignored in " MODEL_ANNOTATION_SEED_VOLUMES

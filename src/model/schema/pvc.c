@@ -3,6 +3,7 @@
 
 #include "encoding/json/json.h"
 #include "model/object/volume.h"
+#include "model/pod/volume_type.h"
 #include "model/units/quantity.h"
 #include "tables.h"
 #include "validation/checker.h"
@@ -26,6 +27,7 @@ void model_check_volume_modes(struct model_checker *checker, const json_t *objec
 {
     const json_t *modes = json_object_get(object, "accessModes");
     const struct model_path *list = MODEL_PATH_KEY(path, "accessModes");
+    const struct model_volume_type *remote = model_volume_remote_type_of(object);
     if (json_array_size(modes) == 0)
         model_check_report(checker, list, MODEL_REASON_REQUIRED,
                            "is required, for example [ReadWriteOnce]");
@@ -36,10 +38,11 @@ void model_check_volume_modes(struct model_checker *checker, const json_t *objec
         if (has_other_mode(modes, name))
             model_check_report(checker, list, MODEL_REASON_FORBIDDEN,
                                "may not use ReadWriteOncePod with other access modes");
-        else if (json_object_get(object, "nfs") != NULL)
+        else if (remote != NULL)
             model_check_report(
                 checker, MODEL_PATH_INDEX(list, i), MODEL_REASON_NOT_SUPPORTED,
-                "ReadWriteOncePod cannot be enforced for nfs, which every node can mount");
+                "ReadWriteOncePod cannot be enforced for %s, which every node can mount",
+                remote->name);
         break;
     }
     const char *mode = model_json_text(object, "volumeMode");

@@ -35,6 +35,7 @@ extern const struct model_schema_object model_schema_security_context;
 extern const struct model_schema_object model_schema_seccomp_profile;
 extern const struct model_schema_object model_schema_node_selector;
 extern const struct model_schema_object model_schema_host_path;
+extern const struct model_schema_object model_schema_nfs;
 extern const char *const model_pull_policies[]; /* NULL-terminated. */
 
 /* Defined in value_sources.c. */
@@ -48,12 +49,6 @@ extern const struct model_schema_object model_schema_config_volume;
 extern const struct model_schema_object model_schema_secret_volume;
 extern const struct model_schema_object model_schema_downward_volume;
 extern const struct model_schema_object model_schema_projected_volume;
-
-/* Defined in nfs.c. */
-extern const struct model_schema_object model_schema_nfs;
-/* Validates mountOptions, a list of strings. */
-void model_check_nfs_options(struct model_checker *checker, const json_t *list,
-                             const struct model_path *path);
 
 /* Defined in pvc.c. */
 extern const struct model_schema_object model_schema_claim_spec;
@@ -81,10 +76,6 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
 void model_check_toleration(struct model_checker *checker, json_t *object,
                             const struct model_path *path);
-void model_check_volume(struct model_checker *checker, json_t *object,
-                        const struct model_path *path);
-void model_check_empty_dir(struct model_checker *checker, json_t *object,
-                           const struct model_path *path);
 
 /* Defined in validation/value_sources.c. */
 void model_check_env_from(struct model_checker *checker, json_t *object,

@@ -13,7 +13,7 @@
 
 static const char *const container_lists[] = {"initContainers", "containers"};
 
-/* --- tolerations, volumes --- */
+/* --- tolerations, sysctls --- */
 
 void model_check_toleration(struct model_checker *checker, json_t *object,
                             const struct model_path *path)
@@ -34,44 +34,6 @@ void model_check_toleration(struct model_checker *checker, json_t *object,
         model_check_has_no_errors(checker) && (effect == NULL || strcmp(effect, "NoExecute") != 0))
         model_check_report(checker, MODEL_PATH_KEY(path, "effect"), MODEL_REASON_INVALID,
                            "must be NoExecute when tolerationSeconds is set");
-}
-
-void model_check_empty_dir(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
-{
-    const char *medium = model_json_text(object, "medium");
-    if (medium == NULL || strcmp(medium, "Memory") == 0)
-        return;
-    const struct model_path *at = MODEL_PATH_KEY(path, "medium");
-    if (strncmp(medium, "HugePages", 9) == 0)
-        model_check_report(checker, at, MODEL_REASON_NOT_SUPPORTED,
-                           "not supported: huge pages cannot be allocated");
-    else
-        model_check_dubious(
-            checker, at, MODEL_REASON_NOT_SUPPORTED,
-            "unsupported value '%.*s': must be Memory, or empty for the node's disk",
-            MODEL_SHOWN_CHARS_MAX, medium);
-}
-
-void model_check_volume(struct model_checker *checker, json_t *object,
-                        const struct model_path *path)
-{
-    static const char *const sources[] = {
-        "hostPath", "ephemeral",   "emptyDir",  "configMap",
-        "secret",   "downwardAPI", "projected", "persistentVolumeClaim",
-        "nfs",      "image"};
-    const char *first = NULL;
-    for (size_t i = 0; i < MODEL_COUNT(sources); i++) {
-        if (json_object_get(object, sources[i]) == NULL)
-            continue;
-        if (first != NULL)
-            model_check_report(checker, path, MODEL_REASON_FORBIDDEN,
-                               "has more than one source: %s and %s", first, sources[i]);
-        first = sources[i];
-    }
-    if (first == NULL)
-        /* A volume without a source is an emptyDir, as in Kubernetes. */
-        model_json_put(object, "emptyDir", json_object());
 }
 
 /* Allows only the "safe" sysctls of Kubernetes, which are namespaced and cannot affect other

@@ -3,6 +3,7 @@
 
 #include "checker.h"
 #include "encoding/json/json.h"
+#include "model/pod/volume_type.h"
 #include "schema/tables.h"
 
 #define USERS_COUNT 65536
@@ -69,12 +70,16 @@ void model_check_user_namespace(struct model_checker *checker, const json_t *spe
             model_check_report(checker, MODEL_PATH_KEY(path, of_host[i]), MODEL_REASON_FORBIDDEN,
                                "cannot be true when hostUsers is false");
     const json_t *volumes = json_object_get(spec, "volumes");
-    for (size_t i = 0; i < json_array_size(volumes); i++)
-        if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const struct model_volume_type *type =
+            model_volume_remote_type_of(json_array_get(volumes, i));
+        if (type != NULL)
             model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i),
                                MODEL_REASON_FORBIDDEN,
-                               "NFS volumes are not allowed when hostUsers is false: NFS does not "
-                               "support ID mapping");
+                               "%s volumes are not allowed when hostUsers is false: %s does not "
+                               "support ID mapping",
+                               type->title, type->title);
+    }
     check_pod_ids(checker, json_object_get(spec, "securityContext"),
                   MODEL_PATH_KEY(path, "securityContext"));
     check_containers(checker, json_object_get(spec, "initContainers"),

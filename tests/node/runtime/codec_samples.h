@@ -85,7 +85,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
                                             TEXTS(argv, "x"),
                                             .run_as_uid = RUNTIME_ID_UNSET,
                                             .run_as_gid = RUNTIME_ID_UNSET};
-    const struct runtime_nfs nfs = {"server", "10.0.0.9", "/export", "hard"};
+    const struct runtime_remote remote = {"nfs", "server", "10.0.0.9", "/export", "hard"};
     const struct runtime_pod pod = {
         .id = "0123456789abcdef0123456789abcdef",
         .name = "pod",
@@ -117,7 +117,7 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
               .persistent = FLAG(1),
               .has_node_ids = FLAG(2),
               .host_path_kind = RUNTIME_HOST_PATH_BLOCK_DEVICE,
-              .nfs = nfs,
+              .remote = remote,
               TEXTS(layers, "/v")}),
         LIST(containers, struct runtime_container, full, least)};
     struct container_record records[] = {
@@ -150,9 +150,12 @@ static void with_samples(int variant, void (*use)(int variant, const struct samp
         .host_ipc = FLAG(2),
         .users_base = 65536,
         LIST(sysctls, struct runtime_env, {"net.y", "2"}),
-        LIST(tmpfs, struct launch_tmpfs, {"/t", 4096, 01777, 9, FLAG(1)}),
-        LIST(nfs, struct launch_nfs, {"/n", nfs}),
-        LIST(images, struct launch_image, {.target = "/i", TEXTS(layers, "/il")}),
+        .has_fs_group = true,
+        .fs_group = 9,
+        LIST(volumes, struct runtime_volume,
+             {.name = "n", .kind = RUNTIME_VOLUME_REMOTE, .remote = remote}),
+        .volumes_dir = "/volumes",
+        .shm_dir = "/shm",
         TEXTS(shared, "/s"),
         .empty_dir = "/empty",
         .cgroups = cgroups};

@@ -1,4 +1,4 @@
-/* Tests image volumes and mount propagation. */
+/* Tests image volumes, remote volumes, mount propagation and seeding. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -129,12 +129,49 @@ START_TEST(a_missing_image_directory_is_reported)
 }
 END_TEST
 
+/* `user` is a part of the pod's message. */
 static bool has_no_sandbox(struct rig *the_rig, void *user)
 {
-    (void)user;
-    const struct rig_pod *pod = rig_pod(the_rig, 1);
-    return strstr(pod->status.message, "too many layers") != NULL;
+    return strstr(rig_pod(the_rig, 1)->status.message, user) != NULL;
 }
+
+static void make_remote_spec(struct rig_spec *spec, struct runtime_volume volumes[static 2])
+{
+    volumes[0] = (struct runtime_volume){.name = "memory", .kind = RUNTIME_VOLUME_MEMORY};
+    volumes[1] =
+        (struct runtime_volume){.name = "share",
+                                .kind = RUNTIME_VOLUME_REMOTE,
+                                .remote = {"nfs", "files", "127.0.0.1", "/export", "ro,port=9"}};
+    rig_script(&rig, spec, 1, "true");
+    spec->pod.volumes = volumes;
+    spec->pod.volumes_count = 2;
+}
+
+START_TEST(a_remote_volume_needs_a_driver)
+{
+    struct error error = ERROR_INIT;
+    struct runtime_volume volumes[2];
+    struct rig_spec spec;
+    make_remote_spec(&spec, volumes);
+    volumes[1].remote.type = _i == 0 ? "other" : NULL;
+    ck_assert_int_eq(runtime_pod_validate(&spec.pod, &error), -1);
+    ck_assert_ptr_nonnull(strstr(error.message, "volume share is of an unknown type"));
+    volumes[1].remote.type = "nfs";
+    rig_start(&rig, &spec);
+}
+END_TEST
+
+/* tests/vm/nfs.sh has a server. */
+START_TEST(a_failure_of_a_remote_driver_is_reported)
+{
+    char expected[] = "cannot connect to NFS server files (127.0.0.1)";
+    struct runtime_volume volumes[2];
+    struct rig_spec spec;
+    make_remote_spec(&spec, volumes);
+    rig_start(&rig, &spec);
+    rig_wait(&rig, has_no_sandbox, expected, "the failure");
+}
+END_TEST
 
 /* The pod fits in its file on disk, but not in one message to the shim. */
 START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
@@ -157,7 +194,7 @@ START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
     spec.pod.volumes = volumes;
     spec.pod.volumes_count = POD_VOLUMES_MAX;
     rig_start(&rig, &spec);
-    rig_wait(&rig, has_no_sandbox, NULL, "the failure");
+    rig_wait(&rig, has_no_sandbox, (char[]){"too many layers"}, "the failure");
 }
 END_TEST
 
@@ -505,6 +542,8 @@ static Suite *suite(void)
     tcase_add_test(c, a_restarted_container_keeps_image_volumes);
     tcase_add_test(c, a_missing_image_directory_is_reported);
     tcase_add_test(c, too_many_layers_in_all_volumes_fail_the_pod);
+    tcase_add_loop_test(c, a_remote_volume_needs_a_driver, 0, 2);
+    tcase_add_test(c, a_failure_of_a_remote_driver_is_reported);
     tcase_add_test(c, the_host_sees_mounts_from_a_driver);
     tcase_add_test(c, a_volume_may_enclose_the_container);
     tcase_add_test(c, a_non_shared_mount_is_reported);

@@ -4,6 +4,7 @@
 
 #include "kinds/common.h"
 #include "model/object/volume.h"
+#include "volumes/source.h"
 
 static const struct model_schema_field local[] = {
     {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH, .required = true},
@@ -52,13 +53,16 @@ static const struct model_schema_field affinity[] = {
 static const struct model_schema_object schema_affinity = {"VolumeNodeAffinity", affinity,
                                                            MODEL_COUNT(affinity), NULL};
 
+static const char *const sources[] = {"local", "hostPath", "nfs", "csi"};
+
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     bool is_local = json_object_get(object, "local") != NULL;
-    bool is_nfs = json_object_get(object, "nfs") != NULL;
+    const struct model_volume_type *remote = model_volume_remote_type_of(object);
     const json_t *options = json_object_get(object, "mountOptions");
-    int sources = is_local + (json_object_get(object, "hostPath") != NULL) +
-                  (json_object_get(object, "csi") != NULL) + is_nfs;
+    size_t sources_count = 0;
+    for (size_t i = 0; i < MODEL_COUNT(sources); i++)
+        sources_count += json_object_get(object, sources[i]) != NULL;
     model_check_volume_modes(checker, object, path);
     model_check_storage(
         checker, json_object_get(object, "capacity"), MODEL_PATH_KEY(path, "capacity"),
@@ -66,15 +70,15 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                      MODEL_AT("capacity", NOT_SUPPORTED, "must have the resource storage")),
         MODEL_CAUSES(MODEL_AT("capacity[storage]", INVALID, NULL)));
     model_check_ratcheted_format(checker, object, "storageClassName", MODEL_FORMAT_SUBDOMAIN, path);
-    if (sources != 1)
+    if (sources_count != 1)
         model_check_report(checker, path, MODEL_REASON_REQUIRED,
                            "must have exactly one source: hostPath, local or nfs");
     else if (is_local && json_object_get(object, "nodeAffinity") == NULL)
         model_check_report(
             checker, MODEL_PATH_KEY(path, "nodeAffinity"), MODEL_REASON_REQUIRED,
             "is required for a local volume, to select the node that has the directory");
-    if (is_nfs)
-        model_check_nfs_options(checker, options, MODEL_PATH_KEY(path, "mountOptions"));
+    if (remote != NULL)
+        model_check_mount_options(checker, remote, options, MODEL_PATH_KEY(path, "mountOptions"));
     else if (options != NULL)
         model_check_warn(checker, MODEL_PATH_KEY(path, "mountOptions"),
                          "ignored: mount options do not apply to a local directory");
@@ -147,10 +151,11 @@ static const struct model_schema_object schema = {"PersistentVolume", fields, MO
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    static const char *const sources[] = {"spec.local", "spec.hostPath", "spec.nfs", "spec.csi"};
+    const json_t *old = json_object_get(before, "spec"), *new = json_object_get(after, "spec");
     bool is_same = true;
     for (size_t i = 0; i < MODEL_COUNT(sources); i++) {
-        const json_t *was = field_at(before, sources[i]), *is = field_at(after, sources[i]);
+        const json_t *was = json_object_get(old, sources[i]),
+                     *is = json_object_get(new, sources[i]);
         is_same = is_same && (was == is || json_equal(was, is));
     }
     if (!is_same)

@@ -15,7 +15,7 @@ struct child_fds {
     int stderr_fd;
     int target_pidfd; /* The process whose namespaces to join; -1 for the pause process. */
     int pause_image_fd;
-    int node_net_fd; /* The host network namespace, if needed for NFS mounts; otherwise -1. */
+    int node_net_fd; /* The host network namespace, if remote volumes need it; otherwise -1. */
     int channel_fd;  /* Socket for sending the standard streams; -1 if pipes are provided. */
     int users_fd;    /* The pod's user namespace; -1 if it has none or none exists yet. */
 };

@@ -62,26 +62,6 @@ static int set_sysctls(const struct launch_pod *launch, struct step_failure *fai
     return 0;
 }
 
-static int mount_shared(const struct launch_pod *launch, struct step_failure *failure)
-{
-    if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno,
-                         "cannot set mount propagation in the new mount namespace");
-    for (size_t i = 0; i < launch->tmpfs_count; i++) {
-        const struct launch_tmpfs *tmpfs = &launch->tmpfs[i];
-        char options[64];
-        int chars = snprintf(options, sizeof(options), "mode=%o,uid=%u,gid=%u", tmpfs->mode,
-                             launch->users_base, launch->users_base + tmpfs->group);
-        if (tmpfs->size_bytes > 0)
-            snprintf(options + chars, sizeof(options) - (size_t)chars, ",size=%llu",
-                     (unsigned long long)tmpfs->size_bytes);
-        unsigned long flags = MS_NOSUID | MS_NODEV | (tmpfs->no_exec ? MS_NOEXEC : 0);
-        if (mount("tmpfs", tmpfs->path, "tmpfs", flags, options) < 0)
-            return step_fail(failure, STEP_TMPFS, errno, "%s", tmpfs->path);
-    }
-    return 0;
-}
-
 /* Turns each volume into a shared mount in the pod's namespace. Submounts then propagate between
  * containers and disappear with the pod. */
 static int share_volumes(const struct launch_pod *launch, struct step_failure *failure)
@@ -134,8 +114,11 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     }
     if (set_sysctls(launch, failure) < 0)
         return -1;
-    if (mount_shared(launch, failure) < 0 || setup_images(launch, users_fd, failure) < 0 ||
-        setup_nfs(launch, fds->node_net_fd, failure) < 0 || share_volumes(launch, failure) < 0 ||
+    if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
+        return step_fail(failure, STEP_NAMESPACES, errno,
+                         "cannot set mount propagation in the new mount namespace");
+    if (setup_volumes(launch, users_fd, fds->node_net_fd, failure) < 0 ||
+        share_volumes(launch, failure) < 0 ||
         drop_everything(launch->empty_dir, users_fd, failure) < 0)
         return -1;
     sigset_t all;

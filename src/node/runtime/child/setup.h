@@ -33,11 +33,10 @@ int setup_open_binds(const struct launch_container *launch, enum runtime_propaga
                      int users_fd, struct setup_binds *binds, struct step_failure *failure);
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        struct setup_binds *binds, struct step_failure *failure);
-/* child/nfs.c. `node_net_fd` is the host's network namespace, or -1 if the process is already in
- * it. */
-int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure);
-/* child/image_volumes.c: `users_fd` is as for setup_rootfs(). */
-int setup_images(const struct launch_pod *launch, int users_fd, struct step_failure *failure);
+/* child/volume_mounts.c: `users_fd` is as for setup_rootfs(). `node_net_fd` is the host's network
+ * namespace, or -1 if the process is already in it. */
+int setup_volumes(const struct launch_pod *launch, int users_fd, int node_net_fd,
+                  struct step_failure *failure);
 /* child/kernel_fs.c */
 int setup_proc(int root_fd, struct step_failure *failure);
 int setup_sys(const struct launch_container *launch, int root_fd, struct step_failure *failure);

@@ -11,7 +11,6 @@
 #include "runtime/pod.h"
 
 #define LAUNCH_CGROUP_DIRS_MAX 16
-#define LAUNCH_TMPFS_MAX       (RUNTIME_VOLUMES_MAX + 1)
 #define LAUNCH_BINDS_MAX       (RUNTIME_MOUNTS_MAX + RUNTIME_FILES_MAX + 8)
 #define LAUNCH_BPF_BYTES_MAX   (4096 * 8)
 
@@ -22,26 +21,6 @@ struct launch_cgroups {
     size_t v1_count;
 };
 
-struct launch_tmpfs {
-    const char *path;    /* Absolute; must exist. */
-    uint64_t size_bytes; /* 0 for the kernel's default. */
-    uint32_t mode;
-    uint32_t group; /* Group of the root directory. */
-    bool no_exec;
-};
-
-struct launch_nfs {
-    const char *target; /* Absolute; created by the child. */
-    struct runtime_nfs nfs;
-};
-
-/* An image volume. */
-struct launch_image {
-    const char *target;        /* Absolute; created by the child. */
-    const char *const *layers; /* Topmost first; at least one. */
-    size_t layers_count;
-};
-
 struct launch_pod {
     const char *pod_id;
     const char *hostname;
@@ -49,13 +28,14 @@ struct launch_pod {
     uint32_t users_base; /* As in `struct runtime_pod`. */
     const struct runtime_env *sysctls;
     size_t sysctls_count;
-    /* Mounted in the pod's mount namespace, from which all of its containers inherit them. */
-    const struct launch_tmpfs *tmpfs;
-    size_t tmpfs_count;
-    const struct launch_nfs *nfs;
-    size_t nfs_count;
-    const struct launch_image *images;
-    size_t images_count;
+    bool has_fs_group;
+    uint32_t fs_group;
+    /* The volumes whose drivers mount them, each at its name in `volumes_dir`. The mounts are in
+     * the pod's mount namespace, from which all of its containers inherit them. */
+    const struct runtime_volume *volumes;
+    size_t volumes_count;
+    const char *volumes_dir;
+    const char *shm_dir; /* Where to mount the pod's /dev/shm. */
     /* Paths of the volumes with RUNTIME_PROPAGATION_POD. */
     const char *const *shared;
     size_t shared_count;

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "common/ip.h"
+#include "volumes/driver.h"
 
 #define HOSTNAME_CHARS_MAX 63
-#define SHM_BYTES          (UINT64_C(64) << 20) /* Default size of /dev/shm in Docker and Kubernetes. */
 
 static const char *path_in_pod(const struct managed_pod *pod, struct arena *arena, const char *rest)
 {
@@ -43,20 +43,6 @@ static const char *source_of(const struct managed_pod *pod, struct arena *arena,
                : path_of(pod, arena, "volumes", volume->name, NULL);
 }
 
-static void build_nfs(const struct managed_pod *pod, struct arena *arena, struct launch_pod *launch)
-{
-    const struct runtime_pod *spec = &pod->spec;
-    struct launch_nfs *nfs = ARENA_NEW_ARRAY(arena, struct launch_nfs, spec->volumes_count + 1);
-    size_t count = 0;
-    for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == RUNTIME_VOLUME_NFS)
-            nfs[count++] = (struct launch_nfs){
-                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
-                .nfs = spec->volumes[i].nfs};
-    launch->nfs = nfs;
-    launch->nfs_count = count;
-}
-
 /* Returns true if any container mounts `volume` with RUNTIME_PROPAGATION_POD. */
 static bool is_shared(const struct runtime_pod *spec, const char *volume)
 {
@@ -82,41 +68,16 @@ static void build_shared(const struct managed_pod *pod, struct arena *arena,
     launch->shared_count = count;
 }
 
-static void build_images(const struct managed_pod *pod, struct arena *arena,
-                         struct launch_pod *launch)
-{
-    const struct runtime_pod *spec = &pod->spec;
-    struct launch_image *images =
-        ARENA_NEW_ARRAY(arena, struct launch_image, spec->volumes_count + 1);
-    size_t count = 0;
-    for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == RUNTIME_VOLUME_IMAGE)
-            images[count++] = (struct launch_image){
-                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
-                .layers = spec->volumes[i].layers,
-                .layers_count = spec->volumes[i].layers_count};
-    launch->images = images;
-    launch->images_count = count;
-}
-
 void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
                       struct launch_pod *ret_launch)
 {
     const struct runtime_pod *spec = &pod->spec;
-    struct launch_tmpfs *tmpfs =
-        ARENA_NEW_ARRAY(arena, struct launch_tmpfs, spec->volumes_count + 1);
+    struct runtime_volume *volumes =
+        ARENA_NEW_ARRAY(arena, struct runtime_volume, spec->volumes_count + 1);
     size_t count = 0;
-    tmpfs[count++] = (struct launch_tmpfs){.path = path_in_pod(pod, arena, "shm"),
-                                           .size_bytes = SHM_BYTES,
-                                           .mode = 01777,
-                                           .no_exec = true};
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (spec->volumes[i].kind == RUNTIME_VOLUME_MEMORY)
-            tmpfs[count++] = (struct launch_tmpfs){
-                .path = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
-                .size_bytes = spec->volumes[i].size_limit_bytes,
-                .mode = spec->has_fs_group ? 03777 : 01777,
-                .group = spec->fs_group};
+        if (volume_driver_of(&spec->volumes[i])->mount != NULL)
+            volumes[count++] = spec->volumes[i];
     *ret_launch = (struct launch_pod){
         .pod_id = spec->id,
         .hostname = launch_hostname(pod, arena),
@@ -125,12 +86,14 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
         .users_base = spec->users_base,
         .sysctls = spec->sysctls,
         .sysctls_count = spec->sysctls_count,
-        .tmpfs = tmpfs,
-        .tmpfs_count = count,
+        .has_fs_group = spec->has_fs_group,
+        .fs_group = spec->fs_group,
+        .volumes = volumes,
+        .volumes_count = count,
+        .volumes_dir = path_in_pod(pod, arena, "volumes"),
+        .shm_dir = path_in_pod(pod, arena, "shm"),
         .empty_dir = path_in_pod(pod, arena, "empty"),
     };
-    build_nfs(pod, arena, ret_launch);
-    build_images(pod, arena, ret_launch);
     build_shared(pod, arena, ret_launch);
     groups_paths(&pod->runtime->groups, arena, spec->id, NULL, &ret_launch->cgroups);
 }
@@ -183,8 +146,7 @@ static void set_source(const struct managed_pod *pod, struct arena *arena, const
         bind->source = source_of(pod, arena, volume);
         bind->recursive =
             volume->kind == RUNTIME_VOLUME_HOST_PATH || is_shared(&pod->spec, volume->name);
-        bind->has_node_ids = volume->has_node_ids || volume->kind == RUNTIME_VOLUME_MEMORY ||
-                             volume->kind == RUNTIME_VOLUME_IMAGE;
+        bind->has_node_ids = volume->has_node_ids || volume_driver_of(volume)->has_node_ids;
         bind->allows_devices = volume->kind == RUNTIME_VOLUME_HOST_PATH && !volume->persistent &&
                                !volume->is_generated &&
                                pod->runtime->groups.no_device_filter.code == ERROR_NONE;

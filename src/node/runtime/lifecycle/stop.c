@@ -8,7 +8,8 @@
 
 #include "os/file.h"
 #include "runtime_internal.h"
-#include "storage/nfs_abort.h"
+#include "storage/remote_abort.h"
+#include "volumes/driver.h"
 
 /* As with the kubelet, a container gets this long to exit even if preStop used up its grace period.
  */
@@ -29,7 +30,7 @@ static void arm(struct managed_container *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
-/* Sends SIGKILL. Repeats on a timer while an NFS server keeps the container from exiting. */
+/* Sends SIGKILL. Repeats on a timer while a file server keeps the container from exiting. */
 static void send_kill(struct managed_container *container)
 {
     struct runtime *runtime = container->pod->runtime;
@@ -39,11 +40,12 @@ static void send_kill(struct managed_container *container)
     container->hook = NULL;
     deadline_cancel(&runtime->deadlines, &container->timer);
     call_signal(container, SIGKILL);
-    if (!nfs_is_used(container->pod))
+    const struct runtime_pod *spec = &container->pod->spec;
+    if (volume_find_remote(spec->volumes, spec->volumes_count) == NULL)
         return;
     if (again)
-        nfs_abort_requests(container->pod);
-    deadline_set(&runtime->deadlines, &container->timer, NFS_FLUSH_TIMEOUT_MS);
+        remote_abort_requests(container->pod);
+    deadline_set(&runtime->deadlines, &container->timer, REMOTE_FLUSH_TIMEOUT_MS);
 }
 
 static int stop_signal(const struct managed_container *container)

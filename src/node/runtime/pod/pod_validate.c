@@ -6,6 +6,7 @@
 #include "base/pod_rules.h"
 #include "policy/capabilities.h"
 #include "runtime/pod.h"
+#include "volumes/driver.h"
 
 static bool is_hex_id(const char *text)
 {
@@ -77,17 +78,6 @@ static int validate_actions(const struct runtime_container *container, struct er
     return 0;
 }
 
-static int validate_layers(const char *const *layers, size_t count, struct error *error)
-{
-    if (count == 0 || count > RUNTIME_LAYERS_MAX)
-        return error_set(error, ERROR_INVALID, "the image must have 1 to %d layers",
-                         RUNTIME_LAYERS_MAX);
-    for (size_t i = 0; i < count; i++)
-        if (!podrules_is_path(layers[i]))
-            return error_set(error, ERROR_INVALID, "the path of layer %zu is not absolute", i);
-    return 0;
-}
-
 static int validate_volumes(const struct runtime_pod *pod, struct error *error)
 {
     if (pod->volumes_count > RUNTIME_VOLUMES_MAX)
@@ -101,17 +91,10 @@ static int validate_volumes(const struct runtime_pod *pod, struct error *error)
         for (size_t j = 0; j < i; j++)
             if (strcmp(pod->volumes[j].name, volume->name) == 0)
                 return error_set(error, ERROR_INVALID, "two volumes are named %s", volume->name);
-        if (volume->kind == RUNTIME_VOLUME_HOST_PATH && !podrules_is_path(volume->host_path))
-            return error_set(error, ERROR_INVALID, "volume %s: hostPath must be an absolute path",
-                             volume->name);
-        const struct runtime_nfs *nfs = &volume->nfs;
-        if (volume->kind == RUNTIME_VOLUME_NFS &&
-            (nfs->server == NULL || nfs->address == NULL || !podrules_is_path(nfs->path)))
-            return error_set(error, ERROR_INVALID,
-                             "volume %s: NFS requires a server, an address and an absolute path",
-                             volume->name);
-        if (volume->kind == RUNTIME_VOLUME_IMAGE &&
-            validate_layers(volume->layers, volume->layers_count, error) < 0)
+        const struct volume_driver *driver = volume_driver_of(volume);
+        if (driver == NULL)
+            return error_set(error, ERROR_INVALID, "volume %s is of an unknown type", volume->name);
+        if (driver->validate != NULL && driver->validate(volume, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;
@@ -225,7 +208,7 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
                          "container %s: a sidecar must be an init container, and "
                          "terminationMessagePath must be a valid absolute path",
                          container->name);
-    if (validate_layers(container->layers, container->layers_count, error) < 0 ||
+    if (volume_validate_layers(container->layers, container->layers_count, error) < 0 ||
         validate_process(container, error) < 0 || validate_mounts(pod, container, error) < 0 ||
         validate_devices(container, error) < 0 || validate_actions(container, error) < 0)
         return error_prefix(error, "container %s", container->name);

@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "shim_internal.h"
+#include "volumes/driver.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
 /* Namespaces created first for a pod with a user namespace. child/sandbox.c creates the rest, so
@@ -148,9 +149,9 @@ int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process
         flags &= ~(uint64_t)CLONE_NEWIPC;
     if (launch->users_base != 0)
         flags = NAMESPACES_OF_NODE;
-    int node_net_fd = launch->nfs_count > 0 && !launch->host_network
-                          ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)
-                          : -1;
+    bool has_remote = volume_find_remote(launch->volumes, launch->volumes_count) != NULL;
+    int node_net_fd =
+        has_remote && !launch->host_network ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
     pid_t pid = clone_process(&launch->cgroups, flags, process, failure);
     if (pid == 0) {
         struct child_fds fds = fds_for_child(shim, &pipes, -1);

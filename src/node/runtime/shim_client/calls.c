@@ -45,7 +45,7 @@ void call_start_pod(struct managed_pod *pod)
         buf_fini(&body);
         error_set(
             &error, ERROR_LIMIT,
-            "the pod's volumes have too many layers or options; use fewer image or NFS volumes");
+            "the pod's volumes have too many layers or options; use fewer image or remote volumes");
         managed_pod_on_accepted(pod, 0, &error);
         return;
     }

@@ -14,13 +14,13 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "child/setup.h"
 #include "dirtree/dirtree.h"
 #include "dirtree/mirror.h"
 #include "os/file.h"
 #include "os/thread.h"
 #include "runtime/root.h"
 #include "runtime_internal.h"
+#include "volumes/driver.h"
 
 #define READY           "ready"
 #define DIRECTORY_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
@@ -80,13 +80,11 @@ struct source {
 
 static int mount_privately(const struct seed *seed, struct step_failure *failure)
 {
-    struct launch_image image = seed->image;
-    image.target = seed->empty_dir;
-    const struct launch_pod launch = {
-        .images = &image, .images_count = 1, .empty_dir = seed->empty_dir};
+    const struct launch_pod launch = {.empty_dir = seed->empty_dir};
+    const struct volume_mount request = {&launch, &seed->image, seed->empty_dir, .users_fd = -1};
     if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "cannot create a mount namespace");
-    return setup_images(&launch, -1, failure);
+    return volume_mount_image(&request, failure);
 }
 
 /* Runs on a thread of its own, whose mount namespace ends with it. The descriptor stays usable. */

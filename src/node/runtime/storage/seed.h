@@ -5,14 +5,14 @@
 
 #include <stdatomic.h>
 
-#include "launch/launch.h"
+#include "runtime/pod.h"
 
 struct seed {
     /* The copy is staged in "<volume_dir>.seed", so only Shoal may write to the parent. */
     const char *volume_dir;
-    const char *image_path;    /* Absolute. Symbolic links are resolved inside the image. */
-    struct launch_image image; /* `target` is unused. */
-    const char *empty_dir;     /* Any empty directory. */
+    const char *image_path;      /* Absolute. Symbolic links are resolved inside the image. */
+    struct runtime_volume image; /* Only the layers are set. */
+    const char *empty_dir;       /* Any empty directory. */
     /* Must be set before the layers are removed, so that a partial copy is never used. */
     const atomic_bool *is_canceled;
 };

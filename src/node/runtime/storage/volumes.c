@@ -13,98 +13,21 @@
 #include "launch/launch_build.h"
 #include "os/file.h"
 #include "policy/resolv_conf.h"
+#include "volumes/driver.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
 /* Fits a hosts file with a 100,000-line ad-blocking list. */
 #define HOSTS_BYTES_MAX ((size_t)8 << 20)
 
-static int create_empty_dir(const struct managed_pod *pod, const struct runtime_volume *volume,
-                            struct error *error)
-{
-    char text[128];
-    char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(text, sizeof(text), "volumes/%s", volume->name);
-    managed_pod_path(pod, path, text);
-    bool is_new = mkdir(path, 0777) == 0;
-    if (!is_new && errno != EEXIST)
-        return error_set_errno(error, errno, "volume %s", volume->name);
-    if (!is_new && volume->is_seeded)
-        return 0; /* It keeps the owner and mode from the image. */
-    /* An emptyDir is writable by every user, as in Kubernetes. With an fsGroup, new files inherit
-     * that group. */
-    if ((pod->spec.has_fs_group && chown(path, (uid_t)-1, pod->spec.fs_group) < 0) ||
-        chmod(path, pod->spec.has_fs_group ? 02777 : 0777) < 0)
-        return error_set_errno(error, errno, "volume %s", volume->name);
-    return 0;
-}
-
-/* Creates a missing hostPath if its type allows that. The kubelet does not check a path without a
- * type, and containerd then creates a directory. */
-static int create_host_path(const struct runtime_volume *volume)
-{
-    switch (volume->host_path_kind) {
-    case RUNTIME_HOST_PATH_ANY:
-    case RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE:
-        return fs_create_dirs(volume->host_path, 0755);
-    case RUNTIME_HOST_PATH_FILE_OR_CREATE:
-        return mknod(volume->host_path, S_IFREG | 0644, 0) < 0 && errno != EEXIST ? -1 : 0;
-    default:
-        errno = ENOENT;
-        return -1;
-    }
-}
-
-static int check_host_path(const struct runtime_volume *volume, struct error *error)
-{
-    static const struct {
-        mode_t mode;
-        const char *name; /* NULL accepts any type. */
-    } kinds[] = {
-        [RUNTIME_HOST_PATH_ANY] = {0, NULL},
-        [RUNTIME_HOST_PATH_DIRECTORY] = {S_IFDIR, "a directory"},
-        [RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE] = {S_IFDIR, "a directory"},
-        [RUNTIME_HOST_PATH_FILE] = {S_IFREG, "a file"},
-        [RUNTIME_HOST_PATH_FILE_OR_CREATE] = {S_IFREG, "a file"},
-        [RUNTIME_HOST_PATH_SOCKET] = {S_IFSOCK, "a socket"},
-        [RUNTIME_HOST_PATH_CHAR_DEVICE] = {S_IFCHR, "a character device"},
-        [RUNTIME_HOST_PATH_BLOCK_DEVICE] = {S_IFBLK, "a block device"},
-    };
-    const char *path = volume->host_path;
-    struct stat status;
-    if (stat(path, &status) < 0 &&
-        (errno != ENOENT || create_host_path(volume) < 0 || stat(path, &status) < 0))
-        return error_set_errno(error, errno, "cannot use hostPath %s", path);
-    if (kinds[volume->host_path_kind].name == NULL ||
-        (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
-        return 0;
-    return error_set(error, ERROR_INVALID, "hostPath %s is not %s", path,
-                     kinds[volume->host_path_kind].name);
-}
-
-static bool is_mounted(const struct runtime_pod *spec, const char *volume)
-{
-    for (size_t i = 0; i < spec->containers_count; i++)
-        for (size_t j = 0; j < spec->containers[i].mounts_count; j++)
-            if (strcmp(spec->containers[i].mounts[j].volume, volume) == 0)
-                return true;
-    return false;
-}
-
 int volumes_create(const struct managed_pod *pod, struct error *error)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
-        /* The pause process mounts these (child/nfs.c, child/image_volumes.c). The agent never
-         * touches an NFS volume, because its server may be down. */
-        if (volume->kind == RUNTIME_VOLUME_NFS || volume->kind == RUNTIME_VOLUME_IMAGE)
-            continue;
-        /* Like the kubelet, neither require nor create a host path that no container mounts. */
-        if (volume->kind == RUNTIME_VOLUME_HOST_PATH && !is_mounted(&pod->spec, volume->name))
-            continue;
-        int result = volume->kind == RUNTIME_VOLUME_HOST_PATH
-                         ? check_host_path(volume, error)
-                         : create_empty_dir(pod, volume, error);
-        if (result < 0)
+        const struct volume_driver *driver = volume_driver_of(volume);
+        char text[128], path[RUNTIME_PATH_BYTES_MAX];
+        snprintf(text, sizeof(text), "volumes/%s", volume->name);
+        managed_pod_path(pod, path, text);
+        if (driver->prepare != NULL && driver->prepare(&pod->spec, volume, path, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;

@@ -4,7 +4,7 @@
 
 #include "runtime_internal.h"
 
-/* Creates emptyDir volumes and checks hostPath volumes. */
+/* Lets each volume's driver prepare it (volumes/driver.h). */
 int volumes_create(const struct managed_pod *pod, struct error *error);
 /* Writes etc/hostname, etc/hosts and etc/resolv.conf. `address` may be unset. */
 int volumes_write_etc(const struct managed_pod *pod, const struct address *address,

@@ -92,13 +92,15 @@ enum model_pull_policy {
     MODEL_PULL_NEVER,
 };
 
+/* How a node provides a volume. Several types (model/pod/volume_type.h) may be of one kind. */
 enum model_volume_kind {
-    MODEL_VOLUME_EMPTY_DIR = 0,
-    MODEL_VOLUME_HOST_PATH,
-    MODEL_VOLUME_FILES, /* configMap, secret, downwardAPI, projected */
-    MODEL_VOLUME_CLAIM, /* persistentVolumeClaim */
-    MODEL_VOLUME_NFS,
-    MODEL_VOLUME_IMAGE,
+    MODEL_VOLUME_EMPTY_DIR = 0, /* A directory with the pod's lifetime. */
+    MODEL_VOLUME_HOST_PATH,     /* A path on the node. It requires the hostPath privilege. */
+    MODEL_VOLUME_FILES,         /* Files that the agent writes and keeps up to date. */
+    MODEL_VOLUME_CLAIM,         /* The data of a PersistentVolumeClaim. */
+    MODEL_VOLUME_REMOTE,        /* A network file system, which every node can mount. */
+    MODEL_VOLUME_IMAGE,         /* The files of an image. */
+    MODEL_VOLUME_KINDS_COUNT,
 };
 
 struct model_volume_item {
@@ -122,21 +124,27 @@ enum model_host_path_type {
 
 struct model_volume {
     const char *name;
+    const struct model_volume_type *type; /* NULL for a volume that the agent adds. */
     enum model_volume_kind kind;
-    bool memory;               /* An emptyDir on tmpfs. */
-    bool has_unknown_medium;   /* An emptyDir that cannot be created. */
-    uint64_t size_limit_bytes; /* For emptyDir; 0 if unlimited. */
-    const char *host_path;     /* For hostPath; may be relative, which the runtime rejects. */
+    bool read_only; /* Applies to all containers. */
+    /* For EMPTY_DIR. */
+    bool memory;               /* It is on tmpfs. */
+    bool has_unknown_medium;   /* It cannot be created. */
+    uint64_t size_limit_bytes; /* 0 if unlimited. */
+    /* For HOST_PATH. The path may be relative, which the runtime rejects. */
+    const char *host_path;
     enum model_host_path_type host_path_type;
-    const char *claim;                  /* Name of the PersistentVolumeClaim. */
-    const char *server, *path;          /* For NFS. */
-    const char *image;                  /* For image volumes. */
-    enum model_pull_policy pull_policy; /* For image volumes. */
-    bool read_only;                     /* For a PVC or NFS; applies to all containers. */
-    const struct model_volume_item
-        *items; /* For file volumes. Later items override earlier ones. */
+    /* For FILES. Later items override earlier ones. */
+    const struct model_volume_item *items;
     size_t items_count;
     bool secret; /* Some of the files come from a Secret. */
+    /* For CLAIM: the name of the PersistentVolumeClaim. */
+    const char *claim;
+    /* For REMOTE. */
+    const char *server, *path;
+    /* For IMAGE. */
+    const char *image;
+    enum model_pull_policy pull_policy;
 };
 
 /* The action of a probe or lifecycle hook. */

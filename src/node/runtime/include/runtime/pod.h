@@ -108,20 +108,23 @@ struct runtime_resources {
 };
 #define RUNTIME_PIDS_MAX_DEFAULT 4096
 
+/* Each kind has a driver in volumes/drivers.c, and REMOTE has one for each file system. */
 enum runtime_volume_kind {
     RUNTIME_VOLUME_EMPTY_DIR = 0, /* A directory with the pod's lifetime. */
     RUNTIME_VOLUME_MEMORY,        /* An emptyDir on tmpfs. */
     RUNTIME_VOLUME_HOST_PATH,
-    RUNTIME_VOLUME_NFS,
-    RUNTIME_VOLUME_IMAGE, /* An image's files, read-only. */
+    RUNTIME_VOLUME_REMOTE, /* A network file system. */
+    RUNTIME_VOLUME_IMAGE,  /* An image's files, read-only. */
+    RUNTIME_VOLUME_KINDS_COUNT,
 };
 
-/* An NFS export that the node mounts privately for one pod. */
-struct runtime_nfs {
+/* A directory on a server, which the node mounts privately for one pod. */
+struct runtime_remote {
+    const char *type;    /* The volume type, which selects the driver. */
     const char *server;  /* Name or address, for display. */
     const char *address; /* IPv4 or IPv6, without a port */
     const char *path;    /* Absolute path on the server. */
-    const char *options; /* As in nfs(5), such as "hard,nfsvers=4.1"; may be NULL. */
+    const char *options; /* As in mount(8), such as "ro,hard"; may be NULL. */
 };
 
 enum runtime_host_path_kind {
@@ -152,7 +155,7 @@ struct runtime_volume {
      * if the mount is read-only. */
     bool is_generated;
     enum runtime_host_path_kind host_path_kind;
-    struct runtime_nfs nfs;
+    struct runtime_remote remote; /* REMOTE only. */
     /* IMAGE only: layer directories, as in `runtime_container`. */
     const char *const *layers;
     size_t layers_count;

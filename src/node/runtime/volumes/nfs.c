@@ -1,29 +1,20 @@
-/* Mounts NFS volumes in the pod's mount namespace, so that they disappear with its last process.
- * The mounts use the host network, because servers authorize the host's address. mount(2) can block
- * forever, so it runs in a separate process that is killed on timeout. */
+/* Mounts an NFS 4 export without mount.nfs. */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/buf.h"
+#include "driver.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
-#include "setup.h"
 
-#define NFS_PORT 2049
-/* Timeouts for connecting to one server and for mounting all of a pod's volumes. */
+#define NFS_PORT       2049
 #define CONNECT_MS_MAX 5000
-#define MOUNT_MS_MAX   30000
 #define OPTIONS_BYTES  4095 /* mount(2) accepts at most one page of options. */
 
 /* ---- Mount options (nfs(5)), split into mount(2) flags and the data string */
@@ -124,7 +115,7 @@ static const char *hint_for(int errnum)
 }
 
 /* Mounts with the newest version that both sides support, like mount.nfs4. */
-static int mount_newest(const struct launch_nfs *nfs, const char *source, const char *own,
+static int mount_newest(const struct volume_mount *request, const char *source, const char *own,
                         const struct options *options)
 {
     static const char *const versions[] = {"vers=4.2,", "vers=4.1,", "vers=4.0,"};
@@ -132,14 +123,16 @@ static int mount_newest(const struct launch_nfs *nfs, const char *source, const 
     unsigned long flags = options->flags | MS_NOSUID | MS_NODEV;
     for (size_t i = 0; i < count; i++) {
         char text[OPTIONS_BYTES + 1];
-        /* nosharecache keeps a forced unmount (storage/nfs_abort.c) from affecting other mounts. */
-        int length = snprintf(text, sizeof(text), "%saddr=%s,clientaddr=%s,nosharecache%s",
-                              options->has_version ? "" : versions[i], nfs->nfs.address, own,
-                              options->text.size_bytes > 0 ? (const char *)options->text.data : "");
+        /* nosharecache keeps a forced unmount (storage/remote_abort.c) from affecting other mounts.
+         */
+        int length =
+            snprintf(text, sizeof(text), "%saddr=%s,clientaddr=%s,nosharecache%s",
+                     options->has_version ? "" : versions[i], request->volume->remote.address, own,
+                     options->text.size_bytes > 0 ? (const char *)options->text.data : "");
         errno = E2BIG;
         if ((size_t)length >= sizeof(text))
             return -1;
-        if (mount(source, nfs->target, "nfs4", flags, text) == 0)
+        if (mount(source, request->target, "nfs4", flags, text) == 0)
             return 0;
         if (errno != EPROTONOSUPPORT && errno != EINVAL)
             return -1;
@@ -147,86 +140,25 @@ static int mount_newest(const struct launch_nfs *nfs, const char *source, const 
     return -1;
 }
 
-static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
+int volume_mount_nfs(const struct volume_mount *request, struct step_failure *failure)
 {
+    const struct runtime_remote *remote = &request->volume->remote;
     struct options options = {.port = NFS_PORT};
     char own[ADDRESS_TEXT_BYTES_MAX] = "";
     struct buf source = BUF_INIT;
-    bool is_ipv6 = strchr(nfs->nfs.server, ':') != NULL;
-    buf_printf(&source, is_ipv6 ? "[%s]:%s" : "%s:%s", nfs->nfs.server, nfs->nfs.path);
+    bool is_ipv6 = strchr(remote->server, ':') != NULL;
+    buf_printf(&source, is_ipv6 ? "[%s]:%s" : "%s:%s", remote->server, remote->path);
     buf_init(&options.text, OPTIONS_BYTES);
-    read_options(nfs->nfs.options, &options);
-    if (probe_server(nfs->nfs.address, options.port, own) < 0)
+    read_options(remote->options, &options);
+    if (probe_server(remote->address, options.port, own) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
-                         nfs->nfs.server, nfs->nfs.address);
-    if (mkdir(nfs->target, 0700) < 0 && errno != EEXIST)
-        return step_fail(failure, STEP_VOLUME, errno, "%s", nfs->target);
-    if (mount_newest(nfs, buf_text(&source), own, &options) < 0)
+                         remote->server, remote->address);
+    if (mkdir(request->target, 0700) < 0 && errno != EEXIST)
+        return step_fail(failure, STEP_VOLUME, errno, "%s", request->target);
+    if (mount_newest(request, buf_text(&source), own, &options) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot mount NFS volume %s: %s",
                          buf_text(&source), hint_for(errno));
     buf_fini(&source);
     buf_fini(&options.text);
     return 0;
-}
-
-static void mount_all(const struct launch_pod *launch, int node_net_fd,
-                      struct step_failure *failure)
-{
-    if (node_net_fd >= 0 && setns(node_net_fd, CLONE_NEWNET) < 0) {
-        (void)step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the host network namespace");
-        return;
-    }
-    for (size_t i = 0; i < launch->nfs_count; i++)
-        if (mount_one(&launch->nfs[i], failure) < 0)
-            return;
-}
-
-/* Waits for the mount process. Sets `failure->step` to STEP_NONE if all volumes were mounted. */
-static void wait_for(pid_t pid, int fd, struct step_failure *failure)
-{
-    struct pollfd polled = {.fd = fd, .events = POLLIN};
-    if (poll(&polled, 1, MOUNT_MS_MAX) == 0) {
-        /* Do not wait: the process may be stuck in the kernel, and is reaped with the pod. */
-        (void)kill(pid, SIGKILL);
-        (void)step_fail(failure, STEP_VOLUME, 0,
-                        "timed out after %d s mounting NFS volumes: the server accepts connections "
-                        "but does not respond",
-                        MOUNT_MS_MAX / 1000);
-        return;
-    }
-    if (read(fd, failure, sizeof(*failure)) != (ssize_t)sizeof(*failure))
-        (void)step_fail(failure, STEP_VOLUME, 0, "the process that mounts NFS volumes was killed");
-    (void)waitpid(pid, NULL, 0);
-}
-
-/* Keeps each NFS mount busy by opening it in the pause process. A forced unmount
- * (storage/nfs_abort.c) then aborts pending requests without removing the mount, and can be
- * repeated. */
-static int hold_all(const struct launch_pod *launch, struct step_failure *failure)
-{
-    for (size_t i = 0; i < launch->nfs_count; i++)
-        if (open(launch->nfs[i].target, O_PATH | O_DIRECTORY) < 0) /* NOLINT: stays over exec */
-            return step_fail(failure, STEP_VOLUME, errno, "%s", launch->nfs[i].target);
-    return 0;
-}
-
-int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure)
-{
-    int fds[2];
-    if (launch->nfs_count == 0)
-        return 0;
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return step_fail(failure, STEP_VOLUME, errno, "pipe");
-    pid_t pid = fork();
-    if (pid < 0)
-        return step_fail(failure, STEP_FORK, errno, "fork");
-    *failure = (struct step_failure){.step = STEP_NONE};
-    if (pid == 0) {
-        mount_all(launch, node_net_fd, failure);
-        _exit(write(fds[1], failure, sizeof(*failure)) == (ssize_t)sizeof(*failure) ? 0 : 1);
-    }
-    (void)close(fds[1]);
-    wait_for(pid, fds[0], failure);
-    (void)close(fds[0]);
-    return failure->step == STEP_NONE ? hold_all(launch, failure) : -1;
 }

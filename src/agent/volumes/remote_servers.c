@@ -1,4 +1,4 @@
-#include "nfs_servers.h"
+#include "remote_servers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/encoding/json_field.h"
-#include "model/validation/nfs.h"
+#include "model/pod/volume_type.h"
 #include "pods/pods.h"
 #include "transport/resolve.h"
 #include "volumes_internal.h"
@@ -26,7 +26,7 @@ struct server {
     struct agent *agent;
 };
 
-struct nfs_servers {
+struct remote_servers {
     struct server servers[SERVERS_MAX]; /* Unused entries have an empty name. */
 };
 
@@ -45,7 +45,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
 }
 
 /* Returns the entry for the name, or a free or expired one. Returns NULL if all are in use. */
-static struct server *entry_of(struct nfs_servers *servers, const char *name)
+static struct server *entry_of(struct remote_servers *servers, const char *name)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     struct server *free_one = NULL;
@@ -62,8 +62,8 @@ static struct server *entry_of(struct nfs_servers *servers, const char *name)
     return free_one;
 }
 
-bool nfs_servers_find_service(const struct agent *agent, const char *name,
-                              char text[static ADDRESS_TEXT_BYTES_MAX])
+bool remote_servers_find_service(const struct agent *agent, const char *name,
+                                 char text[static ADDRESS_TEXT_BYTES_MAX])
 {
     char service[MODEL_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAME_CHARS_MAX + 1], rest[64];
     char key_text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -84,66 +84,67 @@ bool nfs_servers_find_service(const struct agent *agent, const char *name,
     return found;
 }
 
-static int find(struct agent *agent, const char *name, json_t *found, struct error *error)
+/* `title` names the file system in messages. */
+static int find(struct agent *agent, const char *title, const char *name, json_t *found,
+                struct error *error)
 {
     struct address address;
     struct error ignored = ERROR_INIT;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    const char *problem = model_nfs_server_problem(name);
+    const char *problem = model_volume_server_problem(name);
     if (problem != NULL)
-        return error_set(error, ERROR_INVALID, "NFS server '%.80s' %s", name, problem);
+        return error_set(error, ERROR_INVALID, "%s server '%.80s' %s", title, name, problem);
     if (json_object_get(found, name) != NULL)
         return 0;
     if (address_parse(name, 0, &address, &ignored) == 0)
         return json_object_set_new(found, name, json_string(name));
-    if (nfs_servers_find_service(agent, name, text))
+    if (remote_servers_find_service(agent, name, text))
         return json_object_set_new(found, name, json_string(text));
-    if (agent->volumes->nfs_servers == NULL)
-        agent->volumes->nfs_servers = MEM_NEW(struct nfs_servers);
-    struct server *server = entry_of(agent->volumes->nfs_servers, name);
+    if (agent->volumes->remote_servers == NULL)
+        agent->volumes->remote_servers = MEM_NEW(struct remote_servers);
+    struct server *server = entry_of(agent->volumes->remote_servers, name);
     if (server == NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many NFS servers",
-                         agent->name);
+        return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many %s servers",
+                         agent->name, title);
     if (server->name[0] == '\0') {
         *server = (struct server){.agent = agent, .error = ERROR_INIT};
         (void)snprintf(server->name, sizeof(server->name), "%s", name);
         server->resolve = net_resolve(agent->loop, name, 0, on_resolved, server);
     }
     if (server->resolve != NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "still resolving NFS server %s", name);
+        return error_set(error, ERROR_UNAVAILABLE, "still resolving %s server %s", title, name);
     if (server->address[0] != '\0')
         return json_object_set_new(found, name, json_string(server->address));
     *error = server->error;
-    return error_prefix(error, "cannot resolve NFS server %s", name);
+    return error_prefix(error, "cannot resolve %s server %s", title, name);
 }
 
-int nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+int remote_servers_find(struct agent *agent, struct podspec *podspec, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     podspec->servers = json_object();
     for (size_t i = 0; i < spec->volumes_count; i++) {
         const struct model_volume *volume = &spec->volumes[i];
-        const char *name =
-            volume->kind == MODEL_VOLUME_NFS ? volume->server
-            : volume->kind == MODEL_VOLUME_CLAIM
-                ? field_text(json_object_get(podspec->claims, volume->claim), "server")
-                : "";
-        if (name[0] != '\0' && spec->user_namespace)
+        struct runtime_remote remote;
+        if (!podspec_remote(podspec, volume, &remote))
+            continue;
+        const char *title = model_volume_type_find(remote.type)->title;
+        if (spec->user_namespace)
             return error_set(error, ERROR_UNSUPPORTED,
-                             "volume %s is on an NFS server, which does not support user "
+                             "volume %s is on an %s server, which does not support user "
                              "namespaces: hostUsers must not be false",
-                             volume->name);
-        if (name[0] != '\0' && find(agent, name, podspec->servers, error) < 0)
+                             volume->name, title);
+        if (find(agent, title, remote.server, podspec->servers, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;
 }
 
-void nfs_servers_close(struct agent *agent)
+void remote_servers_close(struct agent *agent)
 {
-    for (size_t i = 0; agent->volumes->nfs_servers != NULL && i < SERVERS_MAX; i++)
-        if (agent->volumes->nfs_servers->servers[i].resolve != NULL)
-            net_resolve_cancel(agent->volumes->nfs_servers->servers[i].resolve);
-    mem_free(agent->volumes->nfs_servers);
-    agent->volumes->nfs_servers = NULL;
+    for (size_t i = 0; agent->volumes->remote_servers != NULL && i < SERVERS_MAX; i++)
+        if (agent->volumes->remote_servers->servers[i].resolve != NULL)
+            net_resolve_cancel(agent->volumes->remote_servers->servers[i].resolve);
+    mem_free(agent->volumes->remote_servers);
+    agent->volumes->remote_servers = NULL;
 }

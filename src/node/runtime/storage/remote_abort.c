@@ -1,4 +1,4 @@
-#include "nfs_abort.h"
+#include "remote_abort.h"
 
 #include <fcntl.h>
 #include <sched.h>
@@ -15,12 +15,12 @@
 static atomic_flag is_busy = ATOMIC_FLAG_INIT;
 
 struct abort_job {
-    int namespace_fd; /* The pod's mount namespace (child/nfs.c). */
+    int namespace_fd; /* The pod's mount namespace (child/volume_mounts.c). */
     size_t paths_count;
     char paths[][RUNTIME_PATH_BYTES_MAX];
 };
 
-/* Aborts pending NFS requests with MNT_FORCE (umount2(2)). The pause process keeps the mounts busy,
+/* Aborts pending requests with MNT_FORCE (umount2(2)). The pause process keeps the mounts busy,
  * so they stay in place and this can be repeated. */
 static void *run(void *context)
 {
@@ -42,7 +42,7 @@ static struct abort_job *prepare(const struct managed_pod *pod)
         mem_alloc(1, sizeof(*abort_job) + count * sizeof(abort_job->paths[0]));
     char text[RUNTIME_NAME_CHARS_MAX + 32];
     for (size_t i = 0; i < count; i++) {
-        if (pod->spec.volumes[i].kind != RUNTIME_VOLUME_NFS)
+        if (pod->spec.volumes[i].kind != RUNTIME_VOLUME_REMOTE)
             continue;
         (void)snprintf(text, sizeof(text), "volumes/%s", pod->spec.volumes[i].name);
         managed_pod_path(pod, abort_job->paths[abort_job->paths_count++], text);
@@ -52,15 +52,7 @@ static struct abort_job *prepare(const struct managed_pod *pod)
     return abort_job;
 }
 
-bool nfs_is_used(const struct managed_pod *pod)
-{
-    for (size_t i = 0; i < pod->spec.volumes_count; i++)
-        if (pod->spec.volumes[i].kind == RUNTIME_VOLUME_NFS)
-            return true;
-    return false;
-}
-
-void nfs_abort_requests(const struct managed_pod *pod)
+void remote_abort_requests(const struct managed_pod *pod)
 {
     pthread_t thread;
     if (pod->pause_pid <= 0 || atomic_flag_test_and_set(&is_busy))
