@@ -50,8 +50,6 @@ static void decode_node_terms(struct model_decoder *decoder, const json_t *affin
     const json_t *required = model_decode_object(decoder, affinity, REQUIRED);
     const json_t *list = model_decode_list(decoder, required, "nodeSelectorTerms");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_node_term *terms =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_node_term, count);
     for (size_t i = 0; i < count; i++)
@@ -65,8 +63,6 @@ static void decode_node_preferences(struct model_decoder *decoder, const json_t 
 {
     const json_t *list = model_decode_list(decoder, affinity, PREFERRED);
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_node_preference *preferences =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_node_preference, count);
     for (size_t i = 0; i < count; i++) {

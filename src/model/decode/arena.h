@@ -11,7 +11,7 @@ struct model_arena {
     struct model_arena_chunk *chunks; /* Newest first. Copy this pointer to transfer ownership. */
 };
 
-/* Returns zeroed memory; never NULL. */
+/* Returns zeroed memory; never NULL, even if `count` is 0. */
 void *model_arena_alloc(struct model_arena *arena, size_t count, size_t size_bytes);
 char *model_arena_text(struct model_arena *arena, const char *text, size_t size_bytes);
 void model_arena_free(struct model_arena_chunk *chunks);

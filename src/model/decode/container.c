@@ -11,8 +11,6 @@
 #include "validation/formats.h"
 #include "value_sources.h"
 
-#define ID_MAX 2147483647
-
 static struct model_strings decode_strings(struct model_decoder *decoder, const json_t *object,
                                            const char *key)
 {
@@ -28,8 +26,6 @@ static void decode_env_from(struct model_decoder *decoder, const json_t *json,
 {
     const json_t *list = model_decode_list(decoder, json, "envFrom");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_env_from *from = MODEL_ARENA_ARRAY(&decoder->arena, struct model_env_from, count);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = model_decode_item(decoder, list, i);
@@ -51,8 +47,6 @@ static void decode_env(struct model_decoder *decoder, const json_t *json,
 {
     const json_t *list = model_decode_list(decoder, json, "env");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_env *env = MODEL_ARENA_ARRAY(&decoder->arena, struct model_env, count);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = model_decode_item(decoder, list, i);
@@ -75,8 +69,6 @@ static void decode_ports(struct model_decoder *decoder,
 {
     const json_t *list = model_decode_list(decoder, json, "ports");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_port *ports = MODEL_ARENA_ARRAY(&decoder->arena, struct model_port, count);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = model_decode_item(decoder, list, i);
@@ -115,8 +107,6 @@ static void decode_mounts(struct model_decoder *decoder,
 {
     const json_t *list = model_decode_list(decoder, json, "volumeMounts");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_mount *mounts = MODEL_ARENA_ARRAY(&decoder->arena, struct model_mount, count);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = model_decode_item(decoder, list, i);
@@ -176,7 +166,8 @@ static const json_t *effective(const json_t *own, const json_t *pod, const char 
 static int64_t decode_id(struct model_decoder *decoder, const json_t *own, const json_t *pod,
                          const char *key)
 {
-    return model_decode_integer(decoder, effective(own, pod, key), key, MODEL_ID_NONE, 0, ID_MAX);
+    return model_decode_integer(decoder, effective(own, pod, key), key, MODEL_ID_NONE, 0,
+                                MODEL_ID_MAX);
 }
 
 static void decode_security(struct model_decoder *decoder, const json_t *pod, const json_t *json,
@@ -219,23 +210,6 @@ static uint16_t decode_probe_port(struct model_decoder *decoder, const json_t *a
     return 0;
 }
 
-static void decode_headers(struct model_decoder *decoder, const json_t *http,
-                           struct model_action *action)
-{
-    const json_t *list = model_decode_list(decoder, http, "httpHeaders");
-    size_t count = json_array_size(list);
-    if (count == 0)
-        return;
-    struct model_pair *headers = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        headers[i].key = model_decode_text(decoder, item, "name");
-        headers[i].value = model_decode_text(decoder, item, "value");
-    }
-    action->headers = headers;
-    action->headers_count = count;
-}
-
 /* Builds the request target as the kubelet does: adds a leading "/", escapes invalid characters and
  * drops the fragment (RFC 9110 7.1). */
 static const char *decode_target(struct model_decoder *decoder, const char *path)
@@ -267,7 +241,8 @@ static void decode_http(struct model_decoder *decoder, const json_t *http,
     action->kind = MODEL_ACTION_HTTP;
     action->target = decode_target(decoder, model_decode_text(decoder, http, "path"));
     action->tls = strcmp(model_decode_text(decoder, http, "scheme"), "HTTPS") == 0;
-    decode_headers(decoder, http, action);
+    action->headers =
+        model_decode_named_values(decoder, http, "httpHeaders", &action->headers_count);
 }
 
 /* Decodes the action of a probe or hook. */

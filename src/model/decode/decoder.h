@@ -13,6 +13,8 @@
 #include "model/kind.h"
 #include "model/types.h"
 
+#define MODEL_ID_MAX 2147483647 /* The Kubernetes limit for user and group IDs. */
+
 struct model_decoder {
     struct model_arena arena;
     char invalid_field[64]; /* Name of the first invalid field, or "". */
@@ -36,6 +38,10 @@ json_t *model_decode_item(struct model_decoder *decoder, const json_t *list, siz
 /* Decodes a list of strings into an array of `*ret_count` items. */
 const char *const *model_decode_strings(struct model_decoder *decoder, const json_t *object,
                                         const char *key, size_t *ret_count);
+/* Decodes a list of {"name", "value"} into an array of `*ret_count` pairs, in the same order. */
+const struct model_pair *model_decode_named_values(struct model_decoder *decoder,
+                                                   const json_t *object, const char *key,
+                                                   size_t *ret_count);
 /* Decodes a map of strings. */
 struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_t *object,
                                       const char *key);
@@ -72,6 +78,8 @@ int model_decode_begin(struct bytes canonical, struct model_decoder *ret_decoder
 /* Returns 0, or frees the decoder's memory and reports the invalid field. */
 int model_decode_end(struct model_decoder *decoder, struct error *error);
 
+/* Returns the number of ports of all containers in the list. */
+size_t model_count_ports(const json_t *containers);
 /* Returns the effective host port. With hostNetwork, every container port is a host port. */
 int64_t model_decode_host_port(struct model_decoder *decoder, const json_t *port,
                                bool host_network);

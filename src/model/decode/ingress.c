@@ -272,8 +272,6 @@ static void decode_certificates(struct model_decoder *decoder, const json_t *spe
 {
     const json_t *list = model_decode_list(decoder, spec, "tls");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     ingress->certificates =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_ingress_certificate, count);
     for (size_t i = 0; i < count; i++) {

@@ -6,14 +6,10 @@
 #include "validation/formats.h"
 #include "volumes/source.h"
 
-#define ID_MAX 2147483647
-
 static void decode_volumes(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
 {
     const json_t *list = model_decode_list(decoder, spec, "volumes");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_volume *volumes = MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume, count);
     for (size_t i = 0; i < count; i++)
         volumes[i] = model_decode_volume(decoder, model_decode_item(decoder, list, i));
@@ -27,8 +23,6 @@ decode_containers(struct model_decoder *decoder, const json_t *spec, const char 
 {
     const json_t *list = model_decode_list(decoder, spec, key);
     *ret_count = json_array_size(list);
-    if (*ret_count == 0)
-        return NULL;
     struct model_container *containers =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_container, *ret_count);
     for (size_t i = 0; i < *ret_count; i++)
@@ -42,13 +36,11 @@ static void decode_groups(struct model_decoder *decoder, const json_t *security,
 {
     const json_t *list = model_decode_list(decoder, security, "supplementalGroups");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     int64_t *groups = MODEL_ARENA_ARRAY(&decoder->arena, int64_t, count);
     for (size_t i = 0; i < count; i++) {
         const json_t *item = json_array_get(list, i);
         groups[i] = json_integer_value(item);
-        if (!json_is_integer(item) || groups[i] < 0 || groups[i] > ID_MAX)
+        if (!json_is_integer(item) || groups[i] < 0 || groups[i] > MODEL_ID_MAX)
             model_decode_fail(decoder, "supplementalGroups");
     }
     pod->supplemental_groups = groups;
@@ -109,29 +101,10 @@ static void decode_pull_secrets(struct model_decoder *decoder, const json_t *spe
 {
     const json_t *list = model_decode_list(decoder, spec, "imagePullSecrets");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     const char **names = MODEL_ARENA_ARRAY(&decoder->arena, const char *, count);
     for (size_t i = 0; i < count; i++)
         names[i] = model_decode_text(decoder, model_decode_item(decoder, list, i), "name");
     pod->pull_secrets = (struct model_strings){.items = names, .count = count};
-}
-
-static void decode_sysctls(struct model_decoder *decoder, const json_t *security,
-                           struct model_pod *pod)
-{
-    const json_t *list = model_decode_list(decoder, security, "sysctls");
-    size_t count = json_array_size(list);
-    if (count == 0)
-        return;
-    struct model_pair *sysctls = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pair, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *item = model_decode_item(decoder, list, i);
-        sysctls[i] = (struct model_pair){.key = model_decode_text(decoder, item, "name"),
-                                         .value = model_decode_text(decoder, item, "value")};
-    }
-    pod->sysctls = sysctls;
-    pod->sysctls_count = count;
 }
 
 static void decode_spec(struct model_decoder *decoder, const json_t *spec, struct model_pod *pod)
@@ -139,9 +112,10 @@ static void decode_spec(struct model_decoder *decoder, const json_t *spec, struc
     const json_t *security = model_decode_object(decoder, spec, "securityContext");
     decode_volumes(decoder, spec, pod);
     decode_groups(decoder, security, pod);
-    pod->fs_group = model_decode_integer(decoder, security, "fsGroup", MODEL_ID_NONE, 0, ID_MAX);
+    pod->fs_group =
+        model_decode_integer(decoder, security, "fsGroup", MODEL_ID_NONE, 0, MODEL_ID_MAX);
     decode_pull_secrets(decoder, spec, pod);
-    decode_sysctls(decoder, security, pod);
+    pod->sysctls = model_decode_named_values(decoder, security, "sysctls", &pod->sysctls_count);
     pod->host_pid = model_decode_boolean(decoder, spec, "hostPID", false);
     pod->host_ipc = model_decode_boolean(decoder, spec, "hostIPC", false);
     pod->user_namespace = !model_decode_boolean(decoder, spec, "hostUsers", true);

@@ -143,19 +143,11 @@ void model_service_fini(struct model_service *service)
     *service = (struct model_service){.memory = NULL};
 }
 
-static size_t ports_total(const json_t *containers)
-{
-    size_t total = 0;
-    for (size_t i = 0; i < json_array_size(containers); i++)
-        total += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
-    return total;
-}
-
 static void decode_named_ports(struct model_decoder *decoder, const json_t *spec,
                                struct model_pod_template *pod_template)
 {
     const json_t *containers = model_decode_list(decoder, spec, "containers");
-    size_t total = ports_total(containers);
+    size_t total = model_count_ports(containers);
     if (total == 0)
         return;
     pod_template->ports = MODEL_ARENA_ARRAY(&decoder->arena, struct model_pod_template_port, total);

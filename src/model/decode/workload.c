@@ -182,19 +182,11 @@ static struct model_requests pod_requests(struct model_decoder *decoder, const j
 
 /* --- placement --- */
 
-static size_t ports_total(const json_t *containers)
-{
-    size_t total = 0;
-    for (size_t i = 0; i < json_array_size(containers); i++)
-        total += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
-    return total;
-}
-
 static void decode_host_ports(struct model_decoder *decoder, const json_t *pod_spec,
                               struct model_workload *workload)
 {
     const json_t *containers = model_decode_list(decoder, pod_spec, "containers");
-    size_t total = ports_total(containers);
+    size_t total = model_count_ports(containers);
     if (total == 0)
         return;
     struct model_host_port *ports =
@@ -223,8 +215,6 @@ static void decode_tolerations(struct model_decoder *decoder, const json_t *pod_
     static const char *const operators[] = {"Equal", "Exists", NULL};
     const json_t *list = model_decode_list(decoder, pod_spec, "tolerations");
     size_t count = json_array_size(list);
-    if (count == 0)
-        return;
     struct model_toleration *tolerations =
         MODEL_ARENA_ARRAY(&decoder->arena, struct model_toleration, count);
     for (size_t i = 0; i < count; i++) {

@@ -1,13 +1,12 @@
 /* Schema of core/v1 Container and its nested types. */
 #include "base/pod_rules.h"
+#include "decode/decoder.h"
 #include "tables.h"
 
 /* Maximum `env` entries per container. Lower than MODEL_NAMED_ITEMS_MAX, so that other lists still
  * fit. */
 #define VARIABLES_MAX 3000
-#define ID_MAX        2147483647 /* The Kubernetes limit for user and group IDs. */
 
-static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
 const char *const model_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
 static const char *const message_policies[] = {"File", "FallbackToLogsOnError", NULL};
 static const char *const container_restarts[] = {"Always", NULL};
@@ -24,7 +23,10 @@ static const struct model_schema_field container_port[] = {
      .max = 65535,
      .required = true,
      .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED))},
-    {.name = "protocol", .type = MODEL_TYPE_STRING, .values = protocols, .default_value = "TCP"},
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
     {.name = "hostIP", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_IP},
 };
 
@@ -155,11 +157,11 @@ static const struct model_schema_field security_context[] = {
      .keep_explicit = true},
     {.name = "privileged", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "seLinuxOptions", .support = MODEL_IGNORED, .reason = "SELinux labels are not set"},
-    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .max = ID_MAX},
+    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_ID_MAX},
     {.name = "runAsNonRoot", .type = MODEL_TYPE_BOOL, .keep_zero = true},
     {.name = "readOnlyRootFilesystem", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "allowPrivilegeEscalation", .type = MODEL_TYPE_BOOL, .keep_zero = true},
-    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = ID_MAX},
+    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_ID_MAX},
     {.name = "procMount",
      .type = MODEL_TYPE_STRING,
      .support = MODEL_REJECTED,

@@ -1,12 +1,11 @@
 /* Schema of core/v1 PodSpec. */
 #include "base/pod_rules.h"
+#include "decode/decoder.h"
 #include "tables.h"
 #include "validation/checker.h"
 
-#define ID_MAX      2147483647
 #define SECONDS_MAX 2147483647
 
-static const char *const restart_policies[] = {"Always", "OnFailure", "Never", NULL};
 #define SCHEDULING_GATES_MAX 32
 
 static const struct model_schema_field scheduling_gate[] = {
@@ -97,15 +96,15 @@ static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
 
 static const struct model_schema_field pod_security[] = {
     {.name = "seLinuxOptions", .support = MODEL_IGNORED, .reason = "SELinux labels are not set"},
-    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .max = ID_MAX},
+    {.name = "runAsUser", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_ID_MAX},
     {.name = "runAsNonRoot", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "supplementalGroups",
      .type = MODEL_TYPE_INT,
      .shape = MODEL_SHAPE_LIST,
-     .max = ID_MAX,
+     .max = MODEL_ID_MAX,
      .items_max = POD_GROUPS_MAX},
-    {.name = "fsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = ID_MAX},
-    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = ID_MAX},
+    {.name = "fsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_ID_MAX},
+    {.name = "runAsGroup", .type = MODEL_TYPE_INT, .keep_zero = true, .max = MODEL_ID_MAX},
     {.name = "sysctls",
      .type = MODEL_TYPE_OBJECT,
      .shape = MODEL_SHAPE_LIST,
@@ -198,7 +197,7 @@ static const struct model_schema_field pod_spec[] = {
      .required = true},
     {.name = "restartPolicy",
      .type = MODEL_TYPE_STRING,
-     .values = restart_policies,
+     .values = model_restart_names,
      .default_value = "Always"},
     {.name = "terminationGracePeriodSeconds",
      .type = MODEL_TYPE_INT,

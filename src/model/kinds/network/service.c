@@ -7,6 +7,7 @@
 #include "kinds/common.h"
 #include "model/decode/service.h"
 #include "model/decode/service_range.h"
+#include "model/types.h"
 #include "validation/foreign_annotations.h"
 
 /* ---- cross-field validation */
@@ -194,7 +195,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 /* ---- Schema */
 
-static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
 static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName", NULL};
 static const char *const affinities[] = {"None", "ClientIP", NULL};
 static const char *const policies[] = {"Cluster", "Local", NULL};
@@ -202,7 +202,10 @@ static const char *const families[] = {"IPv4", "IPv6", NULL};
 
 static const struct model_schema_field port[] = {
     {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
-    {.name = "protocol", .type = MODEL_TYPE_STRING, .values = protocols, .default_value = "TCP"},
+    {.name = "protocol",
+     .type = MODEL_TYPE_STRING,
+     .values = model_protocol_names,
+     .default_value = "TCP"},
     {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
     {.name = "targetPort",
      .type = MODEL_TYPE_INT_OR_STRING,
