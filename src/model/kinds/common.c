@@ -153,6 +153,24 @@ void model_check_selection(struct model_checker *checker, const json_t *object,
     model_arena_free(decoder.arena.chunks);
 }
 
+void model_check_long_running(struct model_checker *checker, const json_t *object,
+                              const struct model_path *path, const char *kind)
+{
+    const json_t *template = json_object_get(object, "template");
+    const json_t *pod_spec = json_object_get(template, "spec");
+    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
+    const char *restart = model_json_text(pod_spec, "restartPolicy");
+    if (json_object_get(object, "selector") != NULL && template != NULL &&
+        model_check_has_no_errors(checker))
+        model_check_selection(checker, object, path);
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
+                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a %s", kind);
+    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
+                           MODEL_REASON_FORBIDDEN, "is not allowed in a %s", kind);
+}
+
 void model_check_unchanged(struct model_checker *checker, const json_t *before, const json_t *after,
                            const char *field, const char *why)
 {

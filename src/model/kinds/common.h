@@ -52,6 +52,10 @@ extern const struct model_schema_object model_schema_object_reference;
 /* Reports an error if the selector does not match the template's labels. */
 void model_check_selection(struct model_checker *checker, const json_t *object,
                            const struct model_path *path);
+/* Checks the selector and the template in the spec of a workload whose pods run forever. `kind` is
+ * its name in messages. */
+void model_check_long_running(struct model_checker *checker, const json_t *object,
+                              const struct model_path *path, const char *kind);
 /* Reports an error if `field` of the spec changed. `why` tells the user what to do instead. */
 void model_check_unchanged(struct model_checker *checker, const json_t *before, const json_t *after,
                            const char *field, const char *why);
@@ -98,6 +102,11 @@ void model_cell_pairs(json_t *pairs, struct model_cell *cell);
     {"Images", "string", true, model_cell_images, NULL}
 #define MODEL_COLUMN_SELECTOR {"Selector", "string", true, model_cell_selector, NULL}
 /* clang-format on */
+
+/* Set `group`, `version` and `api_version` of a kind. */
+#define MODEL_GROUP_VERSION(group_, version_)                                                      \
+    .group = (group_), .version = (version_), .api_version = group_ "/" version_
+#define MODEL_CORE_V1 .group = "", .version = "v1", .api_version = "v1"
 
 #define MODEL_LIST(array) .array = (array), .array##_count = MODEL_COUNT(array)
 

@@ -234,9 +234,7 @@ static const struct model_column policy_columns[] = {
 
 const struct model_kind_info model_kind_validatingadmissionpolicy = {
     .kind = MODEL_KIND_VALIDATINGADMISSIONPOLICY,
-    .group = MODEL_ADMISSION_GROUP,
-    .version = "v1",
-    .api_version = MODEL_ADMISSION_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_ADMISSION_GROUP, "v1"),
     .name = "ValidatingAdmissionPolicy",
     .plural = "validatingadmissionpolicies",
     .singular = "validatingadmissionpolicy",
@@ -338,9 +336,7 @@ static const struct model_column binding_columns[] = {
 
 const struct model_kind_info model_kind_validatingadmissionpolicybinding = {
     .kind = MODEL_KIND_VALIDATINGADMISSIONPOLICYBINDING,
-    .group = MODEL_ADMISSION_GROUP,
-    .version = "v1",
-    .api_version = MODEL_ADMISSION_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_ADMISSION_GROUP, "v1"),
     .name = "ValidatingAdmissionPolicyBinding",
     .plural = "validatingadmissionpolicybindings",
     .singular = "validatingadmissionpolicybinding",

@@ -125,9 +125,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_mutatingwebhookconfiguration = {
     .kind = MODEL_KIND_MUTATINGWEBHOOKCONFIGURATION,
-    .group = MODEL_ADMISSION_GROUP,
-    .version = "v1",
-    .api_version = MODEL_ADMISSION_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_ADMISSION_GROUP, "v1"),
     .name = "MutatingWebhookConfiguration",
     .plural = "mutatingwebhookconfigurations",
     .singular = "mutatingwebhookconfiguration",
@@ -140,9 +138,7 @@ const struct model_kind_info model_kind_mutatingwebhookconfiguration = {
 
 const struct model_kind_info model_kind_validatingwebhookconfiguration = {
     .kind = MODEL_KIND_VALIDATINGWEBHOOKCONFIGURATION,
-    .group = MODEL_ADMISSION_GROUP,
-    .version = "v1",
-    .api_version = MODEL_ADMISSION_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_ADMISSION_GROUP, "v1"),
     .name = "ValidatingWebhookConfiguration",
     .plural = "validatingwebhookconfigurations",
     .singular = "validatingwebhookconfiguration",

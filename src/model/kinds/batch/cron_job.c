@@ -135,9 +135,7 @@ static const char *const pod_keys[] = {"spec", "jobTemplate", "spec", "template"
 
 const struct model_kind_info model_kind_cronjob = {
     .kind = MODEL_KIND_CRONJOB,
-    .group = "batch",
-    .version = "v1",
-    .api_version = "batch/v1",
+    MODEL_GROUP_VERSION("batch", "v1"),
     .name = "CronJob",
     .plural = "cronjobs",
     .singular = "cronjob",

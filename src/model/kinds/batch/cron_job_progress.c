@@ -10,9 +10,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_cronjobprogress = {
     .kind = MODEL_KIND_CRONJOBPROGRESS,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "CronJobProgress",
     .plural = "cronjobprogresses",
     .singular = "cronjobprogress",

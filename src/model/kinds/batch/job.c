@@ -429,9 +429,7 @@ static const char *const selectable[] = {"status.successful", NULL};
 
 const struct model_kind_info model_kind_job = {
     .kind = MODEL_KIND_JOB,
-    .group = "batch",
-    .version = "v1",
-    .api_version = "batch/v1",
+    MODEL_GROUP_VERSION("batch", "v1"),
     .name = "Job",
     .plural = "jobs",
     .singular = "job",

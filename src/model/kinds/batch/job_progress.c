@@ -11,9 +11,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_jobprogress = {
     .kind = MODEL_KIND_JOBPROGRESS,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "JobProgress",
     .plural = "jobprogresses",
     .singular = "jobprogress",

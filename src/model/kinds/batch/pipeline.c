@@ -93,9 +93,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_pipeline = {
     .kind = MODEL_KIND_PIPELINE,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "Pipeline",
     .plural = "pipelines",
     .singular = "pipeline",

@@ -81,9 +81,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_pipelinerun = {
     .kind = MODEL_KIND_PIPELINERUN,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "PipelineRun",
     .plural = "pipelineruns",
     .singular = "pipelinerun",

@@ -140,9 +140,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_apiservice = {
     .kind = MODEL_KIND_APISERVICE,
-    .group = "apiregistration.k8s.io",
-    .version = "v1",
-    .api_version = "apiregistration.k8s.io/v1",
+    MODEL_GROUP_VERSION("apiregistration.k8s.io", "v1"),
     .name = "APIService",
     .plural = "apiservices",
     .singular = "apiservice",

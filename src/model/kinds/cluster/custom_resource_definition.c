@@ -152,9 +152,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_customresourcedefinition = {
     .kind = MODEL_KIND_CUSTOMRESOURCEDEFINITION,
-    .group = "apiextensions.k8s.io",
-    .version = "v1",
-    .api_version = "apiextensions.k8s.io/v1",
+    MODEL_GROUP_VERSION("apiextensions.k8s.io", "v1"),
     .name = "CustomResourceDefinition",
     .plural = "customresourcedefinitions",
     .singular = "customresourcedefinition",

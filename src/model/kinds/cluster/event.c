@@ -202,9 +202,7 @@ static const char *const selectable[] = {"involvedObject.kind",
 
 const struct model_kind_info model_kind_event = {
     .kind = MODEL_KIND_EVENT,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Event",
     .plural = "events",
     .singular = "event",

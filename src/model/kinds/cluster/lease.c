@@ -49,9 +49,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_lease = {
     .kind = MODEL_KIND_LEASE,
-    .group = "coordination.k8s.io",
-    .version = "v1",
-    .api_version = "coordination.k8s.io/v1",
+    MODEL_GROUP_VERSION("coordination.k8s.io", "v1"),
     .name = "Lease",
     .plural = "leases",
     .singular = "lease",

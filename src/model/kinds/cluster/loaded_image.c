@@ -23,9 +23,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_loadedimage = {
     .kind = MODEL_KIND_LOADEDIMAGE,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "LoadedImage",
     .plural = "images",
     .singular = "image",

@@ -50,9 +50,7 @@ static const char *const selectable[] = {"status.phase", NULL};
 
 const struct model_kind_info model_kind_namespace = {
     .kind = MODEL_KIND_NAMESPACE,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Namespace",
     .plural = "namespaces",
     .singular = "namespace",

@@ -147,9 +147,7 @@ static const char *const selectable[] = {"spec.unschedulable", NULL};
 
 const struct model_kind_info model_kind_node = {
     .kind = MODEL_KIND_NODE,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Node",
     .plural = "nodes",
     .singular = "node",

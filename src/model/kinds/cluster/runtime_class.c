@@ -62,10 +62,8 @@ static const struct model_schema_object schema = {"RuntimeClass", fields, MODEL_
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    if (!json_equal(json_object_get(before, "handler"), json_object_get(after, "handler")))
-        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "handler"),
-                           MODEL_REASON_INVALID,
-                           "field is immutable; delete the class and create it again");
+    model_check_fixed(checker, before, after, "handler", MODEL_REASON_INVALID,
+                      "delete the class and create it again");
 }
 
 static const struct model_column columns[] = {
@@ -75,9 +73,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_runtimeclass = {
     .kind = MODEL_KIND_RUNTIMECLASS,
-    .group = "node.k8s.io",
-    .version = "v1",
-    .api_version = "node.k8s.io/v1",
+    MODEL_GROUP_VERSION("node.k8s.io", "v1"),
     .name = "RuntimeClass",
     .plural = "runtimeclasses",
     .singular = "runtimeclass",

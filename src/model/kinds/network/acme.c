@@ -85,9 +85,7 @@ static const struct model_column issuer_columns[] = {
 
 const struct model_kind_info model_kind_acmeissuer = {
     .kind = MODEL_KIND_ACMEISSUER,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "ACMEIssuer",
     .plural = "acmeissuers",
     .singular = "acmeissuer",
@@ -107,9 +105,7 @@ static const struct model_column account_columns[] = {
 
 const struct model_kind_info model_kind_acmeaccount = {
     .kind = MODEL_KIND_ACMEACCOUNT,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "ACMEAccount",
     .plural = "acmeaccounts",
     .singular = "acmeaccount",
@@ -130,9 +126,7 @@ static const struct model_column order_columns[] = {
 
 const struct model_kind_info model_kind_acmeorder = {
     .kind = MODEL_KIND_ACMEORDER,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "ACMEOrder",
     .plural = "acmeorders",
     .singular = "acmeorder",

@@ -106,9 +106,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_addresspool = {
     .kind = MODEL_KIND_ADDRESSPOOL,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "AddressPool",
     .plural = "addresspools",
     .singular = "addresspool",

@@ -9,9 +9,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_canaryprogress = {
     .kind = MODEL_KIND_CANARYPROGRESS,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "CanaryProgress",
     .plural = "canaryprogresses",
     .singular = "canaryprogress",

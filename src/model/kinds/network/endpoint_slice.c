@@ -136,10 +136,8 @@ static const struct model_schema_object schema = {"EndpointSlice", fields, MODEL
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    if (!json_equal(json_object_get(before, "addressType"), json_object_get(after, "addressType")))
-        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "addressType"),
-                           MODEL_REASON_INVALID,
-                           "field is immutable; create a new slice with another name");
+    model_check_fixed(checker, before, after, "addressType", MODEL_REASON_INVALID,
+                      "create a new slice with another name");
 }
 
 /* Maximum items shown in a cell, as in kubectl. */
@@ -184,9 +182,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_endpointslice = {
     .kind = MODEL_KIND_ENDPOINTSLICE,
-    .group = "discovery.k8s.io",
-    .version = "v1",
-    .api_version = "discovery.k8s.io/v1",
+    MODEL_GROUP_VERSION("discovery.k8s.io", "v1"),
     .name = "EndpointSlice",
     .plural = "endpointslices",
     .singular = "endpointslice",

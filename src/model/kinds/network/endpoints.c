@@ -116,9 +116,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_endpoints = {
     .kind = MODEL_KIND_ENDPOINTS,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Endpoints",
     .plural = "endpoints",
     .singular = "endpoints",

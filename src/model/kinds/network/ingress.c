@@ -455,9 +455,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_ingress = {
     .kind = MODEL_KIND_INGRESS,
-    .group = "networking.k8s.io",
-    .version = "v1",
-    .api_version = "networking.k8s.io/v1",
+    MODEL_GROUP_VERSION("networking.k8s.io", "v1"),
     .name = "Ingress",
     .plural = "ingresses",
     .singular = "ingress",

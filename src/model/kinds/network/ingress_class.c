@@ -47,9 +47,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_ingressclass = {
     .kind = MODEL_KIND_INGRESSCLASS,
-    .group = "networking.k8s.io",
-    .version = "v1",
-    .api_version = "networking.k8s.io/v1",
+    MODEL_GROUP_VERSION("networking.k8s.io", "v1"),
     .name = "IngressClass",
     .plural = "ingressclasses",
     .singular = "ingressclass",

@@ -378,9 +378,7 @@ static const char *const selectable[] = {"spec.clusterIP", "spec.type", NULL};
 
 const struct model_kind_info model_kind_service = {
     .kind = MODEL_KIND_SERVICE,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Service",
     .plural = "services",
     .singular = "service",

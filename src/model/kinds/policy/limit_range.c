@@ -135,9 +135,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_limitrange = {
     .kind = MODEL_KIND_LIMITRANGE,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "LimitRange",
     .plural = "limitranges",
     .singular = "limitrange",

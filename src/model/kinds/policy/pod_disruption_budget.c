@@ -86,9 +86,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_poddisruptionbudget = {
     .kind = MODEL_KIND_PODDISRUPTIONBUDGET,
-    .group = "policy",
-    .version = "v1",
-    .api_version = "policy/v1",
+    MODEL_GROUP_VERSION("policy", "v1"),
     .name = "PodDisruptionBudget",
     .plural = "poddisruptionbudgets",
     .singular = "poddisruptionbudget",

@@ -59,9 +59,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_priorityclass = {
     .kind = MODEL_KIND_PRIORITYCLASS,
-    .group = "scheduling.k8s.io",
-    .version = "v1",
-    .api_version = "scheduling.k8s.io/v1",
+    MODEL_GROUP_VERSION("scheduling.k8s.io", "v1"),
     .name = "PriorityClass",
     .plural = "priorityclasses",
     .singular = "priorityclass",

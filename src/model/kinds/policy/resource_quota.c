@@ -140,9 +140,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_resourcequota = {
     .kind = MODEL_KIND_RESOURCEQUOTA,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "ResourceQuota",
     .plural = "resourcequotas",
     .singular = "resourcequota",

@@ -134,9 +134,7 @@ static const char *const selectable[] = {"spec.signerName", NULL};
 
 const struct model_kind_info model_kind_certificatesigningrequest = {
     .kind = MODEL_KIND_CERTIFICATESIGNINGREQUEST,
-    .group = "certificates.k8s.io",
-    .version = "v1",
-    .api_version = "certificates.k8s.io/v1",
+    MODEL_GROUP_VERSION("certificates.k8s.io", "v1"),
     .name = "CertificateSigningRequest",
     .plural = "certificatesigningrequests",
     .singular = "certificatesigningrequest",

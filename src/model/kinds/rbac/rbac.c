@@ -129,9 +129,8 @@ const struct model_schema_object model_schema_role_ref = {"RoleRef", role_ref,
 
 void model_rbac_check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    if (!json_equal(json_object_get(before, "roleRef"), json_object_get(after, "roleRef")))
-        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "roleRef"),
-                           MODEL_REASON_INVALID, "field is immutable; delete the binding first");
+    model_check_fixed(checker, before, after, "roleRef", MODEL_REASON_INVALID,
+                      "delete the binding first");
 }
 
 void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

@@ -16,9 +16,7 @@ static const struct model_column columns[] = {MODEL_RBAC_ROLE_COLUMNS};
 
 const struct model_kind_info model_kind_role = {
     .kind = MODEL_KIND_ROLE,
-    .group = MODEL_RBAC_GROUP,
-    .version = "v1",
-    .api_version = MODEL_RBAC_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_RBAC_GROUP, "v1"),
     .name = "Role",
     .plural = "roles",
     .singular = "role",

@@ -18,9 +18,7 @@ static const struct model_column columns[] = {MODEL_RBAC_BINDING_COLUMNS};
 
 const struct model_kind_info model_kind_rolebinding = {
     .kind = MODEL_KIND_ROLEBINDING,
-    .group = MODEL_RBAC_GROUP,
-    .version = "v1",
-    .api_version = MODEL_RBAC_GROUP "/v1",
+    MODEL_GROUP_VERSION(MODEL_RBAC_GROUP, "v1"),
     .name = "RoleBinding",
     .plural = "rolebindings",
     .singular = "rolebinding",

@@ -33,9 +33,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_serviceaccount = {
     .kind = MODEL_KIND_SERVICEACCOUNT,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "ServiceAccount",
     .plural = "serviceaccounts",
     .singular = "serviceaccount",

@@ -68,9 +68,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_configmap = {
     .kind = MODEL_KIND_CONFIGMAP,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "ConfigMap",
     .plural = "configmaps",
     .singular = "configmap",

@@ -193,9 +193,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_persistentvolume = {
     .kind = MODEL_KIND_PERSISTENTVOLUME,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "PersistentVolume",
     .plural = "persistentvolumes",
     .singular = "persistentvolume",

@@ -72,9 +72,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_persistentvolumeclaim = {
     .kind = MODEL_KIND_PERSISTENTVOLUMECLAIM,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "PersistentVolumeClaim",
     .plural = "persistentvolumeclaims",
     .singular = "persistentvolumeclaim",

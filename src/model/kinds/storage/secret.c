@@ -168,9 +168,7 @@ static const char *const selectable[] = {"type", NULL};
 
 const struct model_kind_info model_kind_secret = {
     .kind = MODEL_KIND_SECRET,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Secret",
     .plural = "secrets",
     .singular = "secret",

@@ -70,9 +70,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_storageclass = {
     .kind = MODEL_KIND_STORAGECLASS,
-    .group = "storage.k8s.io",
-    .version = "v1",
-    .api_version = "storage.k8s.io/v1",
+    MODEL_GROUP_VERSION("storage.k8s.io", "v1"),
     .name = "StorageClass",
     .plural = "storageclasses",
     .singular = "storageclass",

@@ -10,9 +10,7 @@ static const struct model_column replication_columns[] = {
 
 const struct model_kind_info model_kind_volumereplication = {
     .kind = MODEL_KIND_VOLUMEREPLICATION,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "VolumeReplication",
     .plural = "volumereplications",
     .singular = "volumereplication",
@@ -29,9 +27,7 @@ static const struct model_column replica_columns[] = {
 
 const struct model_kind_info model_kind_volumereplica = {
     .kind = MODEL_KIND_VOLUMEREPLICA,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "VolumeReplica",
     .plural = "volumereplicas",
     .singular = "volumereplica",

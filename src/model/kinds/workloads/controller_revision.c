@@ -49,9 +49,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_controllerrevision = {
     .kind = MODEL_KIND_CONTROLLERREVISION,
-    .group = "apps",
-    .version = "v1",
-    .api_version = "apps/v1",
+    MODEL_GROUP_VERSION("apps", "v1"),
     .name = "ControllerRevision",
     .plural = "controllerrevisions",
     .singular = "controllerrevision",

@@ -10,19 +10,7 @@
 
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    if (json_object_get(object, "selector") != NULL &&
-        json_object_get(object, "template") != NULL && model_check_has_no_errors(checker))
-        model_check_selection(checker, object, path);
-    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
-    const char *restart = model_json_text(
-        json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
-    if (restart != NULL && strcmp(restart, "Always") != 0)
-        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
-                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a Deployment");
-    if (json_object_get(json_object_get(json_object_get(object, "template"), "spec"),
-                        "activeDeadlineSeconds") != NULL)
-        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
-                           MODEL_REASON_FORBIDDEN, "is not allowed in a Deployment");
+    model_check_long_running(checker, object, path, "Deployment");
     json_int_t deadline = json_integer_value(json_object_get(object, "progressDeadlineSeconds"));
     json_int_t ready = json_integer_value(json_object_get(object, "minReadySeconds"));
     if (deadline <= ready)
@@ -191,9 +179,7 @@ static const char *const pod_keys[] = {"spec", "template", NULL};
 
 const struct model_kind_info model_kind_deployment = {
     .kind = MODEL_KIND_DEPLOYMENT,
-    .group = "apps",
-    .version = "v1",
-    .api_version = "apps/v1",
+    MODEL_GROUP_VERSION("apps", "v1"),
     .name = "Deployment",
     .plural = "deployments",
     .singular = "deployment",

@@ -475,9 +475,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_horizontalpodautoscaler = {
     .kind = MODEL_KIND_HORIZONTALPODAUTOSCALER,
-    .group = "autoscaling",
-    .version = "v2",
-    .api_version = "autoscaling/v2",
+    MODEL_GROUP_VERSION("autoscaling", "v2"),
     .name = "HorizontalPodAutoscaler",
     .plural = "horizontalpodautoscalers",
     .singular = "horizontalpodautoscaler",

@@ -219,9 +219,7 @@ static const char *const selectable[] = {"spec.host",
 
 const struct model_kind_info model_kind_pod = {
     .kind = MODEL_KIND_POD,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "Pod",
     .plural = "pods",
     .singular = "pod",

@@ -10,9 +10,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_podadmission = {
     .kind = MODEL_KIND_PODADMISSION,
-    .group = "shoal.dev",
-    .version = "v1",
-    .api_version = "shoal.dev/v1",
+    MODEL_GROUP_VERSION("shoal.dev", "v1"),
     .name = "PodAdmission",
     .plural = "podadmissions",
     .singular = "podadmission",

@@ -44,9 +44,7 @@ static const struct model_column columns[] = {
 
 const struct model_kind_info model_kind_podtemplate = {
     .kind = MODEL_KIND_PODTEMPLATE,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "PodTemplate",
     .plural = "podtemplates",
     .singular = "podtemplate",

@@ -174,9 +174,7 @@ static const char *const selectable[] = {"status.replicas", NULL};
 
 const struct model_kind_info model_kind_replicaset = {
     .kind = MODEL_KIND_REPLICASET,
-    .group = "apps",
-    .version = "v1",
-    .api_version = "apps/v1",
+    MODEL_GROUP_VERSION("apps", "v1"),
     .name = "ReplicaSet",
     .plural = "replicasets",
     .singular = "replicaset",
@@ -195,9 +193,7 @@ const struct model_kind_info model_kind_replicaset = {
 
 const struct model_kind_info model_kind_replicationcontroller = {
     .kind = MODEL_KIND_REPLICATIONCONTROLLER,
-    .group = "",
-    .version = "v1",
-    .api_version = "v1",
+    MODEL_CORE_V1,
     .name = "ReplicationController",
     .plural = "replicationcontrollers",
     .singular = "replicationcontroller",

@@ -83,21 +83,9 @@ static void check_claim_names(struct model_checker *checker, const json_t *templ
 
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    const json_t *template = json_object_get(object, "template");
-    const json_t *pod_spec = json_object_get(template, "spec");
-    const struct model_path *pod = MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec");
-    const char *restart = model_json_text(pod_spec, "restartPolicy");
-    if (json_object_get(object, "selector") != NULL && template != NULL &&
-        model_check_has_no_errors(checker))
-        model_check_selection(checker, object, path);
+    model_check_long_running(checker, object, path, "StatefulSet");
     check_claim_names(checker, json_object_get(object, "volumeClaimTemplates"),
                       MODEL_PATH_KEY(path, "volumeClaimTemplates"));
-    if (restart != NULL && strcmp(restart, "Always") != 0)
-        model_check_report(checker, MODEL_PATH_KEY(pod, "restartPolicy"),
-                           MODEL_REASON_NOT_SUPPORTED, "must be Always in a StatefulSet");
-    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
-        model_check_report(checker, MODEL_PATH_KEY(pod, "activeDeadlineSeconds"),
-                           MODEL_REASON_FORBIDDEN, "is not allowed in a StatefulSet");
 }
 
 static void check_strategy(struct model_checker *checker, json_t *object,
@@ -320,9 +308,7 @@ static const char *const pod_keys[] = {"spec", "template", NULL};
 
 const struct model_kind_info model_kind_statefulset = {
     .kind = MODEL_KIND_STATEFULSET,
-    .group = "apps",
-    .version = "v1",
-    .api_version = "apps/v1",
+    MODEL_GROUP_VERSION("apps", "v1"),
     .name = "StatefulSet",
     .plural = "statefulsets",
     .singular = "statefulset",
