@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/json_list.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -42,9 +42,8 @@ static const json_t *served_versions(const struct restore *restore, const char *
 bool restore_use_served_version(const struct restore *restore, json_t *object)
 {
     const json_t *served = served_versions(restore, field_text(object, "shoal.definition"));
-    for (size_t i = 0; i < json_array_size(served); i++)
-        if (strcmp(json_text(json_array_get(served, i)), field_text(object, "apiVersion")) == 0)
-            return true;
+    if (json_list_has(served, field_text(object, "apiVersion")))
+        return true;
     if (json_array_size(served) > 0)
         (void)json_object_set(object, "apiVersion", json_array_get(served, 0));
     return !json_is_null(served);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "client.h"
@@ -67,16 +68,6 @@ static struct model_kind_info *add(struct cli *cli, const char *api_version, jso
     return info;
 }
 
-/* An extension server may have resources that are not objects, such as metrics. */
-static bool holds_objects(const json_t *resource)
-{
-    const json_t *verbs = json_object_get(resource, "verbs");
-    for (size_t i = 0; i < json_array_size(verbs); i++)
-        if (strcmp(json_text(json_array_get(verbs, i)), "list") == 0)
-            return true;
-    return false;
-}
-
 /* Skips the version if its extension server is unavailable. */
 static int load_version(struct cli *cli, struct client *client, const char *api_version,
                         struct error *error)
@@ -96,7 +87,9 @@ static int load_version(struct cli *cli, struct client *client, const char *api_
         json_t *resource = json_array_get(resources, i);
         const char *subresource = strchr(field_text(resource, "name"), '/');
         if (subresource == NULL)
-            parent = holds_objects(resource) ? add(cli, api_version, json_incref(resource)) : NULL;
+            parent = json_list_has(json_object_get(resource, "verbs"), "list")
+                         ? add(cli, api_version, json_incref(resource))
+                         : NULL;
         else if (parent != NULL && strcmp(subresource, "/scale") == 0)
             parent->scalable = true;
     }
@@ -212,11 +205,7 @@ const struct model_kind_info *catalog_find_api(const struct cli *cli, const char
 
 static bool has_verb(const struct entry *entry, const char *verb)
 {
-    const json_t *verbs = json_object_get(entry->resource, "verbs");
-    for (size_t i = 0; i < json_array_size(verbs); i++)
-        if (strcmp(json_text(json_array_get(verbs, i)), verb) == 0)
-            return true;
-    return false;
+    return json_list_has(json_object_get(entry->resource, "verbs"), verb);
 }
 
 const struct model_kind_info *catalog_next(const struct cli *cli,

@@ -91,7 +91,7 @@ bool compose_service_runs_image_of(const struct compose_service *service,
     const json_t *models = json_object_get(service->project->model, "services");
     const char *image = field_text(json_object_get(models, service->name), "image");
     return service == builder || (service->build == NULL && builder->build != NULL &&
-                                  list_has(builder->build->tags, image));
+                                  json_list_has(builder->build->tags, image));
 }
 
 void compose_service_set_image(struct compose_service *service, const char *reference)

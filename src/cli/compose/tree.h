@@ -3,6 +3,7 @@
 #define SHOAL_COMPOSE_TREE_H
 
 #include "base/ascii.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 
@@ -50,14 +51,6 @@ static inline bool has_key(const json_t *object, const char *key)
 static inline bool text_is(const json_t *object, const char *path, const char *text)
 {
     return strcmp(field_text(object, path), text) == 0;
-}
-
-static inline bool list_has(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_text(json_array_get(list, i)), text) == 0)
-            return true;
-    return false;
 }
 
 /* Returns a new list with the parts of `text` between the separators. It is never empty. */

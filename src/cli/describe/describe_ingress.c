@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "client/resource.h"
 #include "describe.h"
@@ -13,8 +14,7 @@ static void addresses(const struct describe *describe, const json_t *ingress)
 {
     const json_t *list = field_at(ingress, "status.loadBalancer.ingress");
     struct buf text = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&text, "%s%s", i > 0 ? ", " : "", field_text(json_array_get(list, i), "ip"));
+    json_list_join(list, "ip", ", ", &text);
     describe_line(describe, "Addresses", buf_text(&text));
     buf_fini(&text);
 }

@@ -1,6 +1,7 @@
 /* shoal describe service: addresses, ports and endpoints. */
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "client/resource.h"
 #include "describe.h"
@@ -11,8 +12,7 @@ static void addresses(const struct describe *describe, const json_t *service)
 {
     struct buf ips = BUF_INIT;
     const json_t *ingress = field_at(service, "status.loadBalancer.ingress");
-    for (size_t i = 0; i < json_array_size(ingress); i++)
-        buf_printf(&ips, "%s%s", i > 0 ? ", " : "", field_text(json_array_get(ingress, i), "ip"));
+    json_list_join(ingress, "ip", ", ", &ips);
     describe_line(describe, "Address", field_text(service, "spec.clusterIP"));
     describe_line(describe, "Nodes", buf_text(&ips));
     describe_line(describe, "External name", field_text(service, "spec.externalName"));

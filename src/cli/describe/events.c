@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/memory.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -90,26 +91,13 @@ static int compare_versions(const void *a, const void *b)
     return first < second ? -1 : first > second;
 }
 
-/* Sorts the events by the time of their last change. The API lists them by name. */
-static void sort(json_t *items)
-{
-    size_t count = json_array_size(items);
-    json_t **sorted = MEM_NEW_ARRAY(json_t *, count + 1);
-    for (size_t i = 0; i < count; i++)
-        sorted[i] = json_incref(json_array_get(items, i));
-    qsort(sorted, count, sizeof(json_t *), compare_versions);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_set_new(items, i, sorted[i]);
-    mem_free(sorted);
-}
-
 static int list(const struct events *events, json_t **ret_list, struct error *error)
 {
     struct buf path = BUF_INIT;
     resource_path(&model_kind_event, events->namespace_name, NULL, &path);
     int result = client_get(events->client, buf_text(&path), ret_list, error);
     if (result == 0)
-        sort(field_at(*ret_list, "items"));
+        json_list_sort(field_at(*ret_list, "items"), compare_versions);
     buf_fini(&path);
     return result;
 }

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/json_list.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
 
@@ -20,15 +20,6 @@ static json_t *element_of(json_t *schema, struct buf *type)
                        : field_true(schema, "x-kubernetes-int-or-string") ? "int-or-string"
                                                                           : "object");
     return schema;
-}
-
-static bool is_required(const json_t *schema, const char *name)
-{
-    const json_t *required = json_object_get(schema, "required");
-    for (size_t i = 0; i < json_array_size(required); i++)
-        if (strcmp(json_text(json_array_get(required, i)), name) == 0)
-            return true;
-    return false;
 }
 
 static void print_description(const struct cli *cli, const json_t *schema, int indent)
@@ -55,7 +46,8 @@ static void print_fields(const struct cli *cli, json_t *schema, bool recursive, 
         output_plain(&plain, name);
         (void)fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "",
                       output_tone(cli, TONE_BOLD), buf_text(&plain), output_tone(cli, TONE_NONE),
-                      buf_text(&type), is_required(schema, name) ? "  required" : "");
+                      buf_text(&type),
+                      json_list_has(json_object_get(schema, "required"), name) ? "  required" : "");
         if (recursive)
             print_fields(cli, element, true, depth + 1);
         else

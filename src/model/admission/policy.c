@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -28,11 +29,7 @@ const char *model_policy_match_rules(const json_t *resources,
 
 bool model_binding_has_action(const json_t *spec, const char *action)
 {
-    const json_t *actions = json_object_get(spec, "validationActions");
-    for (size_t i = 0; i < json_array_size(actions); i++)
-        if (strcmp(json_text(json_array_get(actions, i)), action) == 0)
-            return true;
-    return false;
+    return json_list_has(json_object_get(spec, "validationActions"), action);
 }
 
 struct run {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "decode/decoder.h"
 #include "model/encoding/json_field.h"
@@ -70,14 +71,6 @@ static bool is_best_effort(const json_t *pod_spec)
     return true;
 }
 
-static bool is_listed(const json_t *values, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(values); i++)
-        if (strcmp(json_text(json_array_get(values, i)), text) == 0)
-            return true;
-    return false;
-}
-
 static bool scope_holds(const char *scope, const json_t *expression, const json_t *pod_spec)
 {
     const json_t *values = json_object_get(expression, "values");
@@ -93,9 +86,9 @@ static bool scope_holds(const char *scope, const json_t *expression, const json_
         return !is_best_effort(pod_spec);
     /* The remaining scope is PriorityClass. */
     if (strcmp(operator, "In") == 0)
-        return is_listed(values, class);
+        return json_list_has(values, class);
     if (strcmp(operator, "NotIn") == 0)
-        return !is_listed(values, class);
+        return !json_list_has(values, class);
     return (class[0] != '\0') == (strcmp(operator, "DoesNotExist") != 0);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json_list.h"
 #include "model/encoding/json_field.h"
 
 /* Returns the member `key`, which is set to `empty` if it is missing. Takes ownership of `empty`.
@@ -16,14 +17,6 @@ static json_t *ensure(json_t *object, const char *key, json_t *empty)
     return json_object_get(object, key);
 }
 
-static bool contains(const json_t *list, const json_t *item)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), item))
-            return true;
-    return false;
-}
-
 void model_runtime_class_apply(const json_t *class, json_t *pod_spec)
 {
     json_t *overhead = field_at(class, "overhead.podFixed");
@@ -35,7 +28,7 @@ void model_runtime_class_apply(const json_t *class, json_t *pod_spec)
         (void)json_object_update_missing(ensure(pod_spec, "nodeSelector", json_object()), selector);
     for (size_t i = 0; i < json_array_size(tolerations); i++) {
         json_t *own = ensure(pod_spec, "tolerations", json_array());
-        if (!contains(own, json_array_get(tolerations, i)))
+        if (!json_list_has_value(own, json_array_get(tolerations, i)))
             (void)json_array_append(own, json_array_get(tolerations, i));
     }
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "decode/decoder.h"
 #include "model/decode/endpoints.h"
@@ -78,23 +79,16 @@ void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct mod
     buf_append_text(&cell->text, duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text));
 }
 
-static void join(const json_t *object, const char *key, struct model_cell *cell)
-{
-    const json_t *list = field_at(object, "spec.template.spec.containers");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", field_text(json_array_get(list, i), key));
-}
-
 void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    join(object, "name", cell);
+    json_list_join(field_at(object, "spec.template.spec.containers"), "name", ",", &cell->text);
 }
 
 void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    join(object, "image", cell);
+    json_list_join(field_at(object, "spec.template.spec.containers"), "image", ",", &cell->text);
 }
 
 void model_cell_pairs(json_t *pairs, struct model_cell *cell)

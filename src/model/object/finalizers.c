@@ -1,34 +1,20 @@
 #include "model/object/finalizers.h"
 
-#include <string.h>
-
 #include "base/bytes.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_slice.h"
 #include "model/units/timestamp.h"
 
-/* Returns the index of `text`, or the size of the list if it is missing. */
-static size_t find(const json_t *list, const char *text)
-{
-    size_t i = 0;
-    while (i < json_array_size(list) && strcmp(json_text(json_array_get(list, i)), text) != 0)
-        i++;
-    return i;
-}
-
-static bool has(const json_t *list, const char *text)
-{
-    return find(list, text) < json_array_size(list);
-}
-
 static struct model_deletion deletion_of(bool marked, const json_t *finalizers)
 {
-    return (struct model_deletion){.marked = marked,
-                                   .has_finalizers = json_array_size(finalizers) > 0,
-                                   .foreground = has(finalizers, MODEL_FINALIZER_FOREGROUND),
-                                   .orphans = has(finalizers, MODEL_FINALIZER_ORPHAN),
-                                   .protects = has(finalizers, MODEL_FINALIZER_PVC_PROTECTION)};
+    return (struct model_deletion){
+        .marked = marked,
+        .has_finalizers = json_array_size(finalizers) > 0,
+        .foreground = json_list_has(finalizers, MODEL_FINALIZER_FOREGROUND),
+        .orphans = json_list_has(finalizers, MODEL_FINALIZER_ORPHAN),
+        .protects = json_list_has(finalizers, MODEL_FINALIZER_PVC_PROTECTION)};
 }
 
 struct model_deletion model_deletion_of_metadata(const json_t *metadata)
@@ -66,7 +52,7 @@ void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_
         finalizers = model_json_require(json_array());
         model_json_put(metadata, "finalizers", finalizers);
     }
-    if (foreground && !has(finalizers, MODEL_FINALIZER_FOREGROUND))
+    if (foreground && !json_list_has(finalizers, MODEL_FINALIZER_FOREGROUND))
         model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
     slice_dump_filled(object, body, ret_body);
 }
@@ -81,7 +67,7 @@ int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret
     int result = 0;
     for (size_t i = 0; i < json_array_size(finalizers) && result == 0; i++) {
         const char *name = json_text(json_array_get(finalizers, i));
-        if (!has(json_object_get(old_metadata, "finalizers"), name))
+        if (!json_list_has(json_object_get(old_metadata, "finalizers"), name))
             result = error_set(error, ERROR_INVALID,
                                "metadata.finalizers: Forbidden: cannot add \"%.100s\": the object "
                                "is being deleted",
@@ -104,7 +90,7 @@ void model_deletion_mark_with(struct bytes body, const char *finalizer, wall_ms_
     if (json_object_get(metadata, "finalizers") == NULL)
         model_json_put(metadata, "finalizers", model_json_require(json_array()));
     json_t *finalizers = json_object_get(metadata, "finalizers");
-    if (!has(finalizers, finalizer))
+    if (!json_list_has(finalizers, finalizer))
         model_json_push(finalizers, model_json_require(json_string(finalizer)));
     slice_dump_filled(object, bytes_of_buf(&marked), ret_body);
     buf_fini(&marked);
@@ -115,8 +101,8 @@ void model_deletion_release(struct bytes body, const char *finalizer, struct buf
     json_t *object = slice_parse_hollow(body, false),
            *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
-    if (has(finalizers, finalizer))
-        (void)json_array_remove(finalizers, find(finalizers, finalizer));
+    if (json_list_has(finalizers, finalizer))
+        (void)json_array_remove(finalizers, json_list_index(finalizers, finalizer));
     if (json_array_size(finalizers) == 0)
         (void)json_object_del(metadata, "finalizers");
     slice_dump_filled(object, body, ret_body);

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/json_list.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -40,11 +40,7 @@ void model_namespace_set_finalizers(json_t *object, json_t *finalizers)
 
 size_t model_namespace_find_contents(const json_t *finalizers)
 {
-    size_t i = 0;
-    while (i < json_array_size(finalizers) &&
-           strcmp(json_text(json_array_get(finalizers, i)), MODEL_FINALIZER_CONTENTS) != 0)
-        i++;
-    return i;
+    return json_list_index(finalizers, MODEL_FINALIZER_CONTENTS);
 }
 
 bool model_namespace_pin_finalizers(struct buf *body)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/memory.h"
 #include "encoding/json/json.h"
 #include "field_set.h"
@@ -124,14 +125,7 @@ static int compare_entries(const void *a, const void *b)
 
 void model_managed_sort(json_t *entries)
 {
-    size_t count = json_array_size(entries);
-    json_t **sorted = MEM_NEW_ARRAY(json_t *, count + 1);
-    for (size_t i = 0; i < count; i++)
-        sorted[i] = json_incref(json_array_get(entries, i));
-    qsort(sorted, count, sizeof(json_t *), compare_entries);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_set_new(entries, i, sorted[i]);
-    mem_free(sorted);
+    json_list_sort(entries, compare_entries);
 }
 
 static size_t count_updates(const json_t *entries)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "condition.h"
@@ -230,21 +231,12 @@ void model_files_image(const char *namespace_name, const char *digest,
                    namespace_name, colon != NULL ? colon + 1 : digest);
 }
 
-static bool uses_files_of(const json_t *step, const char *name)
-{
-    const json_t *files = json_object_get(step, "files");
-    for (size_t i = 0; i < json_array_size(files); i++)
-        if (strcmp(json_text(json_array_get(files, i)), name) == 0)
-            return true;
-    return false;
-}
-
 /* Returns true if another step uses the files of step `name`. */
 static bool exports_files(const json_t *run, const char *name)
 {
     const json_t *steps = field_at(run, "spec.steps");
     for (size_t i = 0; i < json_array_size(steps); i++)
-        if (uses_files_of(json_array_get(steps, i), name))
+        if (json_list_has(json_object_get(json_array_get(steps, i), "files"), name))
             return true;
     return false;
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
@@ -147,16 +148,6 @@ void model_check_liveness_probe(struct model_checker *checker, json_t *object,
 
 /* --- security --- */
 
-static bool has_text(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *item = json_string_value(json_array_get(list, i));
-        if (item != NULL && strcmp(item, text) == 0)
-            return true;
-    }
-    return false;
-}
-
 void model_check_seccomp(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
 {
@@ -182,7 +173,7 @@ void model_check_security(struct model_checker *checker, json_t *object,
     if (json_is_true(json_object_get(object, "privileged")))
         model_check_report(checker, at, MODEL_REASON_INVALID,
                            "cannot be false when privileged is true");
-    else if (has_text(added, "SYS_ADMIN"))
+    else if (json_list_has(added, "SYS_ADMIN"))
         model_check_report(checker, at, MODEL_REASON_INVALID,
                            "cannot be false when the capability SYS_ADMIN is added");
 }

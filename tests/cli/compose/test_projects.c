@@ -216,7 +216,7 @@ START_TEST(services_are_described_in_dependency_order)
               web->endpoints[1].https && web->endpoints[1].container_port == 81);
     ck_assert_str_eq(build->dockerfile + strlen(project->directory), "/a/b/F");
     ck_assert(text_is(build->args, "A", "1") && text_is(build->secrets, "s", "YWJj") &&
-              list_has(build->tags, "t"));
+              json_list_has(build->tags, "t"));
     compose_service_set_image(&project->services[0], "built");
     ck_assert(
         field_find(field_at(web->workload, "spec.template.spec.containers"), "image", "built"));

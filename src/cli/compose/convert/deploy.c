@@ -71,7 +71,7 @@ static int64_t count_gpus(struct service *service, const json_t *request,
     const json_t *ids = json_object_get(request, "device_ids");
     int64_t count = field_number(request, "count", (int64_t)json_array_size(ids));
     if (!string_in_list(field_text(request, "driver"), drivers) ||
-        list_has(json_object_get(request, "capabilities"), "tpu"))
+        json_list_has(json_object_get(request, "capabilities"), "tpu"))
         source_error(service->source, path, "only NVIDIA GPUs can be requested");
     else if (ids != NULL)
         source_note(service->source, path, "the node chooses which GPUs the service gets");

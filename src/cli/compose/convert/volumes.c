@@ -34,7 +34,7 @@ static void add_seed(struct service *service, const char *name)
     const char *listed =
         json_text(json_object_get(service->pod_annotations, MODEL_ANNOTATION_SEED_VOLUMES));
     json_t *names = split_text(listed, ",");
-    if (!list_has(names, name))
+    if (!json_list_has(names, name))
         put(service->pod_annotations, MODEL_ANNOTATION_SEED_VOLUMES,
             json_sprintf("%s%s%s", listed, listed[0] != '\0' ? "," : "", name));
     json_decref(names);
@@ -164,7 +164,7 @@ static void mount_device(struct service *service, const char *name, const json_t
     const char *address = strstr(field_text(options, "o"), "addr=");
     json_t *flags = split_text(field_text(options, "o"), ",");
     mount.is_seeded = false;
-    mount.read_only = mount.read_only || list_has(flags, "ro");
+    mount.read_only = mount.read_only || json_list_has(flags, "ro");
     if (string_has_prefix(type, "nfs") && address != NULL) {
         address += strlen("addr=");
         volumes_add(service, name, "nfs",
@@ -172,7 +172,7 @@ static void mount_device(struct service *service, const char *name, const json_t
                               device + (device[0] == ':')),
                     &mount);
         service->writes_data = service->writes_data || !mount.read_only;
-    } else if (list_has(flags, "bind") || list_has(flags, "rbind")) {
+    } else if (json_list_has(flags, "bind") || json_list_has(flags, "rbind")) {
         binds_mount_host(service, device, "Directory", &mount, path);
     } else if (strcmp(type, "tmpfs") == 0) {
         mount_tmpfs(service, field_text(options, "o"), &mount, path);

@@ -111,7 +111,7 @@ static json_t *canonical_scalar(struct compose_source *source, const struct spec
     if (result == NULL || field->choices == NULL)
         return result;
     json_t *choices = split_text(field->choices, "|");
-    if (!list_has(choices, json_text(result)))
+    if (!json_list_has(choices, json_text(result)))
         source_error(source, path, "must be one of %s", field->choices);
     json_decref(choices);
     return result;

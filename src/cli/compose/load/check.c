@@ -108,7 +108,7 @@ static void check_build(const struct checker *checker, const json_t *service,
         source_error(checker->source, path,
                      "cannot have both `dockerfile` and `dockerfile_inline`");
     if (has_key(build, "platforms") && has_key(service, "platform") &&
-        !list_has(json_object_get(build, "platforms"), field_text(service, "platform")))
+        !json_list_has(json_object_get(build, "platforms"), field_text(service, "platform")))
         source_error(checker->source, path, "`platforms` must include the service's `platform`");
     check_references(checker, build, "secrets", path);
 }

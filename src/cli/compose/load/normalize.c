@@ -92,18 +92,6 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(json_text(*(json_t *const *)a), json_text(*(json_t *const *)b));
 }
 
-static void sort_texts(json_t *list)
-{
-    size_t count = json_array_size(list);
-    json_t **items = MEM_NEW_ARRAY(json_t *, count + 1);
-    for (size_t i = 0; i < count; i++)
-        items[i] = json_incref(json_array_get(list, i));
-    qsort(items, count, sizeof(*items), compare_texts);
-    for (size_t i = 0; i < count; i++)
-        (void)json_array_set_new(list, i, items[i]);
-    mem_free(items);
-}
-
 static void normalize_build(const struct scope *scope, json_t *build)
 {
     json_t *arguments = json_object_get(build, "args"), *value = NULL;
@@ -117,7 +105,7 @@ static void normalize_build(const struct scope *scope, json_t *build)
         if (json_is_null(value))
             (void)json_object_del(arguments, name);
     }
-    sort_texts(json_object_get(build, "extra_hosts"));
+    json_list_sort(json_object_get(build, "extra_hosts"), compare_texts);
 }
 
 static void normalize_device_requests(json_t *requests)
@@ -147,7 +135,7 @@ static void normalize_lists(json_t *service)
             (void)json_array_remove(servers, i - 1);
     normalize_device_requests(json_object_get(service, "gpus"));
     normalize_device_requests(field_at(service, "deploy.resources.reservations.devices"));
-    sort_texts(json_object_get(service, "extra_hosts"));
+    json_list_sort(json_object_get(service, "extra_hosts"), compare_texts);
 }
 
 static void read_env_files(const struct scope *outer, json_t *service,
@@ -212,9 +200,9 @@ static bool is_active(const json_t *service, const json_t *profiles)
 {
     const json_t *own = json_object_get(service, "profiles");
     for (size_t i = 0; i < json_array_size(profiles); i++)
-        if (list_has(own, text_at(profiles, i)))
+        if (json_list_has(own, text_at(profiles, i)))
             return true;
-    return json_array_size(own) == 0 || list_has(profiles, "*");
+    return json_array_size(own) == 0 || json_list_has(profiles, "*");
 }
 
 /* ---- Resources */

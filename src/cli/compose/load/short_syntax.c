@@ -105,7 +105,7 @@ json_t *expand_volume(struct compose_source *source, const char *text,
 {
     json_t *parts = split_text(text, ":");
     size_t count = json_array_size(parts);
-    if (count > 3 || list_has(parts, "")) {
+    if (count > 3 || json_list_has(parts, "")) {
         json_decref(parts);
         return source_error(source, path, "must have the form [SOURCE:]TARGET[:OPTIONS]");
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 
 const char *const model_admission_operations[] = {"*",      "CONNECT", "CREATE",
@@ -11,19 +12,11 @@ const char *const model_admission_scopes[] = {"*", "Cluster", "Namespaced", NULL
 
 /* ---- Rules */
 
-static bool has_text(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_text(json_array_get(list, i)), text) == 0)
-            return true;
-    return false;
-}
-
 static void check_alone(struct model_checker *checker, const json_t *rule, const char *field,
                         const char *wildcard, const struct model_path *path)
 {
     const json_t *list = json_object_get(rule, field);
-    if (json_array_size(list) > 1 && has_text(list, wildcard))
+    if (json_array_size(list) > 1 && json_list_has(list, wildcard))
         model_check_report(checker, MODEL_PATH_KEY(path, field), MODEL_REASON_INVALID,
                            "if '%s' is present, must not specify other values", wildcard);
 }
@@ -65,7 +58,7 @@ static void check_resources(struct model_checker *checker, const json_t *list,
         check_uncovered(checker, seen, json_sprintf("*%s", slash), item, MODEL_PATH_INDEX(path, i));
         model_json_put(seen, item, json_true());
     }
-    if (has_text(list, "*") && strcmp(last_plain, "*") != 0)
+    if (json_list_has(list, "*") && strcmp(last_plain, "*") != 0)
         model_check_report(
             checker, path, MODEL_REASON_INVALID,
             "if '*' is present, must not specify other resources without subresources");

@@ -1,6 +1,7 @@
 /* shoal.dev/v1 AddressPool: floating addresses for Ingresses, the API and LoadBalancer Services. */
 #include "model/decode/address_pool.h"
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "kinds/common.h"
 #include "model/decode/service.h"
@@ -83,8 +84,7 @@ static void fill_ranges(const json_t *object, wall_ms_t now_wall_ms, struct mode
 {
     const json_t *list = field_at(object, "spec.addresses");
     (void)now_wall_ms;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", json_text(json_array_get(list, i)));
+    json_list_join(list, NULL, ",", &cell->text);
 }
 
 static void fill_holders(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "decode/access_annotations.h"
 #include "kinds/common.h"
@@ -433,9 +434,7 @@ static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct mod
 {
     const json_t *list = field_at(object, "status.loadBalancer.ingress");
     (void)now_wall_ms;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "",
-                   field_text(json_array_get(list, i), "ip"));
+    json_list_join(list, "ip", ",", &cell->text);
 }
 
 static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

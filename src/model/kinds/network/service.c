@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/integer.h"
+#include "base/json_list.h"
 #include "kinds/common.h"
 #include "model/decode/service.h"
 #include "model/decode/service_range.h"
@@ -337,9 +338,7 @@ static void fill_external(const json_t *object, wall_ms_t now_wall_ms, struct mo
     const json_t *list = field_at(object, "status.loadBalancer.ingress");
     (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(object, "spec.externalName"));
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "",
-                   field_text(json_array_get(list, i), "ip"));
+    json_list_join(list, "ip", ",", &cell->text);
     if (cell->text.size_bytes == 0 && is(json_object_get(object, "spec"), "type", "LoadBalancer"))
         buf_append_text(&cell->text, "<pending>");
 }

@@ -1,6 +1,7 @@
 /* core/v1 Pod: containers that run together on one node. */
 #include <string.h>
 
+#include "base/json_list.h"
 #include "kinds/common.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
@@ -50,18 +51,10 @@ static void report_difference(struct model_checker *checker, json_t *before, jso
     buf_fini(&changed);
 }
 
-static bool contains(const json_t *list, json_t *item)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), item))
-            return true;
-    return false;
-}
-
 static bool contains_all(const json_t *list, const json_t *items)
 {
     for (size_t i = 0; i < json_array_size(items); i++)
-        if (!contains(list, json_array_get(items, i)))
+        if (!json_list_has_value(list, json_array_get(items, i)))
             return false;
     return true;
 }

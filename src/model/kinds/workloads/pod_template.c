@@ -1,6 +1,8 @@
 /* core/v1 PodTemplate: a pod template that is only stored. Nothing in Shoal runs it. */
 #include "kinds/common.h"
 
+#include "base/json_list.h"
+
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
     {.name = "template",
@@ -11,23 +13,16 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"PodTemplate", fields, MODEL_COUNT(fields), NULL};
 
-static void join(const json_t *object, const char *key, struct model_cell *cell)
-{
-    const json_t *list = field_at(object, "template.spec.containers");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", field_text(json_array_get(list, i), key));
-}
-
 static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    join(object, "name", cell);
+    json_list_join(field_at(object, "template.spec.containers"), "name", ",", &cell->text);
 }
 
 static void fill_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     (void)now_wall_ms;
-    join(object, "image", cell);
+    json_list_join(field_at(object, "template.spec.containers"), "image", ",", &cell->text);
 }
 
 static void fill_labels(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

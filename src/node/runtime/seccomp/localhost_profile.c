@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 
 #include "base/architecture.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "bpf_export.h"
 
@@ -68,14 +69,6 @@ static int check_strings(const struct compiler *compiler, const json_t *list, co
         if (!json_is_string(json_array_get(list, i)))
             return profile_error(compiler, where, "must contain only strings");
     return 0;
-}
-
-static bool has_string(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_text(json_array_get(list, i)), text) == 0)
-            return true;
-    return false;
 }
 
 /* ---- Actions */
@@ -137,7 +130,7 @@ static int add_architectures(const struct compiler *compiler, const json_t *name
 #endif
     };
     for (size_t i = 0; i < COUNT(others); i++) {
-        int result = has_string(names, others[i].name)
+        int result = json_list_has(names, others[i].name)
                          ? seccomp_arch_add(compiler->context, others[i].arch)
                          : 0;
         if (result < 0 && result != -EEXIST)
@@ -205,7 +198,7 @@ static int count_conditions(const struct compiler *compiler, json_t *object, con
         return profile_error(compiler, "minKernel", "is not a string");
     for (size_t i = 0; i < json_array_size(caps); i++)
         *ret_held += has_cap(compiler, json_text(json_array_get(caps, i)));
-    *ret_held += json_array_size(arches) > 0 && has_string(arches, ARCHITECTURE);
+    *ret_held += json_array_size(arches) > 0 && json_list_has(arches, ARCHITECTURE);
     *ret_held += kernel != NULL && is_newer(json_text(kernel));
     *ret_count = json_array_size(caps) + (json_array_size(arches) > 0) + (kernel != NULL);
     return 0;

@@ -1,0 +1,61 @@
+/* Searches, sorts and joins JSON lists. NULL counts as an empty list, and an item that is not a
+ * string as "". For modules that use jansson. */
+#ifndef SHOAL_BASE_JSON_LIST_H
+#define SHOAL_BASE_JSON_LIST_H
+
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+
+/* Returns the index of the first item that is `text`, or the list's size. */
+static inline size_t json_list_index(const json_t *list, const char *text)
+{
+    size_t i = 0;
+    while (i < json_array_size(list) && strcmp(json_text(json_array_get(list, i)), text) != 0)
+        i++;
+    return i;
+}
+
+static inline bool json_list_has(const json_t *list, const char *text)
+{
+    return json_list_index(list, text) < json_array_size(list);
+}
+
+/* Returns true if an item of any type equals `value`. */
+static inline bool json_list_has_value(const json_t *list, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), value))
+            return true;
+    return false;
+}
+
+/* Sorts in place, like qsort(3). The arguments of `compare` point to a `json_t *`. */
+static inline void json_list_sort(json_t *list, int (*compare)(const void *, const void *))
+{
+    size_t count = json_array_size(list);
+    json_t **items = MEM_NEW_ARRAY(json_t *, count + 1);
+    for (size_t i = 0; i < count; i++)
+        items[i] = json_incref(json_array_get(list, i));
+    qsort(items, count, sizeof(json_t *), compare);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_set_new(list, i, items[i]);
+    mem_free(items);
+}
+
+/* Appends the member `key` of each item to `text`, or the item itself if `key` is NULL. */
+static inline void json_list_join(const json_t *list, const char *key, const char *separator,
+                                  struct buf *text)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        buf_printf(text, "%s%s", i > 0 ? separator : "",
+                   json_text(key != NULL ? json_object_get(item, key) : item));
+    }
+}
+
+#endif
