@@ -111,7 +111,6 @@ const struct cli_option agent_command_options[] = {
     {.name = "forbid",
      .value = "LIST",
      .help = "Pod features to deny: privileged,hostPath,hostNetwork,... or all (default: none)"},
-    {.name = "verbose", .letter = 'v', .help = "Log more detail to stderr"},
     {.name = NULL},
 };
 
@@ -330,7 +329,6 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         .capacity = cli_value(arguments, "capacity"),
         .forbid = cli_value(arguments, "forbid"),
         .profile = profile_of(cli_value(arguments, "profile")),
-        .verbose = cli_flag(arguments, "verbose", false),
     };
     if ((agent.data_dir != NULL && agent.data_dir[0] != '/') ||
         (agent.run_dir != NULL && agent.run_dir[0] != '/')) {

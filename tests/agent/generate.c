@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/pod_rules.h"
+#include "model/pod/volume_type.h"
 #include "model/schema/schema.h"
 
 /* Probability that an optional field is present. */
@@ -308,11 +309,6 @@ static void settle_container(struct prng *prng, json_t *container, const json_t 
     }
 }
 
-static const char *const volume_sources[] = {
-    "hostPath",    "emptyDir",  "configMap", "secret",
-    "downwardAPI", "projected", "ephemeral", "persistentVolumeClaim",
-    "nfs",         "image",     NULL};
-
 /* Adds the fields that every volume claim requires. */
 static void settle_ephemeral(json_t *volume)
 {
@@ -333,6 +329,9 @@ static void settle_ephemeral(json_t *volume)
 static void settle_pod(struct prng *prng, json_t *spec)
 {
     static const char *const lists[] = {"initContainers", "containers"};
+    const char *volume_sources[64] = {NULL};
+    for (size_t i = 0; model_volume_types[i].name != NULL; i++)
+        volume_sources[i] = model_volume_types[i].name;
     json_t *volumes = json_object_get(spec, "volumes");
     if (json_is_array(volumes) && prng_below(prng, 50) == 0)
         while (json_array_size(volumes) < POD_VOLUMES_MAX)

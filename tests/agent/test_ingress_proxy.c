@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../format/dns/name_text.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
 #include "ingress_proxy/request_counts.h"

@@ -442,7 +442,7 @@ static void take_pod_token(const char *name)
                                         .account_uid = "",
                                         .pod_name = name,
                                         .pod_uid = model_uid_format(rig.pod_uid, uid),
-                                        .expires_wall_s = rig.now.wall_ms / 1000 + TOKEN_TTL_S};
+                                        .expires_wall_s = rig.now.wall_ms / 1000 + 3607};
     token_format(&authority, &claims, &text);
     (void)snprintf(token, sizeof(token), "%s", buf_text(&text));
     buf_fini(&text);

@@ -2,11 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
 #include "restore_order.h"
 #include "restore_owners.h"
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/json_list.h"
-#include "base/memory.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "output/columns.h"

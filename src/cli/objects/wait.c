@@ -6,7 +6,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/jsonpath.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "30s"

@@ -4,7 +4,6 @@
 
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
 #include "up_reach.h"
 
 #define PROBE_TIMEOUT_MS 3000

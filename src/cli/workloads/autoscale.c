@@ -4,7 +4,6 @@
 
 #include "client/client.h"
 #include "client/resource.h"
-#include "output/output.h"
 
 static const struct cli_option options[] = {
     CLI_OPTION_NAMESPACE,

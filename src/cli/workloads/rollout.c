@@ -5,7 +5,6 @@
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
 #include "rollout.h"
 
 #define POLL_MS 250

@@ -38,24 +38,6 @@ bool dns_name_parse(const char *text, struct dns_name *ret_name)
     return true;
 }
 
-const char *dns_name_format(const struct dns_name *name, char text[static DNS_NAME_TEXT_BYTES_MAX])
-{
-    size_t length = 0;
-    for (size_t at = 0; name->data[at] != 0; at += 1 + (size_t)name->data[at]) {
-        if (length > 0)
-            text[length++] = '.';
-        for (size_t i = 1; i <= name->data[at]; i++) {
-            if (!is_plain(name->data[at + i]))
-                return NULL;
-            text[length++] = (char)name->data[at + i];
-        }
-    }
-    if (length == 0)
-        text[length++] = '.';
-    text[length] = '\0';
-    return text;
-}
-
 bool dns_name_equal(const struct dns_name *a, const struct dns_name *b)
 {
     return a->size_bytes == b->size_bytes && memcmp(a->data, b->data, a->size_bytes) == 0;

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "encoding/json/json.h"

@@ -1,6 +1,5 @@
 /* Kubernetes' library for authorization checks. A chain of calls collects the attributes of a
  * SubjectAccessReview, and check() passes it to the caller's authorizer. */
-#include "base/json_text.h"
 #include "library.h"
 #include "model/encoding/json_field.h"
 #include "validation/formats.h"

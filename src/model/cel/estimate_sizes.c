@@ -1,5 +1,4 @@
 /* The largest size of a value, from its schema or else from the size of a request. */
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "estimate.h"
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"

@@ -5,7 +5,6 @@
 
 #include "base/ascii.h"
 #include "base/json_text.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "model/units/quantity.h"
@@ -43,14 +42,6 @@ const char *model_status_uid(const char *key)
 bool model_status_subject(struct bytes body, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     return slice_text(slice_member(body, "object"), ret_key, MODEL_KEY_TEXT_BYTES_MAX);
-}
-
-bool model_status_condition(struct bytes body, const char *type)
-{
-    json_t *conditions = slice_parse(slice_member(slice_from_member(body, "status"), "conditions"));
-    bool holds = strcmp(field_text(field_find(conditions, "type", type), "status"), "True") == 0;
-    json_decref(conditions);
-    return holds;
 }
 
 bool model_is_extended_resource(const char *name)

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "field_set.h"
 #include "list_index.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/volume_type.h"

@@ -9,7 +9,6 @@
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
-#include "model/encoding/json_field.h"
 #include "model/units/quantity.h"
 
 /* --- environment --- */

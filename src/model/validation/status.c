@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_text.h"
 #include "checker.h"
 #include "encoding/json/json.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "dns/config.h"
+#include "name_text.h"
 
 static const struct {
     const char *text, *parsed; /* "SERVERS | SEARCHES | NDOTS TIMEOUT ATTEMPTS [OPTIONS]" */

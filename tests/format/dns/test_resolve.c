@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
+#include "name_text.h"
 
 static struct dns_zone *zone;
 static struct dns_domains domains;

@@ -460,7 +460,7 @@ static bool has_restarted(struct rig *rig, void *user)
 
 void rig_wait_phase(struct rig *rig, unsigned number, enum runtime_phase phase)
 {
-    rig_wait(rig, has_phase, &(struct wanted){number, (int)phase, NULL}, runtime_phase_name(phase));
+    rig_wait(rig, has_phase, &(struct wanted){number, (int)phase, NULL}, "the phase");
 }
 
 void rig_wait_running(struct rig *rig, unsigned number)

@@ -97,8 +97,7 @@ START_TEST(phase_follows_from_the_containers)
                       : c == 's' ? OUTCOME_SUCCEEDED
                                  : OUTCOME_FAILED;
     }
-    ck_assert_str_eq(runtime_phase_name(decide_phase(containers, outcomes, count)),
-                     runtime_phase_name(phases[_i].phase));
+    ck_assert_int_eq(decide_phase(containers, outcomes, count), phases[_i].phase);
 }
 END_TEST
 

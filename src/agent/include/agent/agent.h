@@ -89,7 +89,6 @@ struct agent_options {
     size_t objects_max; /* 0 selects the default. */
     bool safe_mode;     /* Run only gossip and the API, and leave pods untouched. */
     bool take_over;     /* Start even if the data directory is a stale copy. */
-    bool verbose;
 };
 
 /* Runs the agent. Returns 0 after a clean shutdown, or -1 if it cannot start or continue. */

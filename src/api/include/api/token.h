@@ -10,7 +10,6 @@
 #include "wire/wire.h"
 
 #define TOKEN_ISSUER   "https://kubernetes.default.svc.cluster.local"
-#define TOKEN_TTL_S    3607 /* The lifetime that the kubelet requests. */
 #define TOKEN_MIN_S    600
 #define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
 #define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/ascii.h"
 #include "base/json_list.h"
 #include "base/json_text.h"
 

@@ -2,7 +2,6 @@
  * in a pack are read together. */
 #include <stdlib.h>
 
-#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "blobs/store.h"

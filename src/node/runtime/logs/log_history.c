@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "log_layout.h"
 #include "os/clock.h"
 #include "runtime/log.h"
 

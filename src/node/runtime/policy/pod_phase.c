@@ -69,14 +69,3 @@ void decide_termination(int wait_status, bool had_oom_kills, bool killed_by_us,
     }
     snprintf(end->reason, sizeof(end->reason), "%s", reason);
 }
-
-const char *runtime_phase_name(enum runtime_phase phase)
-{
-    static const char *const names[] = {
-        [RUNTIME_PHASE_PENDING] = "Pending",
-        [RUNTIME_PHASE_RUNNING] = "Running",
-        [RUNTIME_PHASE_SUCCEEDED] = "Succeeded",
-        [RUNTIME_PHASE_FAILED] = "Failed",
-    };
-    return (size_t)phase < sizeof(names) / sizeof(names[0]) ? names[phase] : "Unknown";
-}

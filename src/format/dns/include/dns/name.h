@@ -21,9 +21,6 @@ struct dns_name {
 /* Parses a name such as "web.default.svc.cluster.local", with an optional trailing dot. Returns
  * false if it is too long or has an empty label or an unprintable byte. */
 bool dns_name_parse(const char *text, struct dns_name *ret_name);
-/* Formats the name without a trailing dot, or as "." for the root. Returns NULL if a label contains
- * a dot, a backslash or an unprintable byte. */
-const char *dns_name_format(const struct dns_name *name, char text[static DNS_NAME_TEXT_BYTES_MAX]);
 bool dns_name_equal(const struct dns_name *a, const struct dns_name *b);
 size_t dns_name_labels_count(const struct dns_name *name);
 /* Removes the first `count` labels, or all if there are fewer. */

@@ -30,8 +30,6 @@ bool model_status_is_key(const char *key);
 const char *model_status_uid(const char *key);
 /* Reads the key of the object that a status belongs to. Returns false if the body has none. */
 bool model_status_subject(struct bytes body, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Returns true if the stored status has a condition of this type whose status is "True". */
-bool model_status_condition(struct bytes body, const char *type);
 
 /* Returns true for a resource name such as "example.com/dongle". */
 bool model_is_extended_resource(const char *name);

@@ -398,7 +398,4 @@ struct runtime_status {
     size_t containers_count;
 };
 
-const char *
-runtime_phase_name(enum runtime_phase phase); /* Returns the Kubernetes name, such as "Pending". */
-
 #endif
