@@ -14,7 +14,7 @@
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);
 
-/* The time that one activity has used in an event loop iteration. See server/work.c. */
+/* The time that one activity has used in an event loop iteration. See request/work.c. */
 struct budget {
     uint64_t iteration, spent_us;
     uint64_t checked_us; /* When the activity started, or was last charged. */
@@ -45,8 +45,11 @@ struct credentials {
 
 struct api {
     struct api_host host;
-    struct api_connection *connections;
+    LIST_HEAD(, api_connection) connections;
     size_t connections_count;
+    LIST_HEAD(, api_request) requests;
+    TAILQ_HEAD(, api_request) ready; /* Requests that the server has to look at. */
+    bool is_flushing;                /* The server is taking requests from `ready`. */
     struct watches watches;
     size_t watches_count;
     struct budget watches_budget;

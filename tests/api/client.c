@@ -44,6 +44,7 @@ static size_t join_chunks(const char *text, size_t size_bytes, struct buf *body)
 
 void take_response(struct rig_connection *connection, struct response *ret_response)
 {
+    api_flush(connection->rig->api);
     const char *text = buf_text(&connection->output);
     size_t size_bytes = connection->output.size_bytes;
     const char *blank = strstr(text, "\r\n\r\n");

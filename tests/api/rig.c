@@ -760,6 +760,7 @@ void rig_turn(struct rig *rig, uint64_t ms)
         tell_replies(rig);
         tell_load(rig);
         fake_https_turn(rig);
+        api_flush(rig->api);
         rig->turn++;
         if (api_deadline(rig->api) <= rig->now.boot_ms)
             api_tick(rig->api);
@@ -807,6 +808,7 @@ void rig_fini(struct rig *rig)
 void rig_event(struct rig *rig, const struct event *event)
 {
     step(rig, event);
+    api_flush(rig->api);
 }
 
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload)
@@ -815,7 +817,7 @@ void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload)
                                 .node = from_node,
                                 .address = {.ip = {[15] = 1}, .port = 7601},
                                 .payload = payload};
-    step(rig, &event);
+    rig_event(rig, &event);
 }
 
 /* ---- connections */

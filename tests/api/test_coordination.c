@@ -409,11 +409,13 @@ START_TEST(only_writes_that_raise_usage_go_to_the_coordinator_of_the_namespace)
     begin(&connection, "POST", url, JSON "User-Agent: tool/1\r\n", "{metadata: {name: a}}");
     ck_assert_ptr_nonnull(strstr(buf_text(&forwarded), "User-Agent: tool/1\r\n"));
     tunnel.on_closed(tunnel.context, NULL);
+    api_flush(rig.api);
     finish(&connection, 1, 502);
     /* A plain apply is checked locally if the coordinator does not respond. */
     (void)snprintf(other, sizeof(other), "%s/a?fieldManager=test", url);
     begin(&connection, "PATCH", other, APPLY, "{apiVersion: v1, kind: Secret}");
     tunnel.on_closed(tunnel.context, NULL);
+    api_flush(rig.api);
     finish(&connection, 20, 201);
     ck_assert_ptr_nonnull(strstr(response.head, "quotas by itself"));
     buf_fini(&forwarded);
@@ -440,6 +442,7 @@ static void serve_forwarded(bool responds)
                           (struct bytes){holder.output.data, holder.output.size_bytes});
     rig_hang_up(&holder);
     callbacks.on_closed(callbacks.context, NULL);
+    api_flush(rig.api);
 }
 
 enum { HOLDER_IS_SLOW, CONNECTION_FAILS, RESPONSE_IS_LOST, HOLDER_DIES, HOLDER_FAULTS_COUNT };
@@ -590,6 +593,7 @@ START_TEST(a_forwarded_write_is_not_reviewed_here)
     begin(&connection, "POST", url, JSON, "{metadata: {name: a}}");
     ck_assert_ptr_nonnull(strstr(buf_text(&forwarded), "/secrets"));
     tunnel.on_closed(tunnel.context, NULL);
+    api_flush(rig.api);
     finish(&connection, 1, 502);
     buf_fini(&forwarded);
 }
@@ -616,6 +620,7 @@ START_TEST(a_forwarded_eviction_is_not_reviewed_here)
         begin(&connection, "POST", PODS "/a/eviction", JSON, "{metadata: {name: a}}");
     }
     tunnel.on_closed(tunnel.context, NULL);
+    api_flush(rig.api);
     finish(&connection, 1, 502);
     buf_fini(&forwarded);
 }

@@ -494,11 +494,13 @@ START_TEST(logs_are_followed)
     ck_assert_ptr_null(strstr(buf_text(&follower.output), "line 1"));
     rig.log_stop_at = 2;
     rig.on_more(rig.on_more_user);
+    api_flush(rig.api);
     ck_assert_ptr_nonnull(strstr(buf_text(&follower.output), "line 1"));
     /* The log is not read ahead for a stalled client. */
     rig.log_stop_at = 3;
     follower.queued_bytes = (size_t)1 << 20;
     rig.on_more(rig.on_more_user);
+    api_flush(rig.api);
     ck_assert_ptr_null(strstr(buf_text(&follower.output), "line 2"));
     follower.queued_bytes = 0;
     api_connection_writable(follower.connection);

@@ -71,12 +71,14 @@ static void pod_sends(const char *text)
 {
     for (; *text != '\0' && pod.open; text++)
         pod.callbacks.on_data(pod.callbacks.user, (struct bytes){(const uint8_t *)text, 1});
+    api_flush(rig.api);
 }
 
 static void pod_closes(void)
 {
     pod.open = false;
     pod.callbacks.on_ended(pod.callbacks.user, NULL);
+    api_flush(rig.api);
 }
 
 static void again(const char *method, const char *url, const char *body, int status)

@@ -43,6 +43,7 @@ static bool peer_is_writable(void *context, void *tunnel)
 static void peer_sends(const char *text)
 {
     peer.on_data(peer.context, (struct bytes){(const uint8_t *)text, strlen(text)});
+    api_flush(rig.api);
 }
 
 static void add_node(uint32_t incarnation)
@@ -105,6 +106,7 @@ static void get_logs(const char *query, const char *headers, const char *body)
     ck_assert_str_eq(buf_text(&sent), url);
     peer_sends("HTTP/1.1 200 OK\r\n\r\n{\"node\":\"22\",\"ended\":5}");
     peer.on_closed(peer.context, NULL);
+    api_flush(rig.api);
 }
 
 START_TEST(a_proxy_request_is_forwarded_without_credentials)
@@ -153,6 +155,7 @@ START_TEST(raw_bytes_pass_only_after_a_101)
     rig_put(&client, "later", 5);
     ck_assert_str_eq(buf_text(&sent), responses[_i].forwarded);
     peer.on_closed(peer.context, NULL);
+    api_flush(rig.api);
     ck_assert(client.close_asked);
 }
 END_TEST

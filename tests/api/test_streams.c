@@ -157,6 +157,7 @@ START_TEST(exec_speaks_every_websocket_subprotocol)
     buf_fini(&process_input);
     process.on_output(process.user, false, (struct bytes)BYTES("hi"));
     process.on_ended(process.user, sessions[_i].exit_code, NULL);
+    api_flush(rig.api);
     ck_assert_uint_eq(client.output.size_bytes - head_bytes, sessions[_i].output.size_bytes);
     ck_assert_mem_eq(client.output.data + head_bytes, sessions[_i].output.data,
                      sessions[_i].output.size_bytes);

@@ -396,6 +396,7 @@ START_TEST(data_is_replaced_after_its_pods_have_stopped_and_its_epoch_has_ended)
     const bool exchange = _i == 1;
     begin_replacing(&connection, exchange);
     reservation.done(reservation.user, NULL);
+    api_flush(rig.api);
     pass(1);
     response_free(&response);
     take_response(&connection, &response);
@@ -431,6 +432,7 @@ START_TEST(data_is_not_replaced_if_the_client_has_left_or_a_move_has_begun)
     else
         rebind(RIG_NODE, OTHER_NODE);
     reservation.done(reservation.user, NULL);
+    api_flush(rig.api);
     pass(1);
     ck_assert(reservation.assignment == NULL && assigned_count == 0 && look()->epoch == 0);
     if (_i == 1)

@@ -19,6 +19,7 @@ void watcher_open(struct rig *rig, struct rig_connection *watch, const char *url
 json_t *watcher_take(struct rig_connection *watch, bool *ret_ended)
 {
     json_t *events = json_array();
+    api_flush(watch->rig->api);
     const char *text = buf_text(&watch->output);
     unsigned long size_bytes = 1;
     if (strncmp(text, "HTTP/", 5) == 0) {

@@ -10,7 +10,7 @@
 #include "model/decode/workload.h"
 #include "pods/podspec.h"
 #include "pods/usage.h"
-#include "server/server.h"
+#include "server/route.h"
 #include "shoal/quarantine.h"
 
 #define DISK_WAIT_MS 800
@@ -26,7 +26,7 @@ WRAP(usage_open);
 
 /* An object that crashes the node during its write request is never stored. The faults below wait
  * until the request completes, so that their objects reach all nodes. */
-static const struct request *in_request;
+static const struct api_request *in_request;
 /* A coordinated write outlasts `route`. The trail shows which later steps belong to it. */
 static const struct trail *trail;
 
@@ -41,10 +41,10 @@ static bool has(struct bytes body, const char *word)
            contains(body, word);
 }
 
-void __wrap_route(struct api_connection *connection)
+void __wrap_route(struct api_request *request)
 {
-    in_request = &connection->request;
-    __real_route(connection);
+    in_request = request;
+    __real_route(request);
     in_request = NULL;
 }
 

@@ -217,8 +217,17 @@ static void on_api_timer(uv_timer_t *timer)
 
 void listeners_arm(struct agent *agent)
 {
-    if (agent->api == NULL || agent->closing)
+    agent->listeners->is_woken = true;
+}
+
+/* Runs before the event loop polls, so once for all the events of an iteration. */
+static void on_api_prepare(uv_prepare_t *prepare)
+{
+    struct agent *agent = prepare->data;
+    if (!agent->listeners->is_woken || agent->api == NULL || agent->closing)
         return;
+    api_flush(agent->api);
+    agent->listeners->is_woken = false;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t due_boot_ms = api_deadline(agent->api);
     if (!agent->listeners->listening && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
@@ -387,6 +396,7 @@ void listeners_close(struct agent *agent)
     char path[4096];
     if (agent->api == NULL)
         return;
+    api_flush(agent->api);
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
     (void)unlink(path);
     struct local *local;
@@ -410,6 +420,10 @@ void listeners_init(struct agent *agent)
 {
     agent->listeners = MEM_NEW(struct listeners);
     agent_timer_init(agent, &agent->listeners->api_timer);
+    ASSERT(uv_prepare_init(agent->loop, &agent->listeners->api_prepare) == 0);
+    agent->listeners->api_prepare.data = agent;
+    ASSERT(uv_prepare_start(&agent->listeners->api_prepare, on_api_prepare) == 0);
+    uv_unref((uv_handle_t *)&agent->listeners->api_prepare);
     ASSERT(uv_pipe_init(agent->loop, &agent->listeners->socket, 0) == 0);
     agent->listeners->socket.data = agent;
 }

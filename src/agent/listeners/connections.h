@@ -13,7 +13,8 @@ int listeners_open(struct agent *agent, struct error *error);
 /* Serves the API on the socket `fd` and takes ownership of it. Each request must carry a token.
  * Returns false if there are too many connections. */
 bool listeners_adopt(struct agent *agent, int fd);
-/* Schedules the API's timer. Call it after each `core_step`. */
+/* Has the API's output sent and its timer scheduled before the event loop next polls. Call it after
+ * each `core_step`. */
 void listeners_arm(struct agent *agent);
 void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
                          const struct address *from);

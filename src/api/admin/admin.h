@@ -2,48 +2,48 @@
 #ifndef SHOAL_API_ADMIN_ADMIN_H
 #define SHOAL_API_ADMIN_ADMIN_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* ---- net_check.c */
-void net_handle(struct api_connection *connection);
+void net_handle(struct api_request *request);
 
 /* ---- leave.c */
-void leave_check(struct api_connection *connection);
-void leave_handle(struct api_connection *connection);
+void leave_check(struct api_request *request);
+void leave_handle(struct api_request *request);
 
 /* ---- images.c */
 /* Returns the namespace in the path, or NULL for a route under /shoal/v1. */
-const char *images_namespace(const struct request *request);
-void images_list(struct api_connection *connection);
-void images_list_namespace(struct api_connection *connection);
-void images_load_begin(struct api_connection *connection);
-void images_pull(struct api_connection *connection);
+const char *images_namespace(const struct api_request *request);
+void images_list(struct api_request *request);
+void images_list_namespace(struct api_request *request);
+void images_load_begin(struct api_request *request);
+void images_pull(struct api_request *request);
 /* Remove the image named in the request, or all unused images. */
-void images_remove(struct api_connection *connection);
-void images_remove_unused(struct api_connection *connection);
+void images_remove(struct api_request *request);
+void images_remove_unused(struct api_request *request);
 
 /* ---- blobs.c */
-void blobs_handle(struct api_connection *connection);
+void blobs_handle(struct api_request *request);
 
 /* ---- gossip.c */
-void gossip_handle(struct api_connection *connection);
+void gossip_handle(struct api_request *request);
 
 /* ---- trace.c */
-void trace_handle(struct api_connection *connection);
+void trace_handle(struct api_request *request);
 void traces_tick(struct api *api);
 boot_ms_t traces_deadline(const struct api *api);
 
 /* ---- keys.c */
-void keys_list(struct api_connection *connection);
-void keys_step(struct api_connection *connection);
+void keys_list(struct api_request *request);
+void keys_step(struct api_request *request);
 
 /* ---- bans.c */
-void bans_list(struct api_connection *connection);
-void bans_put(struct api_connection *connection);
-void bans_delete(struct api_connection *connection);
+void bans_list(struct api_request *request);
+void bans_put(struct api_request *request);
+void bans_delete(struct api_request *request);
 
 /* ---- backup.c */
-void backup_handle(struct api_connection *connection);
+void backup_handle(struct api_request *request);
 
 /* ---- reseal.c */
 /* The next step in rotating the data key. */

@@ -2,45 +2,44 @@
 #include "api/host/backup.h"
 #include "admin.h"
 #include "base/memory.h"
-#include "server/outflow.h"
-#include "server/pending.h"
+#include "request/outflow.h"
+#include "request/pending.h"
 
 struct backup {
-    struct api_connection *connection; /* NULL if the client left during the snapshot. */
+    struct api_request *request; /* NULL if the client left during the snapshot. */
     struct api *api;
 };
 
 static void on_created(void *user, void *handle, const struct error *error)
 {
     struct backup *backup = user;
-    struct api_connection *connection = backup->connection;
+    struct api_request *request = backup->request;
     const struct api_host *host = &backup->api->host;
     mem_free(backup);
-    if (connection == NULL) {
+    if (request == NULL) {
         if (handle != NULL)
             host->backup->close(host->context, handle);
         return;
     }
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     const struct outflow_source source = {.read = host->backup->read, .close = host->backup->close};
     if (handle == NULL)
-        respond_error(connection, error->code, error->message);
+        respond_error(request, error->code, error->message);
     else
-        outflow_begin(outflow_new(connection, &source), handle);
+        outflow_begin(outflow_new(request, &source), handle);
 }
 
-void backup_handle(struct api_connection *connection)
+void backup_handle(struct api_request *request)
 {
-    struct api *api = connection->api;
-    if (!connection->transport.local) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+    struct api *api = request->api;
+    if (!request->client.local) {
+        respond_failure(request, 403, "Forbidden", NULL,
                         "a backup contains the entire cluster state and can only be created on the "
                         "node itself");
         return;
     }
     struct backup *backup = MEM_NEW(struct backup);
     backup->api = api;
-    pending_wait(connection, &backup->connection, false);
-    api->host.backup->begin(api->host.context, request_flag(&connection->request, "keys"),
-                            on_created, backup);
+    pending_wait(request, &backup->request, false);
+    api->host.backup->begin(api->host.context, request_flag(request, "keys"), on_created, backup);
 }

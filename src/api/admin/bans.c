@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 /* ---- Reading */
 
@@ -23,11 +23,11 @@ static bool add_ban(void *context, const struct core_object *object)
     return true;
 }
 
-void bans_list(struct api_connection *connection)
+void bans_list(struct api_request *request)
 {
     json_t *items = json_array();
-    core_each_object(connection->api->host.core, CORE_BAN_PREFIX, add_ban, items);
-    respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "BanList", "items", items));
+    core_each_object(request->api->host.core, CORE_BAN_PREFIX, add_ban, items);
+    respond_json(request, 200, json_pack("{s:s, s:o}", "kind", "BanList", "items", items));
 }
 
 /* ---- Finding a member or banned node by name or ID */
@@ -76,10 +76,10 @@ static bool match_ban(void *context, const struct core_object *object)
 
 /* Searches the members and the bans, and the second only if the first has no match. Sends an error
  * response and returns false unless exactly one node matches. */
-static bool find(struct api_connection *connection, const char *text, bool bans_first,
+static bool find(struct api_request *request, const char *text, bool bans_first,
                  struct search *ret_search)
 {
-    struct core *core = connection->api->host.core;
+    struct core *core = request->api->host.core;
     char *end = NULL;
     *ret_search = (struct search){.text = text};
     if (strlen(text) == 16)
@@ -95,10 +95,10 @@ static bool find(struct api_connection *connection, const char *text, bool bans_
     if (ret_search->count == 1)
         return true;
     if (ret_search->count == 0)
-        respond_failure(connection, 404, "NotFound", NULL,
+        respond_failure(request, 404, "NotFound", NULL,
                         "no node has the name or ID '%s' (an ID has 16 hex digits)", text);
     else
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "%zu nodes are named '%s': specify one by its ID (see shoal gossip status)",
                         ret_search->count, text);
     return false;
@@ -106,26 +106,26 @@ static bool find(struct api_connection *connection, const char *text, bool bans_
 
 /* ---- Writing */
 
-static void submit(struct api_connection *connection, enum core_verb verb, uint64_t node,
+static void submit(struct api_request *request, enum core_verb verb, uint64_t node,
                    struct bytes body)
 {
     char key[64];
     (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, node);
-    const struct core_request request = {.verb = verb, .key = key, .body = body};
-    pending_submit(connection, &request, bans_list);
+    const struct core_request core_request = {.verb = verb, .key = key, .body = body};
+    pending_submit(request, &core_request, bans_list);
 }
 
-void bans_put(struct api_connection *connection)
+void bans_put(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct search search;
     struct core_member member;
     char id[17];
-    const char *reason = request_query(&connection->request, "reason");
-    if (!find(connection, connection->request.name, false, &search))
+    const char *reason = request_query(request, "reason");
+    if (!find(request, request->name, false, &search))
         return;
     if (core_member(api->host.core, search.node, &member) && member.self) {
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "a node cannot ban itself: run the command on another node");
         return;
     }
@@ -134,22 +134,22 @@ void bans_put(struct api_connection *connection)
                              "node", id, "reason", reason != NULL ? reason : "");
     char *text = json != NULL ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     if (text == NULL || strlen(text) > 4096)
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "the reason is too long or is not valid UTF-8");
     else
-        submit(connection, CORE_APPLY, search.node, bytes_of_string(text));
+        submit(request, CORE_APPLY, search.node, bytes_of_string(text));
     free(text);
     json_decref(json);
 }
 
-void bans_delete(struct api_connection *connection)
+void bans_delete(struct api_request *request)
 {
-    const char *name = connection->request.name;
+    const char *name = request->name;
     struct search search;
-    if (!find(connection, name, true, &search))
+    if (!find(request, name, true, &search))
         return;
-    if (!core_is_banned(connection->api->host.core, search.node))
-        respond_failure(connection, 404, "NotFound", NULL, "%s is not banned", name);
+    if (!core_is_banned(request->api->host.core, search.node))
+        respond_failure(request, 404, "NotFound", NULL, "%s is not banned", name);
     else
-        submit(connection, CORE_DELETE, search.node, (struct bytes){.data = NULL});
+        submit(request, CORE_DELETE, search.node, (struct bytes){.data = NULL});
 }

@@ -4,18 +4,17 @@
 
 #include "admin.h"
 #include "api/host/images.h"
-#include "server/outflow.h"
+#include "request/outflow.h"
 
-static uint64_t number(const struct request *request, const char *name)
+static uint64_t number(const struct api_request *request, const char *name)
 {
     const char *text = request_query(request, name);
     return text != NULL ? strtoull(text, NULL, 10) : 0;
 }
 
-void blobs_handle(struct api_connection *connection)
+void blobs_handle(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
-    const struct request *request = &connection->request;
+    const struct api_host *host = &request->api->host;
     struct error error = ERROR_INIT;
     /* `of` names an image whose manifest is requested. */
     const char *of = request_query(request, "of");
@@ -31,20 +30,20 @@ void blobs_handle(struct api_connection *connection)
         .namespace_name = namespace_name,
     };
     if (wanted.stride > API_BLOB_STRIDE_MAX) {
-        respond_error(connection, ERROR_INVALID, "the stride is too large");
+        respond_error(request, ERROR_INVALID, "the stride is too large");
         return;
     }
     void *blob = NULL;
     struct outflow *outflow =
-        outflow_new(connection, &(struct outflow_source){.read = host->images->blob_read,
-                                                         .close = host->images->blob_close});
+        outflow_new(request, &(struct outflow_source){.read = host->images->blob_read,
+                                                      .close = host->images->blob_close});
     if (host->images->blob_open(host->context, &wanted, outflow_on_more, outflow, &blob, &error) <
         0) {
         outflow_free(outflow);
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
         return;
     }
     if (wanted.stride > 0)
-        respond_header(connection, API_BLOB_STRIDE_HEADER, request_query(request, "stride"));
+        respond_header(request, API_BLOB_STRIDE_HEADER, request_query(request, "stride"));
     outflow_begin(outflow, blob);
 }

@@ -165,9 +165,9 @@ static json_t *limits_of(const struct api_host *host)
     return json;
 }
 
-void gossip_handle(struct api_connection *connection)
+void gossip_handle(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const struct api_host *host = &api->host;
     struct core_stats stats;
     struct members members = {.api = api, .items = json_array()};
@@ -181,7 +181,7 @@ void gossip_handle(struct api_connection *connection)
     (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
     struct wire_coordinate coordinate = core_coordinate(host->core);
     respond_json(
-        connection, 200,
+        request, 200,
         json_pack(
             "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
             " s:o*, s:b}",

@@ -7,9 +7,9 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "kinds/namespace_lifecycle.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
-const char *images_namespace(const struct request *request)
+const char *images_namespace(const struct api_request *request)
 {
     return request->url.resource != NULL ? request->url.namespace_name : NULL;
 }
@@ -25,40 +25,40 @@ static void add_image(void *user, const struct api_image *image)
     (void)json_array_append_new(items, item);
 }
 
-void images_list(struct api_connection *connection)
+void images_list(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     json_t *items = json_array();
     api->host.images->each(api->host.context, add_image, items);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
                            "dataDir", api->host.data_dir, "items", items));
 }
 
-void images_list_namespace(struct api_connection *connection)
+void images_list_namespace(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     json_t *items = json_array();
-    api->host.images->each_in_namespace(api->host.context, images_namespace(&connection->request),
-                                        add_image, items);
-    respond_json(connection, 200,
+    api->host.images->each_in_namespace(api->host.context, images_namespace(request), add_image,
+                                        items);
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
                            "items", items));
 }
 
 struct load {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-    void *handle;                      /* NULL if the load did not begin. */
+    struct api_request *request; /* NULL if the client has disconnected. */
+    void *handle;                /* NULL if the load did not begin. */
     struct error error;
-    bool finishing, is_paused;
+    bool finishing;
 };
 
 static void load_cancel(void *state)
 {
     struct load *load = state;
-    struct api *api = load->connection->api;
+    struct api *api = load->request->api;
     if (load->finishing) {
-        load->connection = NULL; /* `load_done` frees the load. */
+        load->request = NULL; /* `load_done` frees the load. */
         return;
     }
     if (load->handle != NULL)
@@ -69,18 +69,18 @@ static void load_cancel(void *state)
 static void load_resume(void *state)
 {
     struct load *load = state;
-    connection_pause_input(load->connection, &load->is_paused, false);
+    request_pause_input(load->request, false);
 }
 
 static void load_body(void *state, struct bytes data)
 {
     struct load *load = state;
-    struct api *api = load->connection->api;
+    struct api *api = load->request->api;
     if (load->handle == NULL)
         return;
     bool has_room =
         api->host.images->load_write(api->host.context, load->handle, data, load_resume, load);
-    connection_pause_input(load->connection, &load->is_paused, !has_room);
+    request_pause_input(load->request, !has_room);
 }
 
 /* Returns the lines of `text` as a JSON array. */
@@ -98,45 +98,45 @@ static json_t *lines_of(const char *text)
 static void load_done(void *user, const char *references, const struct error *error)
 {
     struct load *load = user;
-    struct api_connection *connection = load->connection;
+    struct api_request *request = load->request;
     mem_free(load);
-    if (connection == NULL)
+    if (request == NULL)
         return;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     if (error != NULL) {
-        respond_error(connection, error->code, error->message);
+        respond_error(request, error->code, error->message);
         return;
     }
-    respond_json(connection, 201,
+    respond_json(request, 201,
                  json_pack("{s:s, s:s, s:o}", "kind", "ImageLoad", "node",
-                           connection->api->host.node_name, "references", lines_of(references)));
+                           request->api->host.node_name, "references", lines_of(references)));
 }
 
 static void load_end(void *state)
 {
     struct load *load = state;
-    struct api_connection *connection = load->connection;
-    struct api *api = connection->api;
+    struct api_request *request = load->request;
+    struct api *api = request->api;
     if (load->handle == NULL) {
         struct error error = load->error;
-        connection->pending = (struct pending){.state = NULL};
+        request->pending = (struct pending){.state = NULL};
         mem_free(load);
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
         return;
     }
     load_resume(load);
     load->finishing = true;
-    connection->pending.body = NULL;
-    connection->pending.body_end = NULL;
+    request->pending.body = NULL;
+    request->pending.body_end = NULL;
     api->host.images->load_finish(api->host.context, load->handle, load_done, load);
 }
 
-void images_load_begin(struct api_connection *connection)
+void images_load_begin(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct load *load = MEM_NEW(struct load);
-    load->connection = connection;
-    const char *namespace_name = images_namespace(&connection->request);
+    load->request = request;
+    const char *namespace_name = images_namespace(request);
     if (namespace_name != NULL &&
         (!namespace_exists(api, namespace_name) || namespace_is_terminating(api, namespace_name)))
         (void)error_set(&load->error, ERROR_NOT_FOUND,
@@ -144,31 +144,31 @@ void images_load_begin(struct api_connection *connection)
     else if (api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
                                           &load->error) < 0)
         load->handle = NULL;
-    connection->pending = (struct pending){
+    request->pending = (struct pending){
         .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
 }
 
 /* ---- Remove */
 
 struct removal {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
 };
 
 static void on_removed(void *user, const char *names, uint64_t freed_bytes,
                        const struct error *error)
 {
     struct removal *removal = user;
-    struct api_connection *connection = removal->connection;
+    struct api_request *request = removal->request;
     mem_free(removal);
-    if (connection == NULL)
+    if (request == NULL)
         return;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     if (error != NULL)
-        respond_error(connection, error->code, error->message);
+        respond_error(request, error->code, error->message);
     else
-        respond_json(connection, 200,
+        respond_json(request, 200,
                      json_pack("{s:s, s:s, s:o, s:I}", "kind", "ImageRemoval", "node",
-                               connection->api->host.node_name, "references", lines_of(names),
+                               request->api->host.node_name, "references", lines_of(names),
                                "freedBytes", (json_int_t)freed_bytes));
 }
 
@@ -177,25 +177,24 @@ static void on_name_removed(void *user, enum error_code code, const char *messag
 {
     const struct removal *removal = user;
     struct error error = ERROR_INIT;
-    const char *name =
-        removal->connection != NULL ? request_query(&removal->connection->request, "image") : "";
+    const char *name = removal->request != NULL ? request_query(removal->request, "image") : "";
     (void)object;
     if (code != ERROR_NONE)
         (void)error_set(&error, code, "%s", message);
     on_removed(user, name, 0, code != ERROR_NONE ? &error : NULL);
 }
 
-static void remove_images(struct api_connection *connection, bool unused)
+static void remove_images(struct api_request *request, bool unused)
 {
-    struct api *api = connection->api;
-    const char *name = request_query(&connection->request, "image");
-    const char *namespace_name = images_namespace(&connection->request);
+    struct api *api = request->api;
+    const char *name = request_query(request, "image");
+    const char *namespace_name = images_namespace(request);
     if (!unused && name == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL, "the image parameter is required");
+        respond_failure(request, 400, "BadRequest", NULL, "the image parameter is required");
         return;
     }
     struct removal *removal = MEM_NEW(struct removal);
-    pending_wait(connection, &removal->connection, false);
+    pending_wait(request, &removal->request, false);
     if (namespace_name != NULL)
         api->host.images->remove_in_namespace(api->host.context, namespace_name, name,
                                               on_name_removed, removal);
@@ -203,27 +202,27 @@ static void remove_images(struct api_connection *connection, bool unused)
         api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
 }
 
-void images_remove(struct api_connection *connection)
+void images_remove(struct api_request *request)
 {
-    remove_images(connection, false);
+    remove_images(request, false);
 }
 
-void images_remove_unused(struct api_connection *connection)
+void images_remove_unused(struct api_request *request)
 {
-    remove_images(connection, true);
+    remove_images(request, true);
 }
 
 /* ---- Pull. The response is JSON lines, and the last line has "node" or "error". */
 
 struct pulling {
-    struct api_connection *connection;
+    struct api_request *request;
     void *pull;
 };
 
 static void pulling_cancel(void *state)
 {
     struct pulling *pulling = state;
-    struct api *api = pulling->connection->api;
+    struct api *api = pulling->request->api;
     api->host.images->pull_leave(api->host.context, pulling->pull);
     mem_free(pulling);
 }
@@ -231,35 +230,35 @@ static void pulling_cancel(void *state)
 static void on_pulling(void *user, const struct api_pull *state)
 {
     struct pulling *pulling = user;
-    struct api_connection *connection = pulling->connection;
+    struct api_request *request = pulling->request;
     if (!state->ended) {
-        respond_line(connection, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
-                                           "totalBytes", (json_int_t)state->total_bytes));
+        respond_line(request, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
+                                        "totalBytes", (json_int_t)state->total_bytes));
         return;
     }
     if (state->error != NULL)
-        respond_line(connection, json_pack("{s:s}", "error", state->error->message));
+        respond_line(request, json_pack("{s:s}", "error", state->error->message));
     else
-        respond_line(connection, json_pack("{s:s}", "node", connection->api->host.node_name));
-    connection->pending = (struct pending){.state = NULL};
+        respond_line(request, json_pack("{s:s}", "node", request->api->host.node_name));
+    request->pending = (struct pending){.state = NULL};
     pulling_cancel(pulling);
-    respond_end(connection);
+    respond_end(request);
 }
 
-void images_pull(struct api_connection *connection)
+void images_pull(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct error error = ERROR_INIT;
-    const char *image = request_query(&connection->request, "image");
+    const char *image = request_query(request, "image");
     struct pulling *pulling = MEM_NEW(struct pulling);
-    pulling->connection = connection;
-    if (api->host.images->pull(api->host.context, images_namespace(&connection->request),
+    pulling->request = request;
+    if (api->host.images->pull(api->host.context, images_namespace(request),
                                image != NULL ? image : "", on_pulling, pulling, &pulling->pull,
                                &error) < 0) {
         mem_free(pulling);
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
         return;
     }
-    connection->pending = (struct pending){.state = pulling, .cancel = pulling_cancel};
-    respond_begin(connection, 200, "application/json");
+    request->pending = (struct pending){.state = pulling, .cancel = pulling_cancel};
+    respond_begin(request, 200, "application/json");
 }

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/object/harm.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 /* ---- Reading */
 
@@ -83,15 +83,15 @@ static json_t *present_ring(struct api *api)
                      view.unreachable, "settled", (int)view.settled);
 }
 
-void keys_list(struct api_connection *connection)
+void keys_list(struct api_request *request)
 {
-    respond_json(connection, 200, present_ring(connection->api));
+    respond_json(request, 200, present_ring(request->api));
 }
 
 /* ---- Rotation steps */
 
 struct step {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     uint8_t key_id;
     bool renewed;
 };
@@ -100,15 +100,15 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
 {
     struct step *step = user;
     (void)object;
-    if (step->connection != NULL) {
-        step->connection->pending = (struct pending){.state = NULL};
+    if (step->request != NULL) {
+        step->request->pending = (struct pending){.state = NULL};
         if (code != ERROR_NONE) {
-            respond_error(step->connection, code, message);
+            respond_error(step->request, code, message);
         } else {
-            json_t *ring = present_ring(step->connection->api);
+            json_t *ring = present_ring(step->request->api);
             (void)json_object_set_new(ring, "id", json_integer(step->key_id));
             (void)json_object_set_new(ring, "renewed", json_boolean(step->renewed));
-            respond_json(step->connection, 200, ring);
+            respond_json(step->request, 200, ring);
         }
     }
     mem_free(step);
@@ -128,14 +128,14 @@ static bool verb_of(const char *action, enum core_verb *ret_verb)
     return false;
 }
 
-static void submit(struct api_connection *connection, const struct core_request *request,
+static void submit(struct api_request *request, const struct core_request *core_request,
                    uint8_t key_id, bool renewed)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct step *step = MEM_NEW(struct step);
     *step = (struct step){.key_id = key_id, .renewed = renewed};
-    pending_wait(connection, &step->connection, true);
-    api->host.submit(api->host.context, request, on_reply, step);
+    pending_wait(request, &step->request, true);
+    api->host.submit(api->host.context, core_request, on_reply, step);
 }
 
 /* ---- The certificate authority */
@@ -162,99 +162,99 @@ static bool authority_is_exposed(struct api *api)
     return is_exposed;
 }
 
-static bool confirm_lockout(struct api_connection *connection)
+static bool confirm_lockout(struct api_request *request)
 {
-    if (authority_is_exposed(connection->api))
+    if (authority_is_exposed(request->api))
         respond_harm(
-            connection, MODEL_HARM_LOCKOUT
+            request, MODEL_HARM_LOCKOUT
             "a banned node has the key of the certificate authority, so the rotation "
             "replaces it, and every kubeconfig file stops working. Afterward, run `shoal "
             "kubeconfig` as root on a node, and `shoal kubeconfig merge --replace` on each "
             "workstation");
-    return respond_allows_harm(connection);
+    return respond_allows_harm(request);
 }
 
-static void renew_authority(struct api_connection *connection)
+static void renew_authority(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct wire_ring_key key;
     if (!authority_is_exposed(api)) {
-        respond_json(connection, 200, present_ring(api));
+        respond_json(request, 200, present_ring(api));
     } else {
         api->host.keys->generate(api->host.context, &key);
         key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
-        const struct core_request request = {
+        const struct core_request core_request = {
             .verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
-        submit(connection, &request, 0, true);
+        submit(request, &core_request, 0, true);
     }
     explicit_bzero(&key, sizeof(key));
 }
 
 /* ---- The data key */
 
-static void reseal(struct api_connection *connection)
+static void reseal(struct api_request *request)
 {
     struct wire_ring_key key;
-    struct core_request request = {.ring_key = &key, .force = true};
-    enum reseal_step step = reseal_next(connection->api, &key);
+    struct core_request core_request = {.ring_key = &key, .force = true};
+    enum reseal_step step = reseal_next(request->api, &key);
     if (step == RESEAL_INSTALL || step == RESEAL_REMOVE) {
-        request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
-        submit(connection, &request, 0, true);
+        core_request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
+        submit(request, &core_request, 0, true);
         explicit_bzero(&key, sizeof(key));
     } else {
-        json_t *ring = present_ring(connection->api);
+        json_t *ring = present_ring(request->api);
         (void)json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
-        respond_json(connection, 200, ring);
+        respond_json(request, 200, ring);
     }
 }
 
 /* ---- Handlers */
 
-void keys_step(struct api_connection *connection)
+void keys_step(struct api_request *request)
 {
-    struct api *api = connection->api;
-    struct core_request request = {.key_id = 0};
+    struct api *api = request->api;
+    struct core_request core_request = {.key_id = 0};
     struct wire_ring_key fresh;
     const char *action = "";
     json_int_t id = 0;
     int force = 0;
-    json_t *json = body_json(connection, &ERROR_INIT);
+    json_t *json = body_json(request, &ERROR_INIT);
     bool good = json != NULL && json_unpack(json, "{s:s, s?:I, s?:b}", "action", &action, "id", &id,
                                             "force", &force) == 0;
     bool renews = good && strcmp(action, "renew") == 0;
     bool reseals = good && strcmp(action, "reseal") == 0;
-    good =
-        renews || reseals || (good && verb_of(action, &request.verb) && id >= 0 && id <= UINT8_MAX);
+    good = renews || reseals ||
+           (good && verb_of(action, &core_request.verb) && id >= 0 && id <= UINT8_MAX);
     json_decref(json);
-    const char *dry_run = request_query(&connection->request, "dryRun");
-    bool installs = good && !renews && !reseals && request.verb == CORE_KEY_INSTALL;
-    if ((renews || installs) && !confirm_lockout(connection))
+    const char *dry_run = request_query(request, "dryRun");
+    bool installs = good && !renews && !reseals && core_request.verb == CORE_KEY_INSTALL;
+    if ((renews || installs) && !confirm_lockout(request))
         return;
     if (good && dry_run != NULL && dry_run[0] != '\0') {
-        keys_list(connection);
+        keys_list(request);
         return;
     }
     if (renews) {
-        renew_authority(connection);
+        renew_authority(request);
         return;
     }
     if (reseals) {
-        reseal(connection);
+        reseal(request);
         return;
     }
     if (!good) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "expected {\"action\": \"install\", \"use\", \"remove\", \"renew\" or "
                         "\"reseal\", \"id\": 1 to 255, \"force\": true or false}");
         return;
     }
     if (installs) {
         api->host.keys->generate(api->host.context, &fresh);
-        request.ring_key = &fresh;
+        core_request.ring_key = &fresh;
         id = fresh.id;
     }
-    request.key_id = (uint8_t)id;
-    request.force = force != 0;
-    submit(connection, &request, request.key_id, false);
+    core_request.key_id = (uint8_t)id;
+    core_request.force = force != 0;
+    submit(request, &core_request, core_request.key_id, false);
     explicit_bzero(&fresh, sizeof(fresh));
 }

@@ -7,7 +7,7 @@
 #include "api/host/node.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "volumes/stranded.h"
 
 /* Default time to wait for the node's pods to start elsewhere, including image pulls. */
@@ -16,7 +16,7 @@
 
 struct leaving {
     struct api *api;
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     uint32_t move_ms;
     bool force, keeps_volumes;
 };
@@ -26,13 +26,13 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
     (void)object;
-    if (leaving->connection != NULL) {
-        leaving->connection->pending = (struct pending){.state = NULL};
+    if (leaving->request != NULL) {
+        leaving->request->pending = (struct pending){.state = NULL};
         if (code == ERROR_NONE)
-            respond_json(leaving->connection, 200,
+            respond_json(leaving->request, 200,
                          json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));
         else
-            respond_error(leaving->connection, code, message);
+            respond_error(leaving->request, code, message);
     }
     mem_free(leaving);
 }
@@ -77,7 +77,7 @@ static void on_measured(void *user, json_t *disk)
 {
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
-    if (leaving->connection == NULL) {
+    if (leaving->request == NULL) {
         json_decref(disk);
         mem_free(leaving);
     } else if (!rejects(leaving, disk, on_reply) &&
@@ -90,10 +90,10 @@ static void on_checked(void *user, json_t *disk)
 {
     struct leaving *leaving = user;
     struct buf why = BUF_INIT;
-    if (leaving->connection != NULL) {
+    if (leaving->request != NULL) {
         json_t *volumes = stranded_find(leaving->api, disk, &why);
-        leaving->connection->pending = (struct pending){.state = NULL};
-        respond_json(leaving->connection, 200,
+        leaving->request->pending = (struct pending){.state = NULL};
+        respond_json(leaving->request, 200,
                      json_pack("{s:s, s:o, s:s*}", "node", leaving->api->host.node_name, "volumes",
                                volumes, "refusal", why.size_bytes > 0 ? buf_text(&why) : NULL));
     }
@@ -102,32 +102,32 @@ static void on_checked(void *user, json_t *disk)
     mem_free(leaving);
 }
 
-static void begin(struct api_connection *connection, uint32_t move_ms,
+static void begin(struct api_request *request, uint32_t move_ms,
                   void (*measured)(void *user, json_t *disk))
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct leaving *leaving = MEM_NEW(struct leaving);
     *leaving = (struct leaving){.api = api,
-                                .connection = connection,
+                                .request = request,
                                 .move_ms = move_ms,
-                                .force = request_flag(&connection->request, "force"),
-                                .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
-    pending_wait(connection, &leaving->connection, false);
+                                .force = request_flag(request, "force"),
+                                .keeps_volumes = request_flag(request, "keepVolumes")};
+    pending_wait(request, &leaving->request, false);
     api->host.volumes->measure(api->host.context, measured, leaving);
 }
 
-void leave_check(struct api_connection *connection)
+void leave_check(struct api_request *request)
 {
-    begin(connection, 0, on_checked);
+    begin(request, 0, on_checked);
 }
 
-void leave_handle(struct api_connection *connection)
+void leave_handle(struct api_request *request)
 {
-    const char *text = request_query(&connection->request, "timeoutSeconds");
+    const char *text = request_query(request, "timeoutSeconds");
     long seconds = text != NULL ? strtol(text, NULL, 10) : MOVE_S_DEFAULT;
     if (seconds < 0 || seconds > MOVE_S_MAX)
-        respond_failure(connection, 400, "BadRequest", NULL,
-                        "timeoutSeconds must be between 0 and %d", MOVE_S_MAX);
+        respond_failure(request, 400, "BadRequest", NULL, "timeoutSeconds must be between 0 and %d",
+                        MOVE_S_MAX);
     else
-        begin(connection, (uint32_t)seconds * 1000, on_measured);
+        begin(request, (uint32_t)seconds * 1000, on_measured);
 }

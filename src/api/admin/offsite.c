@@ -10,16 +10,16 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "server/outflow.h"
-#include "server/pending.h"
+#include "request/outflow.h"
+#include "request/pending.h"
 #include "shoal/backups.h"
 #include "shoal/volume_moves.h"
 
-static bool read_plan(struct api_connection *connection, struct model_backup_plan *ret_plan)
+static bool read_plan(struct api_request *request, struct model_backup_plan *ret_plan)
 {
-    if (core_backup_plan(connection->api->host.core, ret_plan))
+    if (core_backup_plan(request->api->host.core, ret_plan))
         return true;
-    respond_failure(connection, 404, "NotFound", NULL, MODEL_BACKUP_NOT_CONFIGURED);
+    respond_failure(request, 404, "NotFound", NULL, MODEL_BACKUP_NOT_CONFIGURED);
     return false;
 }
 
@@ -73,13 +73,13 @@ static bool add_volume(void *context, const struct core_object *pvc)
     return true;
 }
 
-void offsite_status(struct api_connection *connection)
+void offsite_status(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct listing listing = {.api = api};
     struct core_object object;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!read_plan(connection, &listing.plan))
+    if (!read_plan(request, &listing.plan))
         return;
     listing.items = json_pack("[o]", offsite_summary(api));
     core_each_object(api->host.core,
@@ -87,7 +87,7 @@ void offsite_status(struct api_connection *connection)
                      &listing);
     (void)core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &object);
     json_t *settings = model_body_parse(object.body);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:I, s:o}", "kind", "BackupStatus", "url",
                            field_text(settings, "url"), "schedule",
                            field_text(settings, "schedule"), "keep",
@@ -119,88 +119,88 @@ bool offsite_find_claim(struct api *api, const char *key,
 
 /* ---- Requests */
 
-void offsite_disable(struct api_connection *connection)
+void offsite_disable(struct api_request *request)
 {
     struct model_backup_plan plan;
-    const struct core_request request = {
+    const struct core_request core_request = {
         .verb = CORE_DELETE, .key = MODEL_BACKUP_SETTINGS_KEY, .ack = CORE_ACK_SHOWN};
-    if (read_plan(connection, &plan))
-        pending_submit(connection, &request, respond_success);
+    if (read_plan(request, &plan))
+        pending_submit(request, &core_request, respond_success);
 }
 
-static void request_task(struct api_connection *connection, enum model_backup_task task)
+static void request_task(struct api_request *request, enum model_backup_task task)
 {
     struct model_backup_plan plan;
     char body[48];
-    if (!read_plan(connection, &plan))
+    if (!read_plan(request, &plan))
         return;
     /* The version identifies the request, and only a new body gets a new version. */
     (void)snprintf(body, sizeof(body), "{\"after\":\"%" PRIu64 "\"}", plan.requests[task]);
-    const struct core_request request = {.verb = CORE_APPLY,
-                                         .key = model_backup_request_key(task),
-                                         .body = bytes_of_string(body),
-                                         .ack = CORE_ACK_SHOWN};
-    pending_submit(connection, &request, respond_success);
+    const struct core_request core_request = {.verb = CORE_APPLY,
+                                              .key = model_backup_request_key(task),
+                                              .body = bytes_of_string(body),
+                                              .ack = CORE_ACK_SHOWN};
+    pending_submit(request, &core_request, respond_success);
 }
 
-void offsite_request_run(struct api_connection *connection)
+void offsite_request_run(struct api_request *request)
 {
-    request_task(connection, MODEL_BACKUP_RUN);
+    request_task(request, MODEL_BACKUP_RUN);
 }
 
-void offsite_request_verify(struct api_connection *connection)
+void offsite_request_verify(struct api_request *request)
 {
-    request_task(connection, MODEL_BACKUP_VERIFY);
+    request_task(request, MODEL_BACKUP_VERIFY);
 }
 
 /* ---- Restoring */
 
-static bool find_node(struct api_connection *connection, uint64_t *ret_node)
+static bool find_node(struct api_request *request, uint64_t *ret_node)
 {
-    const char *name = request_query(&connection->request, "node");
-    *ret_node = relay_self(connection->api);
-    size_t count = name != NULL ? nodes_count_named(connection->api, name, true, ret_node) : 1;
+    const char *name = request_query(request, "node");
+    *ret_node = relay_self(request->api);
+    size_t count = name != NULL ? nodes_count_named(request->api, name, true, ret_node) : 1;
     if (count == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+        respond_failure(request, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         name);
     else if (count > 1)
-        respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
+        respond_error(request, ERROR_CONFLICT, "several nodes have that name; rename one first");
     return count == 1;
 }
 
-static void operate_here(struct api_connection *connection, const json_t *request)
+static void operate_here(struct api_request *request, const json_t *body)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     const struct outflow_source source = {.read = host->backup->operation_read,
                                           .close = host->backup->operation_close};
-    struct outflow *outflow = outflow_new(connection, &source);
+    struct outflow *outflow = outflow_new(request, &source);
     struct error error = ERROR_INIT;
     void *operation = NULL;
-    if (host->backup->operation_open(host->context, connection->request.name, request,
-                                     outflow_on_more, outflow, &operation, &error) == 0) {
+    if (host->backup->operation_open(host->context, request->name, body, outflow_on_more, outflow,
+                                     &operation, &error) == 0) {
         outflow_begin(outflow, operation);
         return;
     }
     outflow_free(outflow);
     if (error.code == ERROR_UNAVAILABLE)
-        respond_header(connection, "Retry-After", "1");
-    respond_error(connection, error.code, error.message);
+        respond_header(request, "Retry-After", "1");
+    respond_error(request, error.code, error.message);
 }
 
-void offsite_start_operation(struct api_connection *connection)
+void offsite_start_operation(struct api_request *request)
 {
     uint64_t node = 0;
-    if (!find_node(connection, &node))
+    if (!find_node(request, &node))
         return;
     /* The parser's message could quote the password, so it is not passed on. */
-    json_t *request = model_body_parse(bytes_of_buf(&connection->request.body));
-    if (!json_is_object(request))
-        respond_failure(connection, 400, "BadRequest", NULL, "the body must be a JSON object");
-    else if (node == relay_self(connection->api))
-        operate_here(connection, request);
+    json_t *body = model_body_parse(bytes_of_buf(&request->body));
+    if (!json_is_object(body))
+        respond_failure(request, 400, "BadRequest", NULL, "the body must be a JSON object");
+    else if (node == relay_self(request->api))
+        operate_here(request, body);
     else
-        relay(connection, node, "the node that restores the data");
-    json_decref(request);
+        relay(request, node, "the node that restores the data");
+    json_decref(body);
 }
 
 static void ignore_companion(void *context, const char *pvc_key)
@@ -208,25 +208,25 @@ static void ignore_companion(void *context, const char *pvc_key)
     (void)context, (void)pvc_key;
 }
 
-void offsite_check_placement(struct api_connection *connection)
+void offsite_check_placement(struct api_request *request)
 {
-    struct core *core = connection->api->host.core;
-    const char *name = request_query(&connection->request, "claim");
+    struct core *core = request->api->host.core;
+    const char *name = request_query(request, "claim");
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct buf obstacle = BUF_INIT, drawback = BUF_INIT;
     uint64_t node = 0;
     if (name == NULL || !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
-                                       request_query(&connection->request, "namespace"), name)) {
-        respond_failure(connection, 400, "BadRequest", NULL, "specify a namespace and a claim");
+                                       request_query(request, "namespace"), name)) {
+        respond_failure(request, 400, "BadRequest", NULL, "specify a namespace and a claim");
         return;
     }
-    if (!find_node(connection, &node))
+    if (!find_node(request, &node))
         return;
     /* A drawback, such as a lack of free memory, may go away by itself. */
     if (core_pvc_can_bind(core, model_key_format(&key, text), node, &obstacle))
         (void)core_pvc_can_move(core, text, node, ignore_companion, NULL, &drawback);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:o, s:o}", "obstacle", present_text(bytes_of_buf(&obstacle)),
                            "drawback", present_text(bytes_of_buf(&drawback))));
     buf_fini(&obstacle);

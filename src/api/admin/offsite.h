@@ -2,18 +2,18 @@
 #ifndef SHOAL_API_ADMIN_OFFSITE_H
 #define SHOAL_API_ADMIN_OFFSITE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Responds with the settings, without the secret ones, and the state of each backup. */
-void offsite_status(struct api_connection *connection);
-void offsite_disable(struct api_connection *connection);
+void offsite_status(struct api_request *request);
+void offsite_disable(struct api_request *request);
 /* Ask all nodes for a backup or a verification. `offsite_status` shows the progress. */
-void offsite_request_run(struct api_connection *connection);
-void offsite_request_verify(struct api_connection *connection);
+void offsite_request_run(struct api_request *request);
+void offsite_request_verify(struct api_request *request);
 /* Runs an operation of the agent on the node `?node=NAME`, by default this one. */
-void offsite_start_operation(struct api_connection *connection);
+void offsite_start_operation(struct api_request *request);
 /* Responds with what speaks against restoring `?namespace=N&claim=C` on `&node=NAME`. */
-void offsite_check_placement(struct api_connection *connection);
+void offsite_check_placement(struct api_request *request);
 
 /* Returns a new reference to the state of the backup of objects, or NULL if none is configured. */
 json_t *offsite_summary(struct api *api);

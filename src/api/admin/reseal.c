@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 /* Secrets resealed per rotation request, to keep each request short. */
 #define OBJECTS_MAX 32

@@ -4,7 +4,7 @@
 #include "auth/authorize.h"
 #include "kinds/kinds.h"
 #include "kinds/namespace_lifecycle.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "set_aside.h"
 
 /* Returns true for kinds that users can write. Objects of other kinds are recreated by controllers
@@ -24,45 +24,45 @@ static bool add_item(void *context, const struct core_object *object)
     return true;
 }
 
-void set_aside_list(struct api_connection *connection)
+void set_aside_list(struct api_request *request)
 {
     json_t *items = json_array();
-    core_each_set_aside(connection->api->host.core, add_item, items);
-    respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "SetAsideList", "items", items));
+    core_each_set_aside(request->api->host.core, add_item, items);
+    respond_json(request, 200, json_pack("{s:s, s:o}", "kind", "SetAsideList", "items", items));
 }
 
-static void submit(struct api_connection *connection, enum core_verb verb, const char *key)
+static void submit(struct api_request *request, enum core_verb verb, const char *key)
 {
-    pending_submit(connection, &(struct core_request){.verb = verb, .key = key}, respond_success);
+    pending_submit(request, &(struct core_request){.verb = verb, .key = key}, respond_success);
 }
 
-void set_aside_restore(struct api_connection *connection)
+void set_aside_restore(struct api_request *request)
 {
-    const char *text = request_query(&connection->request, "key");
+    const char *text = request_query(request, "key");
     struct model_key key;
     if (text == NULL || !model_key_parse(text, &key)) {
-        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+        respond_error(request, ERROR_INVALID, "specify a key from `shoal set-aside list`");
     } else if (!is_restorable(&key)) {
-        respond_error(connection, ERROR_INVALID,
+        respond_error(request, ERROR_INVALID,
                       "objects of this kind are managed by controllers; restore the owner and "
                       "discard this object");
     } else if (key.namespace_name[0] != '\0' &&
-               (!namespace_exists(connection->api, key.namespace_name) ||
-                namespace_is_terminating(connection->api, key.namespace_name))) {
-        respond_failure(connection, 404, "NotFound", NULL,
+               (!namespace_exists(request->api, key.namespace_name) ||
+                namespace_is_terminating(request->api, key.namespace_name))) {
+        respond_failure(request, 404, "NotFound", NULL,
                         "namespace %s does not exist or is terminating; restore or create it first",
                         key.namespace_name);
     } else {
-        access_log(connection, "POST", text);
-        submit(connection, CORE_SET_ASIDE_RESTORE, text);
+        access_log(request, "POST", text);
+        submit(request, CORE_SET_ASIDE_RESTORE, text);
     }
 }
 
-void set_aside_discard(struct api_connection *connection)
+void set_aside_discard(struct api_request *request)
 {
-    const char *key = request_query(&connection->request, "key");
+    const char *key = request_query(request, "key");
     if (key != NULL && key[0] == '\0')
-        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
+        respond_error(request, ERROR_INVALID, "specify a key from `shoal set-aside list`");
     else
-        submit(connection, CORE_SET_ASIDE_DISCARD, key != NULL ? key : "");
+        submit(request, CORE_SET_ASIDE_DISCARD, key != NULL ? key : "");
 }

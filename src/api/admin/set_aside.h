@@ -3,11 +3,11 @@
 #ifndef SHOAL_API_ADMIN_SET_ASIDE_H
 #define SHOAL_API_ADMIN_SET_ASIDE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
-void set_aside_list(struct api_connection *connection);
-void set_aside_restore(struct api_connection *connection);
+void set_aside_list(struct api_request *request);
+void set_aside_restore(struct api_request *request);
 /* Discards the set-aside object named by the `key` parameter, or all of them if it is absent. */
-void set_aside_discard(struct api_connection *connection);
+void set_aside_discard(struct api_request *request);
 
 #endif

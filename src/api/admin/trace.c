@@ -16,7 +16,7 @@
 
 struct trace {
     LIST_ENTRY(trace) entry;
-    struct api_connection *connection;
+    struct api_request *request;
     boot_ms_t end_boot_ms; /* BOOT_MS_NEVER to run until the client disconnects. */
     uint64_t lost_count;
 };
@@ -24,7 +24,7 @@ struct trace {
 static void trace_cancel(void *state)
 {
     struct trace *trace = state;
-    struct api *api = trace->connection->api;
+    struct api *api = trace->request->api;
     LIST_REMOVE(trace, entry);
     api->traces_count--;
     mem_free(trace);
@@ -57,16 +57,15 @@ void api_traced(struct api *api, const struct api_event *event)
 {
     struct trace *trace;
     LIST_FOREACH (trace, &api->traces, entry) {
-        const struct api_transport *transport = &trace->connection->transport;
-        if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES) {
+        if (respond_is_full(trace->request)) {
             trace->lost_count++;
             continue;
         }
         if (trace->lost_count > 0)
-            respond_line(trace->connection, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                                      (json_int_t)trace->lost_count));
+            respond_line(trace->request, json_pack("{s:s, s:I}", "event", "lost", "count",
+                                                   (json_int_t)trace->lost_count));
         trace->lost_count = 0;
-        respond_line(trace->connection, event_of(api, event));
+        respond_line(trace->request, event_of(api, event));
     }
 }
 
@@ -88,32 +87,32 @@ void traces_tick(struct api *api)
         next = LIST_NEXT(trace, entry);
         if (trace->end_boot_ms > now_boot_ms)
             continue;
-        struct api_connection *connection = trace->connection;
+        struct api_request *request = trace->request;
         if (trace->lost_count > 0)
-            respond_line(trace->connection, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                                      (json_int_t)trace->lost_count));
-        connection->pending = (struct pending){.state = NULL};
+            respond_line(trace->request, json_pack("{s:s, s:I}", "event", "lost", "count",
+                                                   (json_int_t)trace->lost_count));
+        request->pending = (struct pending){.state = NULL};
         trace_cancel(trace);
-        respond_end(connection);
+        respond_end(request);
     }
 }
 
-static void serve_local(struct api_connection *connection, uint64_t duration_ms)
+static void serve_local(struct api_request *request, uint64_t duration_ms)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     if (api->traces_count >= TRACES_MAX) {
-        respond_failure(connection, 429, "TooManyRequests", NULL,
+        respond_failure(request, 429, "TooManyRequests", NULL,
                         "%d clients are already tracing this node; stop one first", TRACES_MAX);
         return;
     }
     struct trace *trace = MEM_NEW(struct trace);
-    trace->connection = connection;
+    trace->request = request;
     trace->end_boot_ms =
         duration_ms > 0 ? api->host.now(api->host.context).boot_ms + duration_ms : BOOT_MS_NEVER;
     LIST_INSERT_HEAD(&api->traces, trace, entry);
     api->traces_count++;
-    connection->pending = (struct pending){.state = trace, .cancel = trace_cancel};
-    respond_begin(connection, 200, "application/json");
+    request->pending = (struct pending){.state = trace, .cancel = trace_cancel};
+    respond_begin(request, 200, "application/json");
 }
 
 struct search {
@@ -131,22 +130,22 @@ static bool find_node(void *context, const struct core_member *member)
     return search->node == 0 || member->status != CORE_MEMBER_ALIVE; /* Prefer a live node. */
 }
 
-void trace_handle(struct api_connection *connection)
+void trace_handle(struct api_request *request)
 {
-    struct api *api = connection->api;
-    const char *duration = request_query(&connection->request, "durationMs");
-    const char *name = request_query(&connection->request, "node");
+    struct api *api = request->api;
+    const char *duration = request_query(request, "durationMs");
+    const char *name = request_query(request, "node");
     struct search search = {.name = name};
     uint64_t self = relay_self(api);
     if (name != NULL && name[0] != '\0')
         core_each_member(api->host.core, find_node, &search);
     if (name != NULL && name[0] != '\0' && search.node == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "node %s not found", name);
+        respond_failure(request, 404, "NotFound", NULL, "node %s not found", name);
     else if (search.node == 0 || search.node == self)
-        serve_local(connection, duration != NULL ? strtoull(duration, NULL, 10) : 0);
-    else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL,
+        serve_local(request, duration != NULL ? strtoull(duration, NULL, 10) : 0);
+    else if (request->client.from_peer)
+        respond_failure(request, 404, "NotFound", NULL,
                         "the request for node %s reached a different node", name);
     else
-        relay(connection, search.node, "the node");
+        relay(request, search.node, "the node");
 }

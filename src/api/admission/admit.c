@@ -11,7 +11,7 @@
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "server/answers.h"
+#include "request/answers.h"
 #include "server/route.h"
 #include "shoal/quarantine.h"
 #include "write/delete.h"
@@ -26,10 +26,9 @@ struct attributes {
     char kind_api_version[64];
 };
 
-static void attributes_init(struct attributes *attributes, const struct api_connection *connection,
+static void attributes_init(struct attributes *attributes, const struct api_request *request,
                             const char *operation)
 {
-    const struct request *request = &connection->request;
     const struct model_kind_info *kind = request->subject.kind;
     const struct model_legacy_version *legacy = view_old_version(request, kind);
     const char *api_version = legacy != NULL ? legacy->api_version : kind->api_version;
@@ -46,8 +45,8 @@ static void attributes_init(struct attributes *attributes, const struct api_conn
         .kind = kind->name,
         .namespace_name = kind->defines_namespace ? request->url.name : request->url.namespace_name,
         .name = request->url.name,
-        .is_by_administrator = access_is_owner(&connection->user) &&
-                               strcmp(connection->user.name, RESCALER_USER) != 0};
+        .is_by_administrator =
+            access_is_owner(&request->user) && strcmp(request->user.name, RESCALER_USER) != 0};
     if (subresource == NULL || subresource->kind == NULL || subresource->kind[0] == '\0')
         return;
     attributes->request.kind = subresource->kind;
@@ -58,57 +57,57 @@ static void attributes_init(struct attributes *attributes, const struct api_conn
     }
 }
 
-bool admit_is_needed(struct api_connection *connection, unsigned phases, const char *operation)
+bool admit_is_needed(struct api_request *request, unsigned phases, const char *operation)
 {
     struct attributes attributes;
     /* An administrator uses safe mode to remove what crashes agents, when no webhook is running. */
-    if (core_is_in_safe_mode(connection->api->host.core) && access_is_owner(&connection->user))
+    if (core_is_in_safe_mode(request->api->host.core) && access_is_owner(&request->user))
         return false;
-    attributes_init(&attributes, connection, operation);
-    struct model_admission_request *request = &attributes.request;
+    attributes_init(&attributes, request, operation);
+    struct model_admission_request *described = &attributes.request;
     /* The body can supply both names, and a rule can depend on either. */
-    if (request->namespace_name[0] == '\0' && connection->request.subject.kind->namespaced)
-        request->namespace_name = MODEL_NAMESPACE_DEFAULT;
-    request->is_name_unknown = request->name[0] == '\0';
-    return admission_may_apply(connection->api, phases, request);
+    if (described->namespace_name[0] == '\0' && request->subject.kind->namespaced)
+        described->namespace_name = MODEL_NAMESPACE_DEFAULT;
+    described->is_name_unknown = described->name[0] == '\0';
+    return admission_may_apply(request->api, phases, described);
 }
 
-static struct admission_chain *start(struct api_connection *connection, unsigned phases,
+static struct admission_chain *start(struct api_request *request, unsigned phases,
                                      const char *operation, json_t *object, json_t *old_object,
                                      admission_done done, void *user)
 {
-    const struct model_kind_info *kind = connection->request.subject.kind;
+    const struct model_kind_info *kind = request->subject.kind;
     const json_t *named = object != NULL ? object : old_object;
     struct attributes attributes;
-    attributes_init(&attributes, connection, operation);
-    struct model_admission_request *request = &attributes.request;
-    if (request->name[0] == '\0' && object != NULL)
-        request->name = field_text(object, "metadata.name");
-    if (request->namespace_name[0] == '\0')
-        request->namespace_name =
-            kind->defines_namespace ? request->name : field_text(named, "metadata.namespace");
-    request->object = object;
-    request->old_object = old_object;
-    request->tenant = limits_tenant(connection);
-    request->user_info = access_present_user(&connection->user);
+    attributes_init(&attributes, request, operation);
+    struct model_admission_request *described = &attributes.request;
+    if (described->name[0] == '\0' && object != NULL)
+        described->name = field_text(object, "metadata.name");
+    if (described->namespace_name[0] == '\0')
+        described->namespace_name =
+            kind->defines_namespace ? described->name : field_text(named, "metadata.namespace");
+    described->object = object;
+    described->old_object = old_object;
+    described->tenant = access_tenant(request);
+    described->user_info = access_present_user(&request->user);
     if (strcmp(operation, "CONNECT") != 0)
-        request->options = admit_write_options(connection, operation);
-    if (kind->standalone && object == NULL && connection->request.url.name[0] != '\0')
+        described->options = admit_write_options(request, operation);
+    if (kind->standalone && object == NULL && request->url.name[0] != '\0')
         (void)json_object_set_new(
-            request->options, "gracePeriodSeconds",
-            json_integer(delete_grace_s(old_object,
-                                        field_number(request->options, "gracePeriodSeconds", -1))));
-    request->dry_run = json_array_size(json_object_get(request->options, "dryRun")) > 0;
-    struct admission_chain *chain = admission_start(connection->api, phases, request, done, user);
-    json_decref(request->user_info);
-    json_decref(request->options);
+            described->options, "gracePeriodSeconds",
+            json_integer(delete_grace_s(
+                old_object, field_number(described->options, "gracePeriodSeconds", -1))));
+    described->dry_run = json_array_size(json_object_get(described->options, "dryRun")) > 0;
+    struct admission_chain *chain = admission_start(request->api, phases, described, done, user);
+    json_decref(described->user_info);
+    json_decref(described->options);
     return chain;
 }
 
-struct admission_chain *admit_item_deletion(struct api_connection *connection, json_t *item,
+struct admission_chain *admit_item_deletion(struct api_request *request, json_t *item,
                                             admission_done done, void *user)
 {
-    return start(connection, BOTH_PHASES, "DELETE", NULL, item, done, user);
+    return start(request, BOTH_PHASES, "DELETE", NULL, item, done, user);
 }
 
 /* ---- Waiting for the chain */
@@ -135,7 +134,7 @@ static void on_result(void *user, const struct admission_result *result)
 }
 
 /* Returns true if the request cannot change the status, which Shoal may compute on every read. */
-static bool ignores_status(const struct request *request)
+static bool ignores_status(const struct api_request *request)
 {
     const struct model_kind_info *kind = request->subject.kind;
     const char *subresource = request->url.subresource;
@@ -144,7 +143,7 @@ static bool ignores_status(const struct request *request)
 }
 
 /* Returns `object` without the fields that change while the stored object stays the same. */
-static json_t *lasting_part(const struct request *request, json_t *object)
+static json_t *lasting_part(const struct api_request *request, json_t *object)
 {
     json_t *part = json_copy(object), *metadata = json_copy(json_object_get(object, "metadata"));
     (void)json_object_del(metadata, "resourceVersion");
@@ -156,53 +155,52 @@ static json_t *lasting_part(const struct request *request, json_t *object)
     return part;
 }
 
-bool admit_accepts(struct api_connection *connection, json_t *failure, const json_t *warnings)
+bool admit_accepts(struct api_request *request, json_t *failure, const json_t *warnings)
 {
     for (size_t i = 0; i < json_array_size(warnings); i++)
-        respond_warning(connection, json_text(json_array_get(warnings, i)));
+        respond_warning(request, json_text(json_array_get(warnings, i)));
     if (field_number(failure, "details.retryAfterSeconds", 0) > 0) {
         char seconds[24];
         (void)snprintf(seconds, sizeof(seconds), "%" PRId64,
                        field_number(failure, "details.retryAfterSeconds", 0));
-        respond_header(connection, "Retry-After", seconds);
+        respond_header(request, "Retry-After", seconds);
     }
     if (failure != NULL)
-        respond_json(connection, (int)field_number(failure, "code", 500), json_incref(failure));
+        respond_json(request, (int)field_number(failure, "code", 500), json_incref(failure));
     return failure == NULL;
 }
 
 /* Returns the answer to one phase, or NULL if the request cannot continue. */
-static const json_t *ask(struct api_connection *connection, enum admission_phase phase,
+static const json_t *ask(struct api_request *request, enum admission_phase phase,
                          const char *operation, json_t *object, json_t *old_object)
 {
-    const struct request *request = &connection->request;
     json_t *content = json_pack("[i, o?, o?]", (int)phase, lasting_part(request, object),
                                 lasting_part(request, old_object));
     const struct question question = question_of("admission", content);
-    const json_t *answer = answers_find(connection, &question);
+    const json_t *answer = answers_find(request, &question);
     json_decref(content);
     if (answer != NULL)
-        return admit_accepts(connection, json_object_get(answer, "failure"),
+        return admit_accepts(request, json_object_get(answer, "failure"),
                              json_object_get(answer, "warnings"))
                    ? answer
                    : NULL;
     /* The handler may change its own values afterward. */
     json_t *copy = json_deep_copy(object);
     struct waiter *waiter = MEM_NEW(struct waiter);
-    waiter->chain = start(connection, phase, operation, copy, old_object, on_result, waiter);
-    waiter->awaited = answers_await(connection, &question, waiter_cancel, waiter);
+    waiter->chain = start(request, phase, operation, copy, old_object, on_result, waiter);
+    waiter->awaited = answers_await(request, &question, waiter_cancel, waiter);
     json_decref(copy);
     return NULL;
 }
 
 /* Replaces `*object` with `mutated`, which may be from an attempt with another resourceVersion. A
  * webhook cannot move the object to another namespace, whose webhooks would be different. */
-static bool take_mutation(struct api_connection *connection, const json_t *mutated, json_t **object)
+static bool take_mutation(struct api_request *request, const json_t *mutated, json_t **object)
 {
     const char *moved = field_text(mutated, "metadata.namespace");
-    if (connection->request.subject.kind->namespaced && moved[0] != '\0' &&
+    if (request->subject.kind->namespaced && moved[0] != '\0' &&
         strcmp(moved, field_text(*object, "metadata.namespace")) != 0) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the namespace of the provided object does not match the namespace sent on "
                         "the request");
         return false;
@@ -217,37 +215,35 @@ static bool take_mutation(struct api_connection *connection, const json_t *mutat
     return true;
 }
 
-static bool run(struct api_connection *connection, unsigned phases, const char *operation,
+static bool run(struct api_request *request, unsigned phases, const char *operation,
                 json_t **object, json_t *old_object)
 {
-    if ((phases & ADMISSION_MUTATE) != 0 &&
-        admit_is_needed(connection, ADMISSION_MUTATE, operation)) {
-        const json_t *answer = ask(connection, ADMISSION_MUTATE, operation, *object, old_object);
+    if ((phases & ADMISSION_MUTATE) != 0 && admit_is_needed(request, ADMISSION_MUTATE, operation)) {
+        const json_t *answer = ask(request, ADMISSION_MUTATE, operation, *object, old_object);
         const json_t *mutated = json_object_get(answer, "object");
-        if (answer == NULL || (mutated != NULL && !take_mutation(connection, mutated, object)))
+        if (answer == NULL || (mutated != NULL && !take_mutation(request, mutated, object)))
             return false;
     }
     if ((phases & ADMISSION_VALIDATE) == 0)
         return true;
-    if (admit_is_needed(connection, ADMISSION_VALIDATE, operation) &&
-        ask(connection, ADMISSION_VALIDATE, operation, *object, old_object) == NULL)
+    if (admit_is_needed(request, ADMISSION_VALIDATE, operation) &&
+        ask(request, ADMISSION_VALIDATE, operation, *object, old_object) == NULL)
         return false;
-    connection->request.attempt.is_admitted = true;
+    request->attempt.is_admitted = true;
     return true;
 }
 
-bool admit_objects(struct api_connection *connection, unsigned phases, json_t **object,
+bool admit_objects(struct api_request *request, unsigned phases, json_t **object,
                    json_t *old_object)
 {
     const char *operation = old_object == NULL ? "CREATE" : *object == NULL ? "DELETE" : "UPDATE";
-    return run(connection, phases, operation, object, old_object);
+    return run(request, phases, operation, object, old_object);
 }
 
-void admit_complete(const struct api_connection *connection, json_t *body)
+void admit_complete(const struct api_request *request, json_t *body)
 {
-    const struct request *request = &connection->request;
     struct attributes attributes;
-    attributes_init(&attributes, connection, "");
+    attributes_init(&attributes, request, "");
     (void)json_object_set_new(body, "kind", json_string(attributes.request.kind));
     (void)json_object_set_new(body, "apiVersion", json_string(attributes.request.kind_api_version));
     if (!json_is_object(json_object_get(body, "metadata")))
@@ -257,31 +253,30 @@ void admit_complete(const struct api_connection *connection, json_t *body)
                                   json_string(request->url.namespace_name));
 }
 
-bool admit_subresource(struct api_connection *connection, json_t **body, json_t *old_object)
+bool admit_subresource(struct api_request *request, json_t **body, json_t *old_object)
 {
-    const struct request *request = &connection->request;
     const struct model_kind_info *kind = request->subject.kind;
-    admit_complete(connection, *body);
+    admit_complete(request, *body);
     /* Handlers act on the object in the URL, so webhooks must see its name. A Namespace's handler
      * compares the two names itself. */
     if (field_text(*body, "metadata.name")[0] == '\0' || !kind->defines_namespace)
         (void)json_object_set_new(json_object_get(*body, "metadata"), "name",
                                   json_string(request->url.name));
-    return admit_objects(connection, BOTH_PHASES, body, old_object);
+    return admit_objects(request, BOTH_PHASES, body, old_object);
 }
 
-bool admit_connection(struct api_connection *connection)
+bool admit_connection(struct api_request *request)
 {
     struct attributes attributes;
     /* The node that forwarded the request has admitted it. */
-    if (connection->from_peer || !admit_is_needed(connection, BOTH_PHASES, "CONNECT"))
+    if (request->client.from_peer || !admit_is_needed(request, BOTH_PHASES, "CONNECT"))
         return true;
-    attributes_init(&attributes, connection, "CONNECT");
-    json_t *given = admit_connect_options(&connection->request, attributes.request.kind);
+    attributes_init(&attributes, request, "CONNECT");
+    json_t *given = admit_connect_options(request, attributes.request.kind);
     json_t *options = json_incref(given);
-    bool admitted = run(connection, BOTH_PHASES, "CONNECT", &options, NULL);
+    bool admitted = run(request, BOTH_PHASES, "CONNECT", &options, NULL);
     if (admitted && options != given) {
-        respond_failure(connection, 500, "InternalError", NULL,
+        respond_failure(request, 500, "InternalError", NULL,
                         "an admission webhook changed the options of a connection, which is not "
                         "supported");
         admitted = false;

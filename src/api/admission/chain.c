@@ -10,7 +10,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "policies.h"
-#include "server/failures.h"
+#include "request/failures.h"
 #include "shoal/quarantine.h"
 #include "versions.h"
 #include "webhooks.h"

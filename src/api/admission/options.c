@@ -8,7 +8,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
-static void add_text(const struct request *request, const char *name, json_t *options)
+static void add_text(const struct api_request *request, const char *name, json_t *options)
 {
     const char *value = request_query(request, name);
     if (value != NULL && value[0] != '\0' && json_object_get(options, name) == NULL)
@@ -16,7 +16,7 @@ static void add_text(const struct request *request, const char *name, json_t *op
 }
 
 /* Adds all values of a parameter as a list. */
-static void add_list(const struct request *request, const char *name, bool is_numeric,
+static void add_list(const struct api_request *request, const char *name, bool is_numeric,
                      json_t *options)
 {
     json_t *list = json_array();
@@ -31,14 +31,13 @@ static void add_list(const struct request *request, const char *name, bool is_nu
     json_decref(list);
 }
 
-static void add_delete_options(struct api_connection *connection, json_t *options)
+static void add_delete_options(struct api_request *request, json_t *options)
 {
     static const char *const names[] = {"gracePeriodSeconds", "preconditions", "orphanDependents",
                                         "propagationPolicy", "dryRun"};
-    const struct request *request = &connection->request;
     const char *grace_s = request_query(request, "gracePeriodSeconds");
     /* The handler has parsed the body before, so this cannot fail. */
-    json_t *body = request->body.size_bytes > 0 ? body_document(connection) : NULL;
+    json_t *body = request->body.size_bytes > 0 ? body_document(request) : NULL;
     if (grace_s != NULL && grace_s[0] != '\0')
         (void)json_object_set_new(options, names[0], json_integer(strtol(grace_s, NULL, 10)));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
@@ -48,9 +47,8 @@ static void add_delete_options(struct api_connection *connection, json_t *option
     json_decref(body);
 }
 
-json_t *admit_write_options(struct api_connection *connection, const char *operation)
+json_t *admit_write_options(struct api_request *request, const char *operation)
 {
-    const struct request *request = &connection->request;
     const char *dry_run = request_query(request, "dryRun");
     const bool deletes = strcmp(operation, "DELETE") == 0;
     json_t *options = json_pack("{s:s, s:s}", "kind",
@@ -59,7 +57,7 @@ json_t *admit_write_options(struct api_connection *connection, const char *opera
                                                                    : "UpdateOptions",
                                 "apiVersion", "meta.k8s.io/v1");
     if (deletes) {
-        add_delete_options(connection, options);
+        add_delete_options(request, options);
     } else {
         add_text(request, "fieldManager", options);
         add_text(request, "fieldValidation", options);
@@ -69,7 +67,7 @@ json_t *admit_write_options(struct api_connection *connection, const char *opera
     return options;
 }
 
-json_t *admit_connect_options(const struct request *request, const char *kind)
+json_t *admit_connect_options(const struct api_request *request, const char *kind)
 {
     static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
     json_t *options = json_pack("{s:s, s:s}", "kind", kind, "apiVersion", "v1");

@@ -16,8 +16,8 @@ const struct model_kind_info *policies_param_kind(struct api *api, const json_t 
 
 /* Hooks for `struct api_kind`. A policy can show its parameters in its messages, so whoever chooses
  * them must be allowed to read them. */
-bool policy_admit(struct api_connection *connection, const struct model_object *object);
-bool policy_binding_admit(struct api_connection *connection, const struct model_object *object);
+bool policy_admit(struct api_request *request, const struct model_object *object);
+bool policy_binding_admit(struct api_request *request, const struct model_object *object);
 json_t *policy_status(struct api *api, const struct core_object *object);
 
 #endif

@@ -7,7 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "policies.h"
-#include "server/failures.h"
+#include "request/failures.h"
 
 /* ---- Reading */
 
@@ -86,9 +86,9 @@ json_t *policy_status(struct api *api, const struct core_object *object)
 /* ---- Writing */
 
 /* A kind that is not served could become any resource. `ref` is NULL for all of its objects. */
-static bool may_read(struct api_connection *connection, const json_t *param_kind, const json_t *ref)
+static bool may_read(struct api_request *request, const json_t *param_kind, const json_t *ref)
 {
-    const struct model_kind_info *kind = policies_param_kind(connection->api, param_kind);
+    const struct model_kind_info *kind = policies_param_kind(request->api, param_kind);
     const bool is_list = ref != NULL && field_text(ref, "name")[0] == '\0';
     const struct access_attrs attrs = {
         .verb = is_list ? "list" : "get",
@@ -97,12 +97,12 @@ static bool may_read(struct api_connection *connection, const json_t *param_kind
         .subresource = "",
         .namespace_name = kind != NULL && kind->namespaced ? field_text(ref, "namespace") : "",
         .name = field_text(ref, "name")};
-    if (access_may(connection->api, &connection->user, &attrs))
+    if (access_may(request->api, &request->user, &attrs))
         return true;
-    respond_failure(connection, 422, "Invalid", NULL,
+    respond_failure(request, 422, "Invalid", NULL,
                     "spec.%s: Forbidden: user %s does not have \"%s\" permission on the objects "
                     "that it references",
-                    ref != NULL ? "paramRef" : "paramKind", connection->user.name, attrs.verb);
+                    ref != NULL ? "paramRef" : "paramKind", request->user.name, attrs.verb);
     return false;
 }
 
@@ -117,22 +117,22 @@ static bool keeps(const json_t *before, const json_t *after, const char *field)
     return json_equal(json_object_get(before, field), json_object_get(after, field));
 }
 
-bool policy_admit(struct api_connection *connection, const struct model_object *object)
+bool policy_admit(struct api_request *request, const struct model_object *object)
 {
     json_t *before =
-        stored_spec(connection->api, &model_kind_validatingadmissionpolicy, object->key.name);
+        stored_spec(request->api, &model_kind_validatingadmissionpolicy, object->key.name);
     json_t *after = spec_of(object);
     const json_t *param_kind = json_object_get(after, "paramKind");
     const bool is_allowed = param_kind == NULL || keeps(before, after, "paramKind") ||
-                            may_read(connection, param_kind, NULL);
+                            may_read(request, param_kind, NULL);
     json_decref(after);
     json_decref(before);
     return is_allowed;
 }
 
-bool policy_binding_admit(struct api_connection *connection, const struct model_object *object)
+bool policy_binding_admit(struct api_request *request, const struct model_object *object)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     json_t *before =
         stored_spec(api, &model_kind_validatingadmissionpolicybinding, object->key.name);
     json_t *after = spec_of(object);
@@ -141,7 +141,7 @@ bool policy_binding_admit(struct api_connection *connection, const struct model_
     const json_t *ref = json_object_get(after, "paramRef");
     const bool is_allowed =
         ref == NULL || (keeps(before, after, "paramRef") && keeps(before, after, "policyName")) ||
-        may_read(connection, json_object_get(policy, "paramKind"), ref);
+        may_read(request, json_object_get(policy, "paramKind"), ref);
     json_decref(policy);
     json_decref(after);
     json_decref(before);

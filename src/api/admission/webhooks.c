@@ -9,7 +9,7 @@
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
-#include "server/failures.h"
+#include "request/failures.h"
 #include "versions.h"
 
 /* The validating webhooks that one request calls at a time. Each call holds a copy of the objects.

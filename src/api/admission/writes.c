@@ -16,8 +16,8 @@
 #include "model/validation/canonical.h"
 #include "model/validation/status.h"
 #include "pods/pod_defaults.h"
-#include "server/field_validation.h"
-#include "server/pending.h"
+#include "request/field_validation.h"
+#include "request/pending.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 #include "write/defaults.h"
@@ -26,9 +26,8 @@
 #include "write/quota_coordinator.h"
 
 /* Takes ownership of `object`, which may be NULL. */
-static json_t *in_request_version(const struct api_connection *connection, json_t *object)
+static json_t *in_request_version(const struct api_request *request, json_t *object)
 {
-    const struct request *request = &connection->request;
     return object != NULL
                ? view_in_version(view_old_version(request, request->subject.kind), object)
                : NULL;
@@ -36,44 +35,45 @@ static json_t *in_request_version(const struct api_connection *connection, json_
 
 /* Returns false if the write is about to conflict. A webhook that compares the object with its old
  * version would deny it, and the client would not know to try again. */
-static bool is_current(struct api_connection *connection, const struct core_request *request,
+static bool is_current(struct api_request *request, const struct core_request *core_request,
                        const json_t *old)
 {
-    const struct resource_path *path = &connection->request.subject;
-    const uint64_t given = request->precondition_hlc, current = status_revision_of(old);
+    const struct resource_path *path = &request->subject;
+    const uint64_t given = core_request->precondition_hlc, current = status_revision_of(old);
     if (given == 0 || api_kind(path->kind)->find != NULL ||
         core_revision_raise(given, 0) == core_revision_raise(current, 0))
         return true;
     if (given >> 16 > current >> 16)
-        return !pending_fetch(connection, path);
-    status_respond_conflict(connection, path);
+        return !pending_fetch(request, path);
+    status_respond_conflict(request, path);
     return false;
 }
 
 /* Gets the object that the request replaces or deletes, or NULL if it creates one. */
-static bool find_old(struct api_connection *connection, const struct core_request *request,
+static bool find_old(struct api_request *request, const struct core_request *core_request,
                      json_t **ret_old)
 {
-    const struct resource_path *path = &connection->request.subject;
+    const struct resource_path *path = &request->subject;
     const bool creates_if_missing =
-        request->verb == CORE_APPLY || (request->verb == CORE_REPLACE && path->kind->unreplicated);
+        core_request->verb == CORE_APPLY ||
+        (core_request->verb == CORE_REPLACE && path->kind->unreplicated);
     *ret_old = NULL;
     if (path->name == NULL)
         return true;
-    *ret_old = in_request_version(connection, object_find(connection->api, path));
+    *ret_old = in_request_version(request, object_find(request->api, path));
     if (*ret_old == NULL && !creates_if_missing) {
-        pending_fetch_missing(connection, path);
+        pending_fetch_missing(request, path);
         return false;
     }
-    return *ret_old == NULL || is_current(connection, request, *ret_old);
+    return *ret_old == NULL || is_current(request, core_request, *ret_old);
 }
 
-static bool may_apply(struct api_connection *connection, unsigned phases, enum core_verb verb)
+static bool may_apply(struct api_request *request, unsigned phases, enum core_verb verb)
 {
     if (verb == CORE_DELETE)
-        return admit_is_needed(connection, phases, "DELETE");
-    return (verb != CORE_CREATE && admit_is_needed(connection, phases, "UPDATE")) ||
-           admit_is_needed(connection, phases, "CREATE");
+        return admit_is_needed(request, phases, "DELETE");
+    return (verb != CORE_CREATE && admit_is_needed(request, phases, "UPDATE")) ||
+           admit_is_needed(request, phases, "CREATE");
 }
 
 /* Takes a field of the metadata from `from`, or removes it. */
@@ -90,23 +90,22 @@ static void copy_metadata(const json_t *from, const char *name, json_t *object)
  * unknown fields at this point, and drops those that a webhook adds. */
 static json_t *decode(const struct write *write)
 {
-    struct api_connection *connection = write->connection;
+    struct api_request *request = write->request;
     const struct resource_path *path = write->path;
     struct model_issues issues;
     enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
-    if (!field_validation_parse(connection, &unknown) ||
-        !body_matches_url(connection, path, write->document))
+    if (!field_validation_parse(request, &unknown) ||
+        !body_matches_url(request, path, write->document))
         return NULL;
-    json_t *decoded =
-        admission_decode(connection->api, path->kind, write->document, unknown, &issues);
-    bool is_valid = field_validation_allows(connection, &issues);
+    json_t *decoded = admission_decode(request->api, path->kind, write->document, unknown, &issues);
+    bool is_valid = field_validation_allows(request, &issues);
     if (is_valid && model_admission_undecodable(&issues) != NULL) {
-        respond_issues(connection, 422, "Invalid", &issues);
+        respond_issues(request, 422, "Invalid", &issues);
         is_valid = false;
     }
     model_issues_fini(&issues);
     if (is_valid) {
-        connection->request.attempt.has_checked_fields = true;
+        request->attempt.has_checked_fields = true;
         return decoded;
     }
     json_decref(decoded);
@@ -125,7 +124,7 @@ static bool record_managers(struct write *write, const json_t *decoded)
         copy_metadata(NULL, server_fields[i], body);
     if (!path->kind->is_custom || status_is_writable(path->kind))
         (void)json_object_del(body, "status");
-    defaults_match(write->connection->api, path, body);
+    defaults_match(write->request->api, path, body);
     /* A canonical object has a name, which a mutation may still supply. */
     if (!json_is_object(json_object_get(body, "metadata")))
         (void)json_object_set_new(body, "metadata", json_object());
@@ -137,8 +136,8 @@ static bool record_managers(struct write *write, const json_t *decoded)
     json_decref(body);
     const bool resolved =
         write->source == WRITE_UPDATE
-            ? managed_update(write->connection, path, write->document, &object)
-            : managed_apply(write->connection, path, write->live, write->config, &object);
+            ? managed_update(write->request, path, write->document, &object)
+            : managed_apply(write->request, path, write->live, write->config, &object);
     json_t *recorded = model_stored_parse(object.canonical, object.size_bytes);
     write->managers = json_incref(field_at(recorded, "metadata.managedFields"));
     json_decref(recorded);
@@ -181,7 +180,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
 {
     static const char *const from_old[] = {"uid", "creationTimestamp", "generation",
                                            "deletionTimestamp", "deletionGracePeriodSeconds"};
-    struct api *api = write->connection->api;
+    struct api *api = write->request->api;
     const struct resource_path *path = write->path;
     json_t *shown = decoded;
     if (old == NULL) {
@@ -206,7 +205,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
     (void)json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
     if (json_object_get(shown, "status") == NULL && status_is_writable(path->kind))
         add_status(path->kind, old, shown);
-    return in_request_version(write->connection, shown);
+    return in_request_version(write->request, shown);
 }
 
 /* Sets the namespace, and checks that it accepts the object, as Kubernetes does first. */
@@ -225,16 +224,16 @@ static bool enter_namespace(const struct write *write, json_t *decoded)
                               json_string(name[0] != '\0' ? name : MODEL_NAMESPACE_DEFAULT));
     return !model_key_of(&key, path->kind, field_text(metadata, "namespace"),
                          field_text(write->document, "metadata.name")) ||
-           namespace_admits(write->connection, path, &key);
+           namespace_admits(write->request, path, &key);
 }
 
 static bool mutate(struct write *write, bool is_unnamed, json_t *old)
 {
-    struct api_connection *connection = write->connection;
+    struct api_request *request = write->request;
     json_t *decoded = decode(write);
     if (decoded == NULL || !enter_namespace(write, decoded) ||
         (old == NULL && !write->path->kind->unreplicated &&
-         quota_coordinator_takes_creation(connection, write->request,
+         quota_coordinator_takes_creation(request, write->core_request,
                                           field_text(decoded, "metadata.namespace"))) ||
         !record_managers(write, decoded)) {
         json_decref(decoded);
@@ -243,9 +242,9 @@ static bool mutate(struct write *write, bool is_unnamed, json_t *old)
     if (is_unnamed) /* The name is generated after the mutation. */
         copy_metadata(NULL, "name", decoded);
     json_t *shown = show_document(write, decoded, old), *result = json_incref(shown);
-    const bool admitted = admit_objects(connection, ADMISSION_MUTATE, &result, old);
+    const bool admitted = admit_objects(request, ADMISSION_MUTATE, &result, old);
     if (admitted && result != shown) {
-        computed_fields_remove(connection->api, write->path, result);
+        computed_fields_remove(request->api, write->path, result);
         write->document = write->mutated = json_incref(result);
     }
     json_decref(result);
@@ -255,18 +254,18 @@ static bool mutate(struct write *write, bool is_unnamed, json_t *old)
 
 bool admit_document(struct write *write)
 {
-    struct api_connection *connection = write->connection;
+    struct api_request *request = write->request;
     const bool is_unnamed =
         write->path->name == NULL && field_text(write->document, "metadata.name")[0] == '\0';
     json_t *old = NULL;
-    if (connection->request.attempt.is_admitted ||
-        !may_apply(connection, ADMISSION_MUTATE, write->request->verb))
+    if (request->attempt.is_admitted ||
+        !may_apply(request, ADMISSION_MUTATE, write->core_request->verb))
         return true;
-    body_complete(connection, write->path, write->document);
+    body_complete(request, write->path, write->document);
     const bool admitted =
-        find_old(connection, write->request, &old) &&
-        conversion_require(connection, write->path->kind, &old) &&
-        (!admit_is_needed(connection, ADMISSION_MUTATE, old != NULL ? "UPDATE" : "CREATE") ||
+        find_old(request, write->core_request, &old) &&
+        conversion_require(request, write->path->kind, &old) &&
+        (!admit_is_needed(request, ADMISSION_MUTATE, old != NULL ? "UPDATE" : "CREATE") ||
          mutate(write, is_unnamed, old));
     json_decref(old);
     return admitted;
@@ -275,11 +274,9 @@ bool admit_document(struct write *write)
 /* ---- The validating phase */
 
 /* Chooses the UID of a new object. It is the same in every attempt. */
-static void choose_uid(struct api_connection *connection, uint8_t ret_uid[static 16])
+static void choose_uid(struct api_request *request, uint8_t ret_uid[static 16])
 {
-    struct request *request = &connection->request;
-    const uint64_t words[4] = {request->seed, request->arrived_wall_ms,
-                               relay_self(connection->api)};
+    const uint64_t words[4] = {request->seed, request->arrived_wall_ms, relay_self(request->api)};
     model_uid_generate(words, 0, request->attempt.new_uid);
     request->attempt.has_new_uid = true;
     memcpy(ret_uid, request->attempt.new_uid, 16);
@@ -297,25 +294,25 @@ static void show_written_replicas(struct bytes before, struct bytes after, json_
 }
 
 /* Returns the object as clients would read it after the write. */
-static json_t *show_result(struct api_connection *connection, const struct core_request *request,
+static json_t *show_result(struct api_request *request, const struct core_request *core_request,
                            const json_t *old)
 {
     static const char *const from_old[] = {"resourceVersion", "deletionTimestamp",
                                            "deletionGracePeriodSeconds"};
-    struct api *api = connection->api;
-    const struct resource_path *path = &connection->request.subject;
-    struct core_object view = {.created_wall_ms = connection->request.arrived_wall_ms};
-    const bool is_stored =
-        request->verb != CORE_CREATE && core_raw_object(api->host.core, request->key, &view);
+    struct api *api = request->api;
+    const struct resource_path *path = &request->subject;
+    struct core_object view = {.created_wall_ms = request->arrived_wall_ms};
+    const bool is_stored = core_request->verb != CORE_CREATE &&
+                           core_raw_object(api->host.core, core_request->key, &view);
     if (old == NULL)
-        choose_uid(connection, view.uid);
+        choose_uid(request, view.uid);
     const struct bytes before = view.body;
-    view.key = request->key;
-    view.generation += !is_stored || model_changed(before, request->body);
-    view.body = request->body;
+    view.key = core_request->key;
+    view.generation += !is_stored || model_changed(before, core_request->body);
+    view.body = core_request->body;
     json_t *shown = present_object(api, &view, path->kind);
     if (path->kind->scalable && !path->kind->is_custom)
-        show_written_replicas(before, request->body, shown);
+        show_written_replicas(before, core_request->body, shown);
     computed_fields_add(api, path, shown);
     for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
         copy_metadata(old, from_old[i], shown);
@@ -323,21 +320,21 @@ static json_t *show_result(struct api_connection *connection, const struct core_
         copy_metadata(old, "uid", shown);
         copy_metadata(old, "creationTimestamp", shown);
     }
-    return in_request_version(connection, shown);
+    return in_request_version(request, shown);
 }
 
-bool admit_submission(struct api_connection *connection, const struct core_request *request)
+bool admit_submission(struct api_request *request, const struct core_request *core_request)
 {
-    const bool deletes = request->verb == CORE_DELETE;
+    const bool deletes = core_request->verb == CORE_DELETE;
     const unsigned phases = deletes ? ADMISSION_MUTATE | ADMISSION_VALIDATE : ADMISSION_VALIDATE;
     json_t *old = NULL, *object = NULL;
-    if (connection->request.attempt.is_admitted || !may_apply(connection, phases, request->verb))
+    if (request->attempt.is_admitted || !may_apply(request, phases, core_request->verb))
         return true;
     bool admitted =
-        !quota_coordinator_takes(connection, request) && find_old(connection, request, &old);
+        !quota_coordinator_takes(request, core_request) && find_old(request, core_request, &old);
     if (admitted) {
-        object = deletes ? NULL : show_result(connection, request, old);
-        admitted = admit_objects(connection, phases, &object, old);
+        object = deletes ? NULL : show_result(request, core_request, old);
+        admitted = admit_objects(request, phases, &object, old);
     }
     json_decref(object);
     json_decref(old);

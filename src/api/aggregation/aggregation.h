@@ -47,9 +47,9 @@ const struct extension *extensions_next(struct api *api, const struct extension 
 
 /* ---- forward.c */
 /* Returns the extension that serves the request's path, or NULL. */
-const struct extension *extension_of_request(struct api_connection *connection);
+const struct extension *extension_of_request(struct api_request *request);
 /* Forwards an authorized request and streams the response. Serves discovery from the last check. */
-void extension_serve(struct api_connection *connection, const struct extension *extension);
+void extension_serve(struct api_request *request, const struct extension *extension);
 
 /* ---- api_services.c: hooks for `struct api_kind` */
 bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,

@@ -11,20 +11,19 @@
 #include "base/json_text.h"
 #include "calls/destination.h"
 #include "model/encoding/json_field.h"
+#include "peers/peer_request.h"
 #include "proxy/proxy.h"
-#include "server/peer_request.h"
 
-const struct extension *extension_of_request(struct api_connection *connection)
+const struct extension *extension_of_request(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const size_t at = string_has_prefix(request->path, "/openapi/v3/") ? 2 : 0;
     if (request->parts_count < at + 3 || strcmp(request->parts[at], "apis") != 0 ||
         (at > 0 && request->route == NULL))
         return NULL;
-    return extensions_find(connection->api, request->parts[at + 1], request->parts[at + 2]);
+    return extensions_find(request->api, request->parts[at + 1], request->parts[at + 2]);
 }
 
-static void add_target(const struct request *request, struct buf *head)
+static void add_target(const struct api_request *request, struct buf *head)
 {
     struct peer_target target = PEER_TARGET("");
     for (size_t i = 0; i < request->parts_count; i++)
@@ -67,7 +66,7 @@ static void add_user(const struct access_user *user, struct buf *head)
     json_decref(info);
 }
 
-static void add_upgrade(const struct request *request, struct buf *head)
+static void add_upgrade(const struct api_request *request, struct buf *head)
 {
     const bool is_websocket = request->websocket_key.size_bytes > 0;
     add_header(head, "Connection", "Upgrade");
@@ -84,15 +83,14 @@ static void add_upgrade(const struct request *request, struct buf *head)
     }
 }
 
-static void format_head(const struct api_connection *connection, const char *host, struct buf *head)
+static void format_head(const struct api_request *request, const char *host, struct buf *head)
 {
-    const struct request *request = &connection->request;
     add_target(request, head);
     add_header(head, "Host", host);
     add_header(head, "Accept", buf_text(&request->accept));
     add_header(head, "Content-Type", buf_text(&request->content_type));
     add_header(head, "User-Agent", buf_text(&request->user_agent));
-    add_user(&connection->user, head);
+    add_user(&request->user, head);
     if (peer_request_upgrades(request))
         add_upgrade(request, head);
     else
@@ -100,57 +98,55 @@ static void format_head(const struct api_connection *connection, const char *hos
     buf_printf(head, "Content-Length: %zu\r\n\r\n", request->body.size_bytes);
 }
 
-static void respond_unavailable(struct api_connection *connection,
-                                const struct extension *extension)
+static void respond_unavailable(struct api_request *request, const struct extension *extension)
 {
-    respond_failure(connection, 503, "ServiceUnavailable", NULL,
+    respond_failure(request, 503, "ServiceUnavailable", NULL,
                     "the server is currently unable to handle the request: APIService %s.%s is not "
                     "available",
                     extension->version, extension->group);
 }
 
 /* Clients read the discovery of all groups, so it must not wait for any one server. */
-static void respond_discovery(struct api_connection *connection, const struct extension *extension)
+static void respond_discovery(struct api_request *request, const struct extension *extension)
 {
     if (extension->resources == NULL)
-        respond_unavailable(connection, extension);
+        respond_unavailable(request, extension);
     else
-        respond_json(connection, 200,
+        respond_json(request, 200,
                      json_pack("{s:s, s:s, s:o, s:O}", "kind", "APIResourceList", "apiVersion",
                                "v1", "groupVersion",
                                json_sprintf("%s/%s", extension->group, extension->version),
                                "resources", extension->resources));
 }
 
-static void forward(struct api_connection *connection, const struct extension *extension)
+static void forward(struct api_request *request, const struct extension *extension)
 {
     const struct call_server server = {.config = extension->spec, .as_front_proxy = true};
     struct call_destination destination;
     struct error error = ERROR_INIT;
     struct buf head = BUF_INIT;
-    if (call_destination_init(&destination, connection->api, &server, &error) < 0) {
-        respond_unavailable(connection, extension);
+    if (call_destination_init(&destination, request->api, &server, &error) < 0) {
+        respond_unavailable(request, extension);
     } else {
         const struct api_https_target target = call_destination_target(&destination);
-        format_head(connection, target.authority, &head);
-        proxy_exchange_extension(connection, &target, &head);
+        format_head(request, target.authority, &head);
+        proxy_exchange_extension(request, &target, &head);
     }
     call_destination_fini(&destination);
     buf_fini(&head);
 }
 
-void extension_serve(struct api_connection *connection, const struct extension *extension)
+void extension_serve(struct api_request *request, const struct extension *extension)
 {
     static const char *const verbs[] = {"watch", "proxy", NULL};
-    const struct request *request = &connection->request;
     /* The server would take this segment for the verb, which is not what was authorized. */
     if (request->url.resource != NULL && string_in_list(request->parts[3], verbs))
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "paths that begin with /%s are not supported", request->parts[3]);
     else if (!extension->is_available)
-        respond_unavailable(connection, extension);
+        respond_unavailable(request, extension);
     else if (request->parts_count == 3 && request->method == HTTP1_GET)
-        respond_discovery(connection, extension);
+        respond_discovery(request, extension);
     else
-        forward(connection, extension);
+        forward(request, extension);
 }

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ALERTS_ALERTER_H
 #define SHOAL_API_ALERTS_ALERTER_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* ---- alerter.c: drives core/alerts */
 struct alerter *alerter_new(struct api *api);
@@ -17,9 +17,9 @@ void alerter_test(struct alerter *alerter, const struct core_object *receiver,
                   void (*done)(void *user, const struct error *error), void *user);
 
 /* ---- receivers.c: /shoal/v1/alerts */
-void receivers_list(struct api_connection *connection);
-void receivers_put(struct api_connection *connection);
-void receivers_delete(struct api_connection *connection);
-void receivers_test(struct api_connection *connection);
+void receivers_list(struct api_request *request);
+void receivers_put(struct api_request *request);
+void receivers_delete(struct api_request *request);
+void receivers_test(struct api_request *request);
 
 #endif

@@ -15,7 +15,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 #define URL_BYTES_MAX     2048
 #define ALERTMANAGER_PATH "/api/v2/alerts"
@@ -45,44 +45,42 @@ static bool add_receiver(void *context, const struct core_object *receiver)
     return true;
 }
 
-void receivers_list(struct api_connection *connection)
+void receivers_list(struct api_request *request)
 {
-    struct listing listing = {.core = connection->api->host.core, .items = json_array()};
+    struct listing listing = {.core = request->api->host.core, .items = json_array()};
     uint64_t sender = alerts_sender(listing.core);
     char name[256];
     core_each_object(listing.core, ALERTS_RECEIVER_PREFIX, add_receiver, &listing);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "AlertReceiverList", "sender",
-                           sender != 0 ? nodes_name(connection->api, sender, name) : "", "items",
+                           sender != 0 ? nodes_name(request->api, sender, name) : "", "items",
                            listing.items));
 }
 
 /* ---- Adding and removing */
 
 /* Returns false after sending an error response. */
-static bool key_of(struct api_connection *connection, char ret_key[static ALERTS_KEY_BYTES])
+static bool key_of(struct api_request *request, char ret_key[static ALERTS_KEY_BYTES])
 {
-    bool is_valid = model_is_namespace_name(connection->request.name);
-    (void)snprintf(ret_key, ALERTS_KEY_BYTES, ALERTS_RECEIVER_PREFIX "%s",
-                   connection->request.name);
+    bool is_valid = model_is_namespace_name(request->name);
+    (void)snprintf(ret_key, ALERTS_KEY_BYTES, ALERTS_RECEIVER_PREFIX "%s", request->name);
     if (!is_valid)
         respond_error(
-            connection, ERROR_INVALID,
+            request, ERROR_INVALID,
             "a receiver's name must have at most 63 lowercase letters, digits and dashes");
     return is_valid;
 }
 
 /* Returns false after sending an error response. */
-static bool find(struct api_connection *connection, char ret_key[static ALERTS_KEY_BYTES],
+static bool find(struct api_request *request, char ret_key[static ALERTS_KEY_BYTES],
                  struct core_object *ret_receiver)
 {
-    if (!key_of(connection, ret_key))
+    if (!key_of(request, ret_key))
         return false;
-    if (core_object(connection->api->host.core, ret_key, ret_receiver))
+    if (core_object(request->api->host.core, ret_key, ret_receiver))
         return true;
-    respond_failure(connection, 404, "NotFound", NULL,
-                    "there is no receiver named %s; see `shoal alert list`",
-                    connection->request.name);
+    respond_failure(request, 404, "NotFound", NULL,
+                    "there is no receiver named %s; see `shoal alert list`", request->name);
     return false;
 }
 
@@ -151,39 +149,38 @@ static int check_room(const struct core *core, const char *key, struct error *er
     return 0;
 }
 
-void receivers_put(struct api_connection *connection)
+void receivers_put(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     char key[ALERTS_KEY_BYTES];
     struct buf body = BUF_INIT, sealed = BUF_INIT;
     struct error error = ERROR_INIT;
-    if (!key_of(connection, key))
+    if (!key_of(request, key))
         return;
     /* The parser's message could quote the URL, so it is not passed on. */
-    json_t *request = model_body_parse(bytes_of_buf(&connection->request.body));
-    if (encode(request, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
+    json_t *document = model_body_parse(bytes_of_buf(&request->body));
+    if (encode(document, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
         vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
     else
-        pending_submit(connection,
+        pending_submit(request,
                        &(struct core_request){.verb = CORE_APPLY,
                                               .key = key,
                                               .body = bytes_of_buf(&sealed),
                                               .ack = CORE_ACK_SHOWN},
                        receivers_list);
-    json_decref(request);
+    json_decref(document);
     buf_fini(&body);
     buf_fini(&sealed);
 }
 
-void receivers_delete(struct api_connection *connection)
+void receivers_delete(struct api_request *request)
 {
     char key[ALERTS_KEY_BYTES];
     struct core_object receiver;
-    if (find(connection, key, &receiver))
+    if (find(request, key, &receiver))
         pending_submit(
-            connection,
-            &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
+            request, &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
             respond_success);
 }
 
@@ -191,33 +188,33 @@ void receivers_delete(struct api_connection *connection)
 
 static void on_tested(void *user, const struct error *error)
 {
-    struct api_connection **slot = user, *connection = *slot;
+    struct api_request **slot = user, *request = *slot;
     mem_free(slot);
-    if (connection == NULL)
+    if (request == NULL)
         return;
-    const char *node = connection->api->host.node_name;
-    connection->pending = (struct pending){.state = NULL};
+    const char *node = request->api->host.node_name;
+    request->pending = (struct pending){.state = NULL};
     if (error != NULL)
-        respond_failure(connection, 502, "BadGateway", NULL, "node %s cannot send the alert: %s",
-                        node, error->message);
+        respond_failure(request, 502, "BadGateway", NULL, "node %s cannot send the alert: %s", node,
+                        error->message);
     else
-        respond_json(connection, 200, json_pack("{s:s, s:s}", "kind", "AlertTest", "sender", node));
+        respond_json(request, 200, json_pack("{s:s, s:s}", "kind", "AlertTest", "sender", node));
 }
 
 /* The test comes from the sender, because another node may have a different route. */
-void receivers_test(struct api_connection *connection)
+void receivers_test(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     char key[ALERTS_KEY_BYTES];
     struct core_object receiver;
     uint64_t sender = alerts_sender(api->host.core);
-    if (!find(connection, key, &receiver))
+    if (!find(request, key, &receiver))
         return;
-    if (sender != 0 && sender != relay_self(api) && !connection->from_peer) {
-        relay(connection, sender, "the node that sends alerts");
+    if (sender != 0 && sender != relay_self(api) && !request->client.from_peer) {
+        relay(request, sender, "the node that sends alerts");
         return;
     }
-    struct api_connection **slot = MEM_NEW(struct api_connection *);
-    pending_wait(connection, slot, true);
+    struct api_request **slot = MEM_NEW(struct api_request *);
+    pending_wait(request, slot, true);
     alerter_test(api->alerter, &receiver, on_tested, slot);
 }

@@ -130,8 +130,9 @@ void credentials_on_change(struct api *api, struct bytes key)
         bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
-    for (const struct api_connection *at = api->connections; at != NULL; at = at->next)
-        if (at->busy && at->user.bound_hash == hash)
+    const struct api_request *at = NULL;
+    LIST_FOREACH (at, &api->requests, link)
+        if (request_is_running(at) && at->user.bound_hash == hash)
             api->credentials.changed = true;
 }
 
@@ -358,7 +359,7 @@ void access_promote(struct api *api, struct access_user *user)
     }
 }
 
-void access_read_token(const struct request *request, struct buf *token)
+void access_read_token(const struct api_request *request, struct buf *token)
 {
     static const char scheme[] = "Bearer ";
     const char *header = buf_text(&request->authorization);
@@ -372,30 +373,28 @@ void access_read_token(const struct request *request, struct buf *token)
     }
 }
 
-static void authenticate_bearer(struct api_connection *connection)
+static void authenticate_bearer(struct api_request *request)
 {
     struct buf token = BUF_INIT;
-    access_read_token(&connection->request, &token);
+    access_read_token(request, &token);
     if (string_has_prefix(buf_text(&token), SESSION_TOKEN_PREFIX))
-        (void)session_find_user(connection->api, &connection->request, buf_text(&token),
-                                &connection->user);
+        (void)session_find_user(request->api, request, buf_text(&token), &request->user);
     else if (token.size_bytes > 0)
-        (void)access_find_token(connection->api, buf_text(&token), &connection->user);
+        (void)access_find_token(request->api, buf_text(&token), &request->user);
     buf_fini(&token);
 }
 
 /* Implements `kubectl --as`. `access_allows` rejects users who may not impersonate. */
-static void impersonate(struct api_connection *connection)
+static void impersonate(struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    struct access_user *user = &connection->user;
+    struct access_user *user = &request->user;
     const char *group = buf_text(&request->as_group);
-    connection->impersonating = access_is_owner(user) && request->as_user.size_bytes > 0 &&
-                                (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
-    if (!connection->impersonating)
+    request->impersonating = access_is_owner(user) && request->as_user.size_bytes > 0 &&
+                             (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
+    if (!request->impersonating)
         return;
     const struct access_user caller = *user;
-    access_find_name(connection->api, buf_text(&request->as_user), user);
+    access_find_name(request->api, buf_text(&request->as_user), user);
     /* The request still ends with the caller's token. */
     user->ends_wall_ms = caller.ends_wall_ms;
     user->bound_hash = caller.bound_hash;
@@ -405,7 +404,7 @@ static void impersonate(struct api_connection *connection)
 
 /* Implements ?asEditorOf=NAMESPACE, which lowers a cluster-wide role to that of a tenant. A client
  * can then apply a manifest that any editor of the namespace could have written. */
-static void lower_to_editor(const struct request *request, struct access_user *user)
+static void lower_to_editor(const struct api_request *request, struct access_user *user)
 {
     const char *namespace_name = request_query(request, "asEditorOf");
     if (namespace_name == NULL || user->role < ACCESS_EDIT || user->namespace_name[0] != '\0')
@@ -420,31 +419,29 @@ static void lower_to_editor(const struct request *request, struct access_user *u
 
 /* Authenticates a forwarded request as the user that the peer names. The tunnel closes after this
  * request, so later input cannot name another user. */
-static void authenticate_peer(struct api_connection *connection)
+static void authenticate_peer(struct api_request *request)
 {
-    struct request *request = &connection->request;
     request->keep_alive = false;
     if (request->on_behalf.size_bytes > 0)
-        (void)parse_user(buf_text(&request->on_behalf), &connection->user);
+        (void)parse_user(buf_text(&request->on_behalf), &request->user);
     else
-        connection->user = (struct access_user){.name = "system:anonymous", .is_node = true};
+        request->user = (struct access_user){.name = "system:anonymous", .is_node = true};
 }
 
-void access_authenticate(struct api_connection *connection)
+void access_authenticate(struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    struct access_user *user = &connection->user;
+    struct access_user *user = &request->user;
     *user = (struct access_user){.role = ACCESS_NOBODY};
-    connection->impersonating = false;
-    if (connection->transport.needs_auth)
-        authenticate_bearer(connection);
-    else if (connection->from_peer)
-        authenticate_peer(connection);
+    request->impersonating = false;
+    if (request->client.needs_auth)
+        authenticate_bearer(request);
+    else if (request->client.from_peer)
+        authenticate_peer(request);
     else
-        set_owner(user, connection->transport.local ? "root" : "join-token");
-    access_promote(connection->api, user);
+        set_owner(user, request->client.local ? "root" : "join-token");
+    access_promote(request->api, user);
     if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
-        impersonate(connection);
+        impersonate(request);
     lower_to_editor(request, user);
 }
 
@@ -456,19 +453,19 @@ void access_authenticate(struct api_connection *connection)
 #define RECHECK_PAUSE_MS 500
 
 /* Logging out and using a login link end the request's own token, and still need a response. */
-static bool is_revocable(const struct api_connection *connection)
+static bool is_revocable(const struct api_request *request)
 {
-    const struct route *route = connection->request.route;
-    return connection->busy && connection->transport.needs_auth &&
+    const struct route *route = request->route;
+    return request_is_running(request) && request->client.needs_auth &&
            (route == NULL || (route->handle != session_create && route->handle != session_delete));
 }
 
-boot_ms_t access_due(const struct api_connection *connection)
+boot_ms_t access_due(const struct api_request *request)
 {
-    const struct api *api = connection->api;
-    wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
+    const struct api *api = request->api;
+    wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
     struct instant now = api->host.now(api->host.context);
-    if (!is_revocable(connection))
+    if (!is_revocable(request))
         return BOOT_MS_NEVER;
     if (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms)
         return now.boot_ms;
@@ -502,13 +499,13 @@ void access_end_recheck(struct api *api, uint64_t began_work_count)
 }
 
 /* Checks a request in progress, including a watch, for a revoked or expired credential. */
-bool access_lost(struct api_connection *connection)
+bool access_lost(struct api_request *request)
 {
-    wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
-    const struct api *api = connection->api;
+    wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
+    const struct api *api = request->api;
     bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
-    if (!is_revocable(connection) || (!api->credentials.is_rechecking && !ended))
+    if (!is_revocable(request) || (!api->credentials.is_rechecking && !ended))
         return false;
-    access_authenticate(connection);
-    return !access_is_allowed(connection);
+    access_authenticate(request);
+    return !access_is_allowed(request);
 }

@@ -3,9 +3,13 @@
 
 #include <string.h>
 
+#include "api/token.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "rbac.h"
 
-static const char *verb_of(const struct request *request, bool one)
+static const char *verb_of(const struct api_request *request, bool one)
 {
     if (request->rule == RULE_RESOURCE_CREATE)
         return "create";
@@ -25,7 +29,7 @@ static const char *verb_of(const struct request *request, bool one)
 
 /* Returns the name if the field selector is exactly "metadata.name=NAME", or else "". As in
  * Kubernetes, a rule with `resourceNames` then allows the list or watch. */
-static const char *selected_name(const struct request *request)
+static const char *selected_name(const struct api_request *request)
 {
     static const char prefix[] = "metadata.name=";
     const char *selector = request_query(request, "fieldSelector");
@@ -35,7 +39,7 @@ static const char *selected_name(const struct request *request)
     return strpbrk(name, ",=!\\/% \t\r\n") == NULL ? name : "";
 }
 
-struct access_attrs access_attrs_of(const struct request *request)
+struct access_attrs access_attrs_of(const struct api_request *request)
 {
     const struct resource_url *url = &request->url;
     if (url->resource == NULL ||
@@ -66,12 +70,12 @@ struct access_attrs access_attrs_of(const struct request *request)
 }
 
 /* Responds with 403, in Kubernetes' wording. */
-static void reject(struct api_connection *connection, const struct access_attrs *attrs)
+static void reject(struct api_request *request, const struct access_attrs *attrs)
 {
     struct buf text = BUF_INIT;
     const char *slash = attrs->path == NULL && attrs->subresource[0] != '\0' ? "/" : "";
     if (attrs->path != NULL) {
-        buf_printf(&text, "forbidden: User \"%s\" cannot %s path \"%s\"", connection->user.name,
+        buf_printf(&text, "forbidden: User \"%s\" cannot %s path \"%s\"", request->user.name,
                    attrs->verb, attrs->path);
     } else {
         buf_append_text(&text, attrs->resource);
@@ -81,14 +85,14 @@ static void reject(struct api_connection *connection, const struct access_attrs 
             buf_printf(&text, " \"%s\"", attrs->name);
         buf_printf(&text,
                    " is forbidden: User \"%s\" cannot %s resource \"%s%s%s\" in API group \"%s\"",
-                   connection->user.name, attrs->verb, attrs->resource, slash, attrs->subresource,
+                   request->user.name, attrs->verb, attrs->resource, slash, attrs->subresource,
                    attrs->group);
         if (attrs->namespace_name[0] != '\0')
             buf_printf(&text, " in the namespace \"%s\"", attrs->namespace_name);
         else
             buf_append_text(&text, " at the cluster scope");
     }
-    respond_failure(connection, 403, "Forbidden", NULL, "%s", buf_text(&text));
+    respond_failure(request, 403, "Forbidden", NULL, "%s", buf_text(&text));
     buf_fini(&text);
 }
 
@@ -109,59 +113,77 @@ bool access_may(struct api *api, const struct access_user *user, const struct ac
 
 /* Returns true if impersonation was requested but denied. Such a request must not fall back to the
  * client's own identity. */
-static bool may_not_impersonate(const struct api_connection *connection)
+static bool may_not_impersonate(const struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    return !connection->impersonating &&
+    return !request->impersonating &&
            (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0);
 }
 
-bool access_is_allowed(struct api_connection *connection)
+bool access_is_allowed(struct api_request *request)
 {
-    struct access_attrs attrs = access_attrs_of(&connection->request);
-    return !may_not_impersonate(connection) &&
-           access_may(connection->api, &connection->user, &attrs);
+    struct access_attrs attrs = access_attrs_of(request);
+    return !may_not_impersonate(request) && access_may(request->api, &request->user, &attrs);
 }
 
-bool access_requires(struct api_connection *connection, const struct access_attrs *attrs)
+bool access_requires(struct api_request *request, const struct access_attrs *attrs)
 {
-    bool may = access_may(connection->api, &connection->user, attrs);
+    bool may = access_may(request->api, &request->user, attrs);
     if (!may)
-        reject(connection, attrs);
+        reject(request, attrs);
     return may;
 }
 
-bool access_allows(struct api_connection *connection)
+bool access_allows(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     struct access_attrs attrs = access_attrs_of(request);
-    if (may_not_impersonate(connection) && connection->user.role != ACCESS_NOBODY) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+    if (may_not_impersonate(request) && request->user.role != ACCESS_NOBODY) {
+        respond_failure(request, 403, "Forbidden", NULL,
                         "users \"%s\" is forbidden: User \"%s\" cannot impersonate it%s",
-                        buf_text(&request->as_user), connection->user.name,
-                        access_is_owner(&connection->user) ? " with unknown groups" : "");
+                        buf_text(&request->as_user), request->user.name,
+                        access_is_owner(&request->user) ? " with unknown groups" : "");
         return false;
     }
-    if (access_is_allowed(connection)) {
+    if (access_is_allowed(request)) {
         /* Requests that any pod may send could flood the log, so their handlers decide. */
         if (attrs.path != NULL && request->route != NULL && request->method != HTTP1_GET &&
-            request->rule != RULE_AUTHENTICATED && !connection->user.is_node)
-            access_log(connection, http1_method_str(request->method), request->path);
+            request->rule != RULE_AUTHENTICATED && !request->user.is_node)
+            access_log(request, http1_method_str(request->method), request->path);
         return true;
     }
-    if (connection->user.role == ACCESS_NOBODY)
-        respond_failure(connection, 401, "Unauthorized", NULL, "Unauthorized");
+    if (request->user.role == ACCESS_NOBODY)
+        respond_failure(request, 401, "Unauthorized", NULL, "Unauthorized");
     else
-        reject(connection, &attrs);
+        reject(request, &attrs);
     return false;
 }
 
-void access_log(struct api_connection *connection, const char *verb, const char *what)
+void access_log(struct api_request *request, const char *verb, const char *what)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct buf text = BUF_INIT;
-    buf_printf(&text, "%s %s by %s%s", verb, what, connection->user.name,
-               connection->impersonating ? " (impersonated)" : "");
+    buf_printf(&text, "%s %s by %s%s", verb, what, request->user.name,
+               request->impersonating ? " (impersonated)" : "");
     host->log(host->context, buf_text(&text));
     buf_fini(&text);
+}
+
+/* Returns the tenant that a user's requests count against: the credential's namespace, or else the
+ * user's name. Limits are not per credential, because a tenant can create any number of
+ * credentials. */
+static struct bytes tenant_of(const struct access_user *user)
+{
+    const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
+    if (!string_has_prefix(name, TOKEN_ACCOUNT))
+        return bytes_of_string(name);
+    name += strlen(TOKEN_ACCOUNT);
+    return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
+}
+
+uint64_t access_tenant(const struct api_request *request)
+{
+    const struct access_user *user = &request->user;
+    if (request->client.local || user->role == ACCESS_NOBODY || access_is_owner(user))
+        return 0;
+    const struct bytes name = tenant_of(user);
+    return hash64(name.data, name.size_bytes, 0) | 1;
 }

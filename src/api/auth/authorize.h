@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_AUTH_AUTHORIZE_H
 #define SHOAL_API_AUTH_AUTHORIZE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
@@ -11,8 +11,8 @@
  * limit. */
 #define CREDENTIALS_MAX 1000
 
-/* Authenticates the request once its headers are complete, and sets `connection->user`. */
-void access_authenticate(struct api_connection *connection);
+/* Authenticates the request once its headers are complete, and sets `request->user`. */
+void access_authenticate(struct api_request *request);
 /* Finds the user of a bearer token. Returns false if the token is not valid. */
 bool access_find_token(struct api *api, const char *token, struct access_user *user);
 /* Returns true if any credential is confined to this namespace. */
@@ -33,15 +33,18 @@ bool access_has_audience(const json_t *claims, const char *audience);
 /* Returns true if the user's role or an RBAC binding allows the action. */
 bool access_may(struct api *api, const struct access_user *user, const struct access_attrs *attrs);
 /* Returns the request's authorization attributes. The strings belong to the request. */
-struct access_attrs access_attrs_of(const struct request *request);
+struct access_attrs access_attrs_of(const struct api_request *request);
 /* Checks an additional permission. Sends an error response and returns false if it is denied. */
-bool access_requires(struct api_connection *connection, const struct access_attrs *attrs);
+bool access_requires(struct api_request *request, const struct access_attrs *attrs);
 /* Returns true if the user is authorized for the request. */
-bool access_is_allowed(struct api_connection *connection);
+bool access_is_allowed(struct api_request *request);
 /* Like `access_is_allowed`, but also sends the error response on denial. */
-bool access_allows(struct api_connection *connection);
+bool access_allows(struct api_request *request);
+/* Returns the nonzero ID of the tenant that a request counts against, or 0 for a cluster
+ * administrator. */
+uint64_t access_tenant(const struct api_request *request);
 /* Writes an audit line to the agent's log. */
-void access_log(struct api_connection *connection, const char *verb, const char *what);
+void access_log(struct api_request *request, const char *verb, const char *what);
 /* Appends the user's identity in the form that a request forwarded to a peer carries. */
 void access_format(const struct access_user *user, struct buf *text);
 
@@ -52,14 +55,14 @@ void access_format(const struct access_user *user, struct buf *text);
 #define ESCALATION_BY_TENANT "shoal.dev/written-by-tenant"
 /* Checks that the user would gain no permissions by running a pod as the service account or by
  * getting its token. */
-bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+bool escalation_allows_account(struct api_request *request, const char *namespace_name,
                                const char *name);
 /* Returns true if a service account token that this user requests must be confined to the account's
  * namespace. */
-bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+bool escalation_confines_token(const struct api_request *request, const char *namespace_name,
                                const char *name);
 /* Checks the privileges and the service account of the pods of a canonical object. */
-bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
+bool escalation_allows_pods(struct api_request *request, const struct model_key *key,
                             struct bytes body);
 /* Returns true if a namespace's own users may not create the pods of a canonical object. */
 bool escalation_excludes_tenants(struct api *api, const struct model_key *key, struct bytes body);
@@ -69,18 +72,17 @@ bool escalation_is_gained(struct api *api, const struct model_key *key, struct b
                           struct bytes after, struct buf *reason);
 /* Checks a change of a Pod's labels or annotations. If the pod reads them through the downward API,
  * or the change affects a snapshot hook, the user must be allowed to create it. */
-bool escalation_allows_metadata(struct api_connection *connection, const struct model_key *key,
+bool escalation_allows_metadata(struct api_request *request, const struct model_key *key,
                                 struct bytes before, struct bytes after);
 /* For requests such as exec, checks that the user would be allowed to create the running pod. The
  * pod's service account is checked only if `sees_files` is set. */
-bool escalation_allows_entering(struct api_connection *connection,
+bool escalation_allows_entering(struct api_request *request,
                                 const struct wire_assignment *assignment, bool sees_files);
 /* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a
  * ReplicaSet's pinned images. */
-bool escalation_allows_role(struct api_connection *connection, const struct model_object *object);
-bool escalation_allows_binding(struct api_connection *connection,
-                               const struct model_object *object);
-bool escalation_allows_pinned_images(struct api_connection *connection,
+bool escalation_allows_role(struct api_request *request, const struct model_object *object);
+bool escalation_allows_binding(struct api_request *request, const struct model_object *object);
+bool escalation_allows_pinned_images(struct api_request *request,
                                      const struct model_object *object);
 
 /* ---- credentials.c, reviews.c */
@@ -92,16 +94,16 @@ bool access_review_allows(struct api *api, const json_t *spec);
 bool credentials_may_manage(const struct access_user *user, const char *namespace_name);
 /* Returns the latest expiration time of a stored credential's tokens. */
 wall_ms_t credentials_expiry(const json_t *credential);
-void credentials_list(struct api_connection *connection);
-void credentials_create(struct api_connection *connection);
-void credentials_add_token(struct api_connection *connection);
-void credentials_delete(struct api_connection *connection);
-void servers_handle(struct api_connection *connection);
-void access_review_handle(struct api_connection *connection);
-void rules_review_handle(struct api_connection *connection);
-void self_review_handle(struct api_connection *connection);
-void subject_review_handle(struct api_connection *connection);
-void token_review_handle(struct api_connection *connection);
+void credentials_list(struct api_request *request);
+void credentials_create(struct api_request *request);
+void credentials_add_token(struct api_request *request);
+void credentials_delete(struct api_request *request);
+void servers_handle(struct api_request *request);
+void access_review_handle(struct api_request *request);
+void rules_review_handle(struct api_request *request);
+void self_review_handle(struct api_request *request);
+void subject_review_handle(struct api_request *request);
+void token_review_handle(struct api_request *request);
 
 /* ---- authenticate.c */
 /* Signals that the object or pod with this key has changed. */
@@ -112,12 +114,12 @@ uint8_t credentials_sealing_key(const struct api *api);
 void credentials_on_step(struct api *api);
 void credential_table_fini(struct credentials *credentials);
 /* Returns when the credential of a request in progress must be checked again. */
-boot_ms_t access_due(const struct api_connection *connection);
-/* Call these before and after `access_lost` is applied to all connections. Pass the result of the
+boot_ms_t access_due(const struct api_request *request);
+/* Call these before and after `access_lost` is applied to all requests. Pass the result of the
  * first to the second. */
 uint64_t access_begin_recheck(struct api *api);
 void access_end_recheck(struct api *api, uint64_t began_work_count);
 /* Returns true if the request's credential was revoked or has expired. */
-bool access_lost(struct api_connection *connection);
+bool access_lost(struct api_request *request);
 
 #endif

@@ -11,8 +11,8 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/name.h"
+#include "request/pending.h"
 #include "seal/digest.h"
-#include "server/pending.h"
 
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
@@ -91,7 +91,7 @@ static json_t *present(const struct api *api, const char *name, const json_t *cr
 }
 
 struct listing {
-    const struct api_connection *connection;
+    const struct api_request *request;
     json_t *items;
 };
 
@@ -100,36 +100,36 @@ static bool add_item(void *context, const struct core_object *object)
     struct listing *listing = context;
     json_t *credential = load(object);
     if (credential != NULL &&
-        credentials_may_manage(&listing->connection->user, text_of(credential, "namespace")))
+        credentials_may_manage(&listing->request->user, text_of(credential, "namespace")))
         (void)json_array_append_new(
             listing->items,
-            present(listing->connection->api, object->key + strlen(ACCESS_PREFIX), credential));
+            present(listing->request->api, object->key + strlen(ACCESS_PREFIX), credential));
     json_decref(credential);
     return true;
 }
 
-void credentials_list(struct api_connection *connection)
+void credentials_list(struct api_request *request)
 {
-    struct api *api = connection->api;
-    struct listing listing = {.connection = connection, .items = json_array()};
+    struct api *api = request->api;
+    struct listing listing = {.request = request, .items = json_array()};
     core_each_object(api->host.core, ACCESS_PREFIX, add_item, &listing);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:o}", "kind", "CredentialList", "items", listing.items));
 }
 
 /* ---- Writing */
 
 /* Writes the credential and responds with `response`, of which it takes ownership. */
-static void submit(struct api_connection *connection, enum core_verb verb, const char *name,
+static void submit(struct api_request *request, enum core_verb verb, const char *name,
                    const json_t *credential, json_t *response)
 {
     char key[ACCESS_KEY_BYTES];
     char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
-    struct core_request request = {.verb = verb, .key = key};
+    struct core_request core_request = {.verb = verb, .key = key};
     if (text != NULL)
-        request.body = bytes_of_string(text);
+        core_request.body = bytes_of_string(text);
     set_key(name, key);
-    pending_submit_json(connection, &request, response);
+    pending_submit_json(request, &core_request, response);
     free(text);
 }
 
@@ -159,14 +159,14 @@ static void add_token(struct api *api, json_t *credential,
 }
 
 /* Adds a token to the credential, stores the credential and responds with the token. */
-static void issue_token(struct api_connection *connection, enum core_verb verb, const char *name,
+static void issue_token(struct api_request *request, enum core_verb verb, const char *name,
                         json_t *credential)
 {
     char token[2 * TOKEN_BYTES + 1];
-    add_token(connection->api, credential, token);
-    json_t *response = present(connection->api, name, credential);
+    add_token(request->api, credential, token);
+    json_t *response = present(request->api, name, credential);
     (void)json_object_set_new(response, "token", json_string(token));
-    submit(connection, verb, name, credential, response);
+    submit(request, verb, name, credential, response);
     explicit_bzero(token, sizeof(token));
 }
 
@@ -236,39 +236,39 @@ static const char *validate(const struct params *params)
     return NULL;
 }
 
-void credentials_create(struct api_connection *connection)
+void credentials_create(struct api_request *request)
 {
     struct params params = {"", "", "", TTL_S_DEFAULT};
-    json_t *json = body_json(connection, &ERROR_INIT);
+    json_t *json = body_json(request, &ERROR_INIT);
     bool good =
         json != NULL &&
         json_unpack(json, "{s:s, s:s, s?:s, s?:I}", "name", &params.name, "role", &params.role,
                     "namespace", &params.namespace_name, "ttlSeconds", &params.ttl_s) == 0;
     const char *problem = good ? validate(&params) : "expected {\"name\": ..., \"role\": ...}";
-    json_t *before = problem == NULL ? find(connection->api, params.name) : NULL;
+    json_t *before = problem == NULL ? find(request->api, params.name) : NULL;
     if (problem != NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL, "%s", problem);
-    } else if (!credentials_may_manage(&connection->user, params.namespace_name)) {
-        respond_failure(connection, 403, "Forbidden", NULL,
-                        "%s is an administrator of namespace %s only", connection->user.name,
-                        connection->user.namespace_name);
-    } else if (!access_is_owner(&connection->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
+    } else if (!credentials_may_manage(&request->user, params.namespace_name)) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "%s is an administrator of namespace %s only", request->user.name,
+                        request->user.namespace_name);
+    } else if (!access_is_owner(&request->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
+        respond_failure(request, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
-    } else if (before != NULL && credentials_expiry(before) > now_of(connection->api)) {
-        respond_failure(connection, 409, "AlreadyExists", NULL,
+    } else if (before != NULL && credentials_expiry(before) > now_of(request->api)) {
+        respond_failure(request, 409, "AlreadyExists", NULL,
                         "credential %s already exists: revoke it first, or create another "
                         "kubeconfig for it with `shoal kubeconfig --access %s`",
                         params.name, params.name);
-    } else if (sweep(connection->api) >= CREDENTIALS_MAX) {
-        respond_failure(connection, 429, "TooManyRequests", NULL,
+    } else if (sweep(request->api) >= CREDENTIALS_MAX) {
+        respond_failure(request, 429, "TooManyRequests", NULL,
                         "the limit of %d credentials is reached: revoke unused ones",
                         CREDENTIALS_MAX);
     } else {
         json_t *credential =
-            json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", connection->user.name, "namespace",
+            json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", request->user.name, "namespace",
                       params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");
-        issue_token(connection, before != NULL ? CORE_APPLY : CORE_CREATE, params.name, credential);
+        issue_token(request, before != NULL ? CORE_APPLY : CORE_CREATE, params.name, credential);
         json_decref(credential);
     }
     json_decref(before);
@@ -277,40 +277,40 @@ void credentials_create(struct api_connection *connection)
 
 /* Returns a new reference to the credential named in the path, or responds with 404 and returns
  * NULL. */
-static json_t *find_from_path(struct api_connection *connection)
+static json_t *find_from_path(struct api_request *request)
 {
-    const char *name = connection->request.name;
-    json_t *credential = find(connection->api, name);
+    const char *name = request->name;
+    json_t *credential = find(request->api, name);
     if (credential != NULL &&
-        credentials_may_manage(&connection->user, text_of(credential, "namespace")))
+        credentials_may_manage(&request->user, text_of(credential, "namespace")))
         return credential;
     json_decref(credential);
-    respond_failure(connection, 404, "NotFound", NULL,
+    respond_failure(request, 404, "NotFound", NULL,
                     "credential %s not found: see `shoal access list`", name);
     return NULL;
 }
 
-void credentials_add_token(struct api_connection *connection)
+void credentials_add_token(struct api_request *request)
 {
-    json_t *credential = find_from_path(connection);
+    json_t *credential = find_from_path(request);
     if (credential == NULL)
         return;
     if (json_array_size(json_object_get(credential, "tokens")) >= TOKENS_MAX)
         respond_failure(
-            connection, 429, "TooManyRequests", NULL,
+            request, 429, "TooManyRequests", NULL,
             "credential %s has reached the limit of %d tokens: create another credential",
-            connection->request.name, TOKENS_MAX);
+            request->name, TOKENS_MAX);
     else
-        issue_token(connection, CORE_REPLACE, connection->request.name, credential);
+        issue_token(request, CORE_REPLACE, request->name, credential);
     json_decref(credential);
 }
 
-void credentials_delete(struct api_connection *connection)
+void credentials_delete(struct api_request *request)
 {
-    json_t *credential = find_from_path(connection);
+    json_t *credential = find_from_path(request);
     if (credential != NULL)
-        submit(connection, CORE_DELETE, connection->request.name, NULL,
-               present(connection->api, connection->request.name, credential));
+        submit(request, CORE_DELETE, request->name, NULL,
+               present(request->api, request->name, credential));
     json_decref(credential);
 }
 
@@ -331,18 +331,18 @@ static bool add_server(void *context, const struct core_member *member)
     return true;
 }
 
-void servers_handle(struct api_connection *connection)
+void servers_handle(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct buf authority = BUF_INIT;
     json_t *servers = json_array();
     core_each_member(api->host.core, add_server, servers);
     if (!api->host.node->authority(api->host.context, &authority)) {
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "this node has no certificate yet: it is waiting for the cluster key");
         json_decref(servers);
     } else {
-        respond_json(connection, 200,
+        respond_json(request, 200,
                      json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "kind", "ServerList", "clusterId",
                                api->host.cluster_id, "certificateAuthorityData",
                                buf_text(&authority), "commonName", API_COMMON_NAME, "items",

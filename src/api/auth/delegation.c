@@ -21,7 +21,7 @@
 /* ---- Comparing permissions */
 
 struct comparison {
-    struct api_connection *connection;
+    struct api_request *request;
     uint64_t work_max;
     const char *namespace_name; /* Where the permissions would apply; "" for the whole cluster. */
     struct buf missing;         /* Describes the first permission that the user does not hold. */
@@ -29,13 +29,12 @@ struct comparison {
 
 static bool holds(struct comparison *comparison, const struct access_attrs *attrs)
 {
-    struct api_connection *connection = comparison->connection;
+    struct api_request *request = comparison->request;
     const size_t size_bytes = strlen(attrs->verb) + strlen(attrs->group) + strlen(attrs->name) +
                               strlen(attrs->subresource) +
                               strlen(attrs->path != NULL ? attrs->path : attrs->resource);
-    if (rbac_index_charge(connection->api, ACTION_WORK + size_bytes / 4) <= comparison->work_max)
-        return rbac_may_grant(connection->api, &connection->user, comparison->namespace_name,
-                              attrs);
+    if (rbac_index_charge(request->api, ACTION_WORK + size_bytes / 4) <= comparison->work_max)
+        return rbac_may_grant(request->api, &request->user, comparison->namespace_name, attrs);
     buf_append_text(&comparison->missing, "the rules are too many to compare; stopped at ");
     return false;
 }
@@ -83,7 +82,7 @@ static bool holds_path(struct comparison *comparison, const char *verb, const ch
                                        .namespace_name = "",
                                        .name = ""};
     /* For finding the route. */
-    (void)rbac_index_charge(comparison->connection->api, 8 * strlen(path) + 256);
+    (void)rbac_index_charge(comparison->request->api, 8 * strlen(path) + 256);
     bool held = holds(comparison, &attrs);
     if (!held)
         buf_printf(&comparison->missing, "{NonResourceURLs:[\"%.100s\"], Verbs:[\"%.100s\"]}", path,
@@ -169,20 +168,19 @@ static bool holds_level(struct comparison *comparison, enum access_role level)
 
 /* Sends an error response and returns false unless the user holds all permissions of `role`. `need`
  * says what would lift this restriction. */
-static bool holds_role(struct api_connection *connection, const struct model_key *key,
+static bool holds_role(struct api_request *request, const struct model_key *key,
                        const struct role *role, const char *need)
 {
     const struct model_kind_info *kind = model_kind_info(key->kind);
-    struct comparison comparison = {.connection = connection,
-                                    .work_max =
-                                        rbac_index_charge(connection->api, 0) + RBAC_WORK_MAX,
+    struct comparison comparison = {.request = request,
+                                    .work_max = rbac_index_charge(request->api, 0) + RBAC_WORK_MAX,
                                     .namespace_name = key->namespace_name};
     bool held = holds_level(&comparison, role->level) && holds_rules(&comparison, role->rules);
     if (!held)
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s.%s \"%s\" is forbidden: user \"%s\" is attempting to grant RBAC "
                         "permissions not currently held: %s; this requires %s",
-                        kind->plural, kind->group, key->name, connection->user.name,
+                        kind->plural, kind->group, key->name, request->user.name,
                         buf_text(&comparison.missing), need);
     buf_fini(&comparison.missing);
     return held;
@@ -233,27 +231,26 @@ static json_t *custom_part(json_t *rule)
  * use a custom resource. So in a namespace those verbs do not cover the rules that do. Only a
  * cluster administrator can add rules to a built-in role. Sends an error response and returns false
  * on denial. */
-static bool holds_reserved_rules(struct api_connection *connection, const struct model_key *key,
+static bool holds_reserved_rules(struct api_request *request, const struct model_key *key,
                                  const struct role *role)
 {
     if (key->namespace_name[0] == '\0' || role->level != ACCESS_NOBODY ||
-        access_is_owner(&connection->user))
+        access_is_owner(&request->user))
         return true;
     json_t *rules = json_array();
     for (size_t i = 0; i < json_array_size(role->rules); i++) {
         (void)json_array_append_new(rules, status_part(json_array_get(role->rules, i)));
         (void)json_array_append_new(rules, custom_part(json_array_get(role->rules, i)));
     }
-    bool held =
-        holds_role(connection, key, &(struct role){.rules = rules}, "a cluster administrator");
+    bool held = holds_role(request, key, &(struct role){.rules = rules}, "a cluster administrator");
     json_decref(rules);
     return held;
 }
 
 /* ---- Admission */
 
-static bool may(struct api_connection *connection, const char *verb,
-                const struct model_kind_info *kind, const char *namespace_name, const char *name)
+static bool may(struct api_request *request, const char *verb, const struct model_kind_info *kind,
+                const char *namespace_name, const char *name)
 {
     const struct access_attrs attrs = {.verb = verb,
                                        .group = kind->group,
@@ -261,7 +258,7 @@ static bool may(struct api_connection *connection, const char *verb,
                                        .subresource = "",
                                        .namespace_name = namespace_name,
                                        .name = name};
-    return access_may(connection->api, &connection->user, &attrs);
+    return access_may(request->api, &request->user, &attrs);
 }
 
 static bool outgrows_limit(size_t used, size_t before, size_t after, size_t max)
@@ -271,18 +268,18 @@ static bool outgrows_limit(size_t used, size_t before, size_t after, size_t max)
 
 /* Rejects a write that grows the objects of its kind and namespace beyond their limit. The limit of
  * the cluster scope does not apply to cluster administrators. */
-static bool fits_rbac_limit(struct api_connection *connection, const struct model_object *object)
+static bool fits_rbac_limit(struct api_request *request, const struct model_object *object)
 {
     const struct model_key *key = &object->key;
     const struct model_kind_info *kind = model_kind_info(key->kind);
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!kind->namespaced && access_is_owner(&connection->user))
+    if (!kind->namespaced && access_is_owner(&request->user))
         return true;
     struct core_object stored;
     const struct rbac_usage max = rbac_usage_max(kind);
-    const struct rbac_usage used = rbac_index_usage(connection->api, kind, key->namespace_name);
+    const struct rbac_usage used = rbac_index_usage(request->api, kind, key->namespace_name);
     const struct rbac_usage before =
-        core_object(connection->api->host.core, model_key_format(key, text), &stored)
+        core_object(request->api->host.core, model_key_format(key, text), &stored)
             ? rbac_usage_of(stored.body)
             : (struct rbac_usage){.size_bytes = 0};
     const struct rbac_usage after =
@@ -290,7 +287,7 @@ static bool fits_rbac_limit(struct api_connection *connection, const struct mode
     if (!outgrows_limit(used.size_bytes, before.size_bytes, after.size_bytes, max.size_bytes) &&
         !outgrows_limit(used.items_count, before.items_count, after.items_count, max.items_count))
         return true;
-    respond_failure(connection, 403, "Forbidden", NULL,
+    respond_failure(request, 403, "Forbidden", NULL,
                     "%s.%s \"%s\" is forbidden: the %s of a %s are limited to %zu MiB and %zu "
                     "%s in total; delete unused ones",
                     kind->plural, kind->group, key->name, kind->plural,
@@ -301,7 +298,7 @@ static bool fits_rbac_limit(struct api_connection *connection, const struct mode
 }
 
 /* `role` is NULL if it does not exist. */
-static bool may_bind(struct api_connection *connection, const struct model_key *key,
+static bool may_bind(struct api_request *request, const struct model_key *key,
                      const json_t *binding, const struct role *role)
 {
     const char *namespace_name = key->namespace_name, *name = field_text(binding, "roleRef.name");
@@ -310,52 +307,52 @@ static bool may_bind(struct api_connection *connection, const struct model_key *
     const bool exists = role != NULL;
     /* Apart from those rules, a RoleBinding grants at most what a namespace administrator has. A
      * user who can write and bind any Role in the namespace can already grant those permissions. */
-    if (may(connection, "bind", kind, namespace_name, name) ||
+    if (may(request, "bind", kind, namespace_name, name) ||
         (namespace_name[0] != '\0' && (exists || kind->namespaced) &&
-         may(connection, "escalate", &model_kind_role, namespace_name, "") &&
-         may(connection, "bind", &model_kind_role, namespace_name, "")))
-        return !exists || holds_reserved_rules(connection, key, role);
+         may(request, "escalate", &model_kind_role, namespace_name, "") &&
+         may(request, "bind", &model_kind_role, namespace_name, "")))
+        return !exists || holds_reserved_rules(request, key, role);
     if (exists)
-        return holds_role(connection, key, role, "the verb \"bind\"");
-    respond_not_found(connection, kind, name);
+        return holds_role(request, key, role, "the verb \"bind\"");
+    respond_not_found(request, kind, name);
     return false;
 }
 
-bool escalation_allows_binding(struct api_connection *connection, const struct model_object *object)
+bool escalation_allows_binding(struct api_request *request, const struct model_object *object)
 {
     json_t *binding = model_stored_parse(object->canonical, object->size_bytes);
     json_t *stored = NULL;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct role role;
     bool exists = rbac_role_key(binding, object->key.namespace_name, key);
-    if (exists && !roles_find_computed(connection->api, key, &role)) {
+    if (exists && !roles_find_computed(request->api, key, &role)) {
         struct core_object found;
-        if (core_object(connection->api->host.core, key, &found))
+        if (core_object(request->api->host.core, key, &found))
             stored = model_stored_parse(found.body.data, found.body.size_bytes);
         role = (struct role){.rules = json_object_get(stored, "rules")};
         exists = stored != NULL;
     }
-    bool allowed = may_bind(connection, &object->key, binding, exists ? &role : NULL) &&
-                   fits_rbac_limit(connection, object);
+    bool allowed = may_bind(request, &object->key, binding, exists ? &role : NULL) &&
+                   fits_rbac_limit(request, object);
     if (allowed)
-        subjects_warn(connection, binding, object->key.namespace_name);
+        subjects_warn(request, binding, object->key.namespace_name);
     json_decref(stored);
     json_decref(binding);
     return allowed;
 }
 
-bool escalation_allows_role(struct api_connection *connection, const struct model_object *object)
+bool escalation_allows_role(struct api_request *request, const struct model_object *object)
 {
     const struct model_key *key = &object->key;
     json_t *json = model_stored_parse(object->canonical, object->size_bytes);
     struct role role = {.rules = json_object_get(json, "rules")};
     bool aggregates = json_object_get(json, "aggregationRule") != NULL;
     if (aggregates) /* The role may come to include any rule. */
-        (void)clusterroles_resolve(connection->api, "cluster-admin", &role);
+        (void)clusterroles_resolve(request->api, "cluster-admin", &role);
     bool allowed =
-        may(connection, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
-            ? holds_reserved_rules(connection, key, &role)
-            : holds_role(connection, key, &role, "the verb \"escalate\"");
+        may(request, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
+            ? holds_reserved_rules(request, key, &role)
+            : holds_role(request, key, &role, "the verb \"escalate\"");
     json_decref(json);
-    return allowed && fits_rbac_limit(connection, object);
+    return allowed && fits_rbac_limit(request, object);
 }

@@ -37,32 +37,32 @@ static void find_account(struct api *api, const char *namespace_name, const char
 
 /* Returns true if the user may make this request in every namespace, as an operator typically
  * can. */
-static bool is_cluster_wide(const struct api_connection *connection)
+static bool is_cluster_wide(const struct api_request *request)
 {
-    struct access_attrs attrs = access_attrs_of(&connection->request);
+    struct access_attrs attrs = access_attrs_of(request);
     attrs.namespace_name = "*"; /* No namespace is named "*", so no RoleBinding applies. */
-    return access_may(connection->api, &connection->user, &attrs);
+    return access_may(request->api, &request->user, &attrs);
 }
 
-bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+bool escalation_allows_account(struct api_request *request, const char *namespace_name,
                                const char *name)
 {
-    const struct access_user *user = &connection->user;
+    const struct access_user *user = &request->user;
     struct access_user account;
     if (access_is_owner(user))
         return true;
-    find_account(connection->api, namespace_name, name, &account);
+    find_account(request->api, namespace_name, name, &account);
     if (access_is_owner(&account)) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "service account \"%s\" is a cluster administrator, and User \"%s\" is not",
                         name, user->name);
         return false;
     }
     const char *binding =
-        is_cluster_wide(connection) ? NULL : rbac_find_outside(connection->api, &account, user);
+        is_cluster_wide(request) ? NULL : rbac_find_outside(request->api, &account, user);
     if (binding != NULL)
         respond_failure(
-            connection, 403, "Forbidden", NULL,
+            request, 403, "Forbidden", NULL,
             "service account \"%s\" has permissions outside namespace %s (%s) that User \"%s\" "
             "does not have: use another service account, or ask a cluster administrator",
             name, namespace_name, binding, user->name);
@@ -71,12 +71,12 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
 
 /* Decides whether to confine the token. Checking the account's current permissions is not enough,
  * because it may gain bindings later. */
-bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+bool escalation_confines_token(const struct api_request *request, const char *namespace_name,
                                const char *name)
 {
-    const struct access_user *user = &connection->user;
+    const struct access_user *user = &request->user;
     struct access_user account;
-    find_account(connection->api, namespace_name, name, &account);
+    find_account(request->api, namespace_name, name, &account);
     bool renews = user->namespace_name[0] == '\0' && strcmp(user->name, account.name) == 0;
     return !access_is_owner(user) && !renews;
 }
@@ -85,14 +85,14 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
 
 /* Rejects pods with privileges that only an administrator may use. Host ports are not such a
  * privilege. */
-static bool allows_privileges(struct api_connection *connection, const struct model_key *key,
+static bool allows_privileges(struct api_request *request, const struct model_key *key,
                               struct bytes body)
 {
-    const struct access_user *user = &connection->user;
+    const struct access_user *user = &request->user;
     struct buf reason = BUF_INIT;
     bool forbidden = model_needs_administrator(body, &reason);
     if (forbidden)
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s",
                         model_kind_info(key->kind)->plural, key->name, buf_text(&reason),
                         user->name, access_role_name(user->role),
@@ -113,15 +113,15 @@ static void account_of(const struct model_key *key, struct bytes body,
     json_decref(name);
 }
 
-bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
+bool escalation_allows_pods(struct api_request *request, const struct model_key *key,
                             struct bytes body)
 {
     char account[MODEL_NAME_CHARS_MAX + 1];
-    if (access_is_owner(&connection->user))
+    if (access_is_owner(&request->user))
         return true;
     account_of(key, body, account);
-    return allows_privileges(connection, key, body) &&
-           escalation_allows_account(connection, key->namespace_name, account);
+    return allows_privileges(request, key, body) &&
+           escalation_allows_account(request, key->namespace_name, account);
 }
 
 bool api_protects_account(struct api *api, const char *namespace_name, const char *account)
@@ -185,7 +185,7 @@ static bool changes_node_annotations(struct bytes before, struct bytes after)
     return false;
 }
 
-bool escalation_allows_metadata(struct api_connection *connection, const struct model_key *key,
+bool escalation_allows_metadata(struct api_request *request, const struct model_key *key,
                                 struct bytes before, struct bytes after)
 {
     /* Quotes inside of strings are escaped, so `reference` can only match a field. */
@@ -195,13 +195,13 @@ bool escalation_allows_metadata(struct api_connection *connection, const struct 
                   {"annotations", "\"fieldPath\":\"metadata.annotations"}};
     const struct bytes spec = slice_member(before, "spec");
     if (spec.size_bytes > 0 && changes_node_annotations(before, after))
-        return escalation_allows_pods(connection, key, before);
+        return escalation_allows_pods(request, key, before);
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]) && spec.size_bytes > 0; i++)
         if (!bytes_equal(slice_member(slice_from_member(before, "metadata"), fields[i].name),
                          slice_member(slice_from_member(after, "metadata"), fields[i].name)) &&
             memmem(spec.data, spec.size_bytes, fields[i].reference, strlen(fields[i].reference)) !=
                 NULL)
-            return escalation_allows_pods(connection, key, before);
+            return escalation_allows_pods(request, key, before);
     return true;
 }
 
@@ -223,26 +223,26 @@ static char *pod_text(struct api *api, const struct wire_assignment *assignment)
     return text;
 }
 
-bool escalation_allows_entering(struct api_connection *connection,
+bool escalation_allows_entering(struct api_request *request,
                                 const struct wire_assignment *assignment, bool sees_files)
 {
-    const struct resource_url *url = &connection->request.url;
+    const struct resource_url *url = &request->url;
     struct model_key key;
-    if (access_is_owner(&connection->user))
+    if (access_is_owner(&request->user))
         return true;
     char *text = model_key_set(&key, MODEL_KIND_POD, url->namespace_name, url->name)
-                     ? pod_text(connection->api, assignment)
+                     ? pod_text(request->api, assignment)
                      : NULL;
     if (text == NULL) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "pods \"%s\" is forbidden: its spec is not available on this node, so only "
                         "a cluster administrator can access its containers",
                         url->name);
         return false;
     }
     const struct bytes body = {(const uint8_t *)text, strlen(text)};
-    bool allowed = sees_files ? escalation_allows_pods(connection, &key, body)
-                              : allows_privileges(connection, &key, body);
+    bool allowed = sees_files ? escalation_allows_pods(request, &key, body)
+                              : allows_privileges(request, &key, body);
     free(text);
     return allowed;
 }
@@ -254,20 +254,19 @@ static const json_t *pinned_images(const json_t *object)
 
 /* Allows only cluster administrators to set pinned image digests. Nodes trust these digests without
  * asking a registry, so a forged one could expose any private image. */
-bool escalation_allows_pinned_images(struct api_connection *connection,
-                                     const struct model_object *object)
+bool escalation_allows_pinned_images(struct api_request *request, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     const struct bytes pinned = slice_annotation(body, MODEL_ANNOTATION_IMAGES);
-    if (pinned.size_bytes == 0 || access_is_owner(&connection->user))
+    if (pinned.size_bytes == 0 || access_is_owner(&request->user))
         return true;
     json_t *after = slice_parse(pinned);
-    json_t *before = object_stored(connection->api, model_key_format(&object->key, key));
+    json_t *before = object_stored(request->api, model_key_format(&object->key, key));
     bool allowed = json_equal(pinned_images(before), after);
     if (!allowed)
         respond_failure(
-            connection, 403, "Forbidden", NULL,
+            request, 403, "Forbidden", NULL,
             "%s \"%s\" is forbidden: Shoal manages the annotation " MODEL_ANNOTATION_IMAGES
             "; remove it",
             model_kind_info(object->key.kind)->plural, object->key.name);

@@ -8,7 +8,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "rbac.h"
-#include "server/failures.h"
+#include "request/failures.h"
 #include "server/route.h"
 #include "write/managers.h"
 
@@ -16,9 +16,8 @@
 #define EXTRA_CONFINED "shoal.dev/confined-to"
 
 /* Returns a new review object with the URL's API version and the given `spec`. */
-static json_t *begin(struct api_connection *connection, const char *kind, json_t *spec)
+static json_t *begin(struct api_request *request, const char *kind, json_t *spec)
 {
-    const struct request *request = &connection->request;
     json_t *review =
         json_pack("{s:s, s:o, s:{}}", "kind", kind, "apiVersion",
                   json_sprintf("%s/%s", request->url.group, request->url.version), "metadata");
@@ -27,7 +26,7 @@ static json_t *begin(struct api_connection *connection, const char *kind, json_t
                                   json_string(request->url.namespace_name));
     if (spec != NULL)
         (void)json_object_set(review, "spec", spec);
-    return managed_response(connection, spec, review);
+    return managed_response(request, spec, review);
 }
 
 static const struct model_kind_info *kind_of(const char *group, const char *plural)
@@ -74,8 +73,8 @@ static json_t *verdict_of(struct api *api, const struct access_user *user, const
 }
 
 /* Returns what is wrong with the field `*ret_field` of an access review, or NULL. */
-static const char *problem_of(const struct request *request, const json_t *spec, bool needs_subject,
-                              const char **ret_field)
+static const char *problem_of(const struct api_request *request, const json_t *spec,
+                              bool needs_subject, const char **ret_field)
 {
     const char *namespace_name = request->url.namespace_name;
     const bool has_resource = json_is_object(json_object_get(spec, "resourceAttributes"));
@@ -98,37 +97,35 @@ static const char *problem_of(const struct request *request, const json_t *spec,
 }
 
 /* Returns the body of an access review, or sends an error response and returns NULL. */
-static json_t *read_access_review(struct api_connection *connection, bool needs_subject)
+static json_t *read_access_review(struct api_request *request, bool needs_subject)
 {
     const char *field = NULL;
-    json_t *document = body_document(connection);
+    json_t *document = body_document(request);
     const char *problem =
-        problem_of(&connection->request, json_object_get(document, "spec"), needs_subject, &field);
+        problem_of(request, json_object_get(document, "spec"), needs_subject, &field);
     if (document == NULL || problem == NULL)
         return document;
     struct buf message = BUF_INIT;
     buf_printf(&message, "%s: %s", field, problem);
-    respond_status(connection, 422, "Invalid",
-                   json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "group", connection->request.url.group,
-                             "causes", "reason", "FieldValueInvalid", "field", field, "message",
-                             problem),
+    respond_status(request, 422, "Invalid",
+                   json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "group", request->url.group, "causes",
+                             "reason", "FieldValueInvalid", "field", field, "message", problem),
                    buf_text(&message));
     buf_fini(&message);
     json_decref(document);
     return NULL;
 }
 
-void access_review_handle(struct api_connection *connection)
+void access_review_handle(struct api_request *request)
 {
-    json_t *document = read_access_review(connection, false);
+    json_t *document = read_access_review(request, false);
     if (document == NULL)
         return;
     json_t *spec = json_object_get(document, "spec");
-    json_t *review = begin(connection, "SelfSubjectAccessReview", spec);
-    (void)json_object_set_new(review, "status",
-                              verdict_of(connection->api, &connection->user, spec));
+    json_t *review = begin(request, "SelfSubjectAccessReview", spec);
+    (void)json_object_set_new(review, "status", verdict_of(request->api, &request->user, spec));
     json_decref(document);
-    respond_json(connection, 201, review);
+    respond_json(request, 201, review);
 }
 
 /* Finds the user that a TokenReview has reported. */
@@ -154,20 +151,20 @@ bool access_review_allows(struct api *api, const json_t *spec)
 }
 
 /* Serves SubjectAccessReview and LocalSubjectAccessReview. */
-void subject_review_handle(struct api_connection *connection)
+void subject_review_handle(struct api_request *request)
 {
     struct access_user user;
-    json_t *document = read_access_review(connection, true);
+    json_t *document = read_access_review(request, true);
     if (document == NULL)
         return;
-    bool local = connection->request.url.namespace_name[0] != '\0';
+    bool local = request->url.namespace_name[0] != '\0';
     json_t *spec = json_object_get(document, "spec");
     json_t *review =
-        begin(connection, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
-    find_subject(connection->api, spec, &user);
-    (void)json_object_set_new(review, "status", verdict_of(connection->api, &user, spec));
+        begin(request, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
+    find_subject(request->api, spec, &user);
+    (void)json_object_set_new(review, "status", verdict_of(request->api, &user, spec));
     json_decref(document);
-    respond_json(connection, 201, review);
+    respond_json(request, 201, review);
 }
 
 /* ---- Rules reviews */
@@ -191,22 +188,21 @@ static json_t *verbs_of(struct api *api, const struct access_user *user,
     return permitted;
 }
 
-void rules_review_handle(struct api_connection *connection)
+void rules_review_handle(struct api_request *request)
 {
-    json_t *document = body_document(connection);
+    json_t *document = body_document(request);
     if (document == NULL)
         return;
     json_t *spec = json_object_get(document, "spec");
-    json_t *review = begin(connection, "SelfSubjectRulesReview", NULL);
+    json_t *review = begin(request, "SelfSubjectRulesReview", NULL);
     (void)json_object_set_new(review, "spec", json_object()); /* Kubernetes does not echo it. */
     json_t *rules = json_array();
     const struct model_kind_info *kind = NULL;
-    const uint64_t work_max = rbac_index_charge(connection->api, 0) + RBAC_WORK_MAX;
-    for (size_t i = 0; (kind = kinds_served(connection->api, i)) != NULL &&
-                       rbac_index_charge(connection->api, 0) <= work_max;
+    const uint64_t work_max = rbac_index_charge(request->api, 0) + RBAC_WORK_MAX;
+    for (size_t i = 0; (kind = kinds_served(request->api, i)) != NULL &&
+                       rbac_index_charge(request->api, 0) <= work_max;
          i++) {
-        json_t *verbs =
-            verbs_of(connection->api, &connection->user, kind, field_text(spec, "namespace"));
+        json_t *verbs = verbs_of(request->api, &request->user, kind, field_text(spec, "namespace"));
         if (json_array_size(verbs) > 0)
             (void)json_array_append_new(rules, json_pack("{s:O, s:[s], s:[s]}", "verbs", verbs,
                                                          "apiGroups", kind->group, "resources",
@@ -219,7 +215,7 @@ void rules_review_handle(struct api_connection *connection)
                                         "nonResourceRules", "verbs", "get", "nonResourceURLs",
                                         "/api", "/api/*", "/apis", "/apis/*"));
     json_decref(document);
-    respond_json(connection, 201, review);
+    respond_json(request, 201, review);
 }
 
 /* ---- Identity reviews */
@@ -251,15 +247,15 @@ json_t *access_present_user(const struct access_user *user)
     return info;
 }
 
-void self_review_handle(struct api_connection *connection)
+void self_review_handle(struct api_request *request)
 {
-    json_t *review = begin(connection, "SelfSubjectReview", NULL);
-    const struct api_host *host = &connection->api->host;
+    json_t *review = begin(request, "SelfSubjectReview", NULL);
+    const struct api_host *host = &request->api->host;
     field_set_time(json_object_get(review, "metadata"), "creationTimestamp",
                    host->now(host->context).wall_ms);
-    (void)json_object_set_new(
-        review, "status", json_pack("{s:o}", "userInfo", access_present_user(&connection->user)));
-    respond_json(connection, 201, review);
+    (void)json_object_set_new(review, "status",
+                              json_pack("{s:o}", "userInfo", access_present_user(&request->user)));
+    respond_json(request, 201, review);
 }
 
 /* Returns the first requested audience that the token has. The default audience is the API. */
@@ -305,19 +301,19 @@ static json_t *review_token(struct api *api, const json_t *spec)
     return status;
 }
 
-void token_review_handle(struct api_connection *connection)
+void token_review_handle(struct api_request *request)
 {
-    json_t *document = body_document(connection);
+    json_t *document = body_document(request);
     if (document == NULL)
         return;
     if (field_text(document, "spec.token")[0] == '\0') {
         json_decref(document);
-        respond_failure(connection, 400, "BadRequest", NULL, "spec.token: is required");
+        respond_failure(request, 400, "BadRequest", NULL, "spec.token: is required");
         return;
     }
     json_t *spec = json_object_get(document, "spec");
-    json_t *review = begin(connection, "TokenReview", spec);
-    (void)json_object_set_new(review, "status", review_token(connection->api, spec));
+    json_t *review = begin(request, "TokenReview", spec);
+    (void)json_object_set_new(review, "status", review_token(request->api, spec));
     json_decref(document);
-    respond_json(connection, 201, review);
+    respond_json(request, 201, review);
 }

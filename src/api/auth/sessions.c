@@ -17,8 +17,8 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "rbac.h"
+#include "request/pending.h"
 #include "seal/at_rest.h"
-#include "server/pending.h"
 
 #define SESSION_MS (12 * UINT64_C(3600000)) /* A working day. */
 #define LINK_MS    (5 * UINT64_C(60000))
@@ -112,7 +112,7 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     return opened;
 }
 
-static bool session_allows(const struct session *session, const struct request *request)
+static bool session_allows(const struct session *session, const struct api_request *request)
 {
     if (field_true(session->slot, "link"))
         return request->method == HTTP1_POST && strcmp(request->path, SESSION_PATH) == 0;
@@ -120,7 +120,7 @@ static bool session_allows(const struct session *session, const struct request *
     return request->tail == NULL;
 }
 
-bool session_find_user(struct api *api, const struct request *request, const char *token,
+bool session_find_user(struct api *api, const struct api_request *request, const char *token,
                        struct access_user *ret_user)
 {
     struct session session;
@@ -178,10 +178,10 @@ static bool consider_slot(void *context, const struct core_object *object)
 }
 
 /* Responds with 429 and returns false if the user cannot have a slot now. */
-static bool choose_slot(struct api_connection *connection, char ret_key[static KEY_BYTES])
+static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYTES])
 {
-    struct api *api = connection->api;
-    const struct access_user *user = &connection->user;
+    struct api *api = request->api;
+    const struct access_user *user = &request->user;
     struct choice choice = {
         .user = user->name, .now_wall_ms = now_of(api), .oldest_wall_ms = UINT64_MAX};
     const char *tenant = string_has_prefix(user->name, TOKEN_ACCOUNT)
@@ -191,7 +191,7 @@ static bool choose_slot(struct api_connection *connection, char ret_key[static K
     core_each_object(api->host.core, ret_key, consider_slot, &choice);
     size_t length = strlen(ret_key);
     if (choice.recent_count >= USER_SESSIONS_MAX) {
-        respond_failure(connection, 429, "TooManyRequests", NULL,
+        respond_failure(request, 429, "TooManyRequests", NULL,
                         "too many logins; try again in %d seconds", RECENT_MS / 1000);
         return false;
     }
@@ -202,7 +202,7 @@ static bool choose_slot(struct api_connection *connection, char ret_key[static K
     } else if (choice.next_number < SLOTS_MAX) {
         (void)snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
     } else {
-        respond_failure(connection, 429, "TooManyRequests", NULL,
+        respond_failure(request, 429, "TooManyRequests", NULL,
                         "the limit of %d sessions is reached; ask other users to log out",
                         SLOTS_MAX);
         return false;
@@ -214,37 +214,37 @@ static bool choose_slot(struct api_connection *connection, char ret_key[static K
 
 /* Writes the session's slot and responds with `response`, of which it takes ownership. If two nodes
  * write one slot at once, the session that loses ends. */
-static void store(struct api_connection *connection, const char *key, const json_t *slot,
+static void store(struct api_request *request, const char *key, const json_t *slot,
                   json_t *response)
 {
     char *text = json_dumps(slot, JSON_COMPACT | JSON_SORT_KEYS);
-    const struct core_request request = {.verb = CORE_APPLY,
-                                         .key = key,
-                                         .body = bytes_of_string(text),
-                                         .ack = CORE_ACK_SHOWN,
-                                         .ack_timeout_ms = ACK_MS};
-    access_log(connection, http1_method_str(connection->request.method), SESSION_PATH);
-    pending_submit_json(connection, &request, response);
+    const struct core_request core_request = {.verb = CORE_APPLY,
+                                              .key = key,
+                                              .body = bytes_of_string(text),
+                                              .ack = CORE_ACK_SHOWN,
+                                              .ack_timeout_ms = ACK_MS};
+    access_log(request, http1_method_str(request->method), SESSION_PATH);
+    pending_submit_json(request, &core_request, response);
     free(text);
 }
 
 /* Returns a description of the connection's join token, or NULL if it used none. */
-static json_t *join_token_of(const struct api_transport *transport)
+static json_t *join_token_of(const struct api_client *client)
 {
-    if (transport->token_key_id == 0)
+    if (client->token_key_id == 0)
         return NULL;
-    uint64_t ends_wall_s = transport->token_expires_wall_s;
+    uint64_t ends_wall_s = client->token_expires_wall_s;
     return json_pack("{s:I, s:i}", "ends",
                      ends_wall_s < INT64_MAX / 1000 ? (json_int_t)ends_wall_s * 1000 : INT64_MAX,
-                     "key", (int)transport->token_key_id);
+                     "key", (int)client->token_key_id);
 }
 
 /* Fills the slot `key` with a new session for the token `original`. Takes ownership of
  * `join_token`, which may be NULL. */
-static void start(struct api_connection *connection, const char *key, const char *original,
+static void start(struct api_request *request, const char *key, const char *original,
                   json_t *join_token, bool is_link)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     uint8_t salt[SALT_BYTES], secret[SEAL_TEXT_KEY_BYTES];
     char salt_text[2 * SALT_BYTES + 1];
     struct buf sealed = BUF_INIT, token = BUF_INIT;
@@ -253,16 +253,16 @@ static void start(struct api_connection *connection, const char *key, const char
     json_t *slot = json_pack("{s:I, s:b, s:s, s:I, s:s, s:o*}", "ends",
                              (json_int_t)(now_of(api) + (is_link ? LINK_MS : SESSION_MS)), "link",
                              (int)is_link, "salt", salt_text, "started", (json_int_t)now_of(api),
-                             "user", connection->user.name, "token", join_token);
+                             "user", request->user.name, "token", join_token);
     if (derive_secret(api, slot, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
         base64_encode((struct bytes){sealed.data, sealed.size_bytes}, &token);
-        store(connection, key, slot,
-              json_pack("{s:s, s:s, s:s}", "kind", "Session", "user", connection->user.name,
-                        "token", buf_text(&token)));
+        store(request, key, slot,
+              json_pack("{s:s, s:s, s:s}", "kind", "Session", "user", request->user.name, "token",
+                        buf_text(&token)));
     } else {
-        respond_error(connection, ERROR_UNAVAILABLE,
+        respond_error(request, ERROR_UNAVAILABLE,
                       "this node is waiting for the cluster's keys; try again in a few seconds");
     }
     explicit_bzero(secret, sizeof(secret));
@@ -272,47 +272,47 @@ static void start(struct api_connection *connection, const char *key, const char
 }
 
 /* Returns the request's token, or "" if the connection needs none. */
-static const char *token_of(struct api_connection *connection, struct buf *storage)
+static const char *token_of(struct api_request *request, struct buf *storage)
 {
-    if (connection->transport.needs_auth)
-        access_read_token(&connection->request, storage);
+    if (request->client.needs_auth)
+        access_read_token(request, storage);
     return buf_text(storage);
 }
 
-void session_create(struct api_connection *connection)
+void session_create(struct api_request *request)
 {
     struct buf storage = BUF_INIT;
     struct session session;
-    const char *token = token_of(connection, &storage);
-    bool is_link = request_flag(&connection->request, "link");
-    bool has_session = session_open(connection->api, token, &session);
-    if (connection->from_peer || connection->impersonating)
-        respond_failure(connection, 400, "BadRequest", NULL,
+    const char *token = token_of(request, &storage);
+    bool is_link = request_flag(request, "link");
+    bool has_session = session_open(request->api, token, &session);
+    if (request->client.from_peer || request->impersonating)
+        respond_failure(request, 400, "BadRequest", NULL,
                         "a session cannot be started on behalf of another user");
     else if (has_session && field_true(session.slot, "link") && !is_link)
-        start(connection, session.key, buf_text(&session.original),
+        start(request, session.key, buf_text(&session.original),
               json_incref(json_object_get(session.slot, "token")), false);
     else if (string_has_prefix(token, SESSION_TOKEN_PREFIX))
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "a session cannot be extended; log in again with your token");
-    else if (choose_slot(connection, session.key))
-        start(connection, session.key, token, join_token_of(&connection->transport), is_link);
+    else if (choose_slot(request, session.key))
+        start(request, session.key, token, join_token_of(&request->client), is_link);
     session_fini(&session);
     buf_fini(&storage);
 }
 
-void session_delete(struct api_connection *connection)
+void session_delete(struct api_request *request)
 {
     struct buf storage = BUF_INIT;
     struct session session;
-    bool is_open = session_open(connection->api, token_of(connection, &storage), &session);
+    bool is_open = session_open(request->api, token_of(request, &storage), &session);
     json_t *ended =
         json_pack("{s:I, s:s}", "started", (json_int_t)field_number(session.slot, "started", 0),
                   "user", field_text(session.slot, "user"));
     if (is_open)
-        store(connection, session.key, ended, json_pack("{s:s}", "kind", "Session"));
+        store(request, session.key, ended, json_pack("{s:s}", "kind", "Session"));
     else
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the token is not a session; to revoke it, use `shoal access revoke`");
     json_decref(ended);
     session_fini(&session);
@@ -329,15 +329,15 @@ static json_t *built_in_groups(void)
     return groups;
 }
 
-void session_get(struct api_connection *connection)
+void session_get(struct api_request *request)
 {
-    struct api *api = connection->api;
-    const struct access_user *user = &connection->user;
+    struct api *api = request->api;
+    const struct access_user *user = &request->user;
     json_t *session =
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:s}", "kind", "Session", "user", user->name, "role",
                   access_role_name(user->role), "namespace", user->namespace_name, "namespaces",
                   rbac_namespaces(api, user), "node", api->host.node_name);
     (void)json_object_set_new(session, "builtInGroups", built_in_groups());
     field_set_time(session, "expires", user->ends_wall_ms);
-    respond_json(connection, 200, session);
+    respond_json(request, 200, session);
 }

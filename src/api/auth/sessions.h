@@ -4,7 +4,7 @@
 #ifndef SHOAL_API_AUTH_SESSIONS_H
 #define SHOAL_API_AUTH_SESSIONS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 #define SESSION_PATH "/shoal/v1/session"
 /* Key prefix of session slots, followed by "NAMESPACE.NUMBER". Their body is {"ends": wall ms,
@@ -17,18 +17,18 @@
  * consists of this prefix and the token in base64url. */
 #define ACCESS_TOKEN_SUBPROTOCOL "base64url.bearer.authorization.k8s.io."
 /* Appends the request's bearer token, if it has one (authenticate.c). */
-void access_read_token(const struct request *request, struct buf *token);
+void access_read_token(const struct api_request *request, struct buf *token);
 
 /* Finds the user of a session token. Returns false if the session has ended, or may not be used for
  * this request. */
-bool session_find_user(struct api *api, const struct request *request, const char *token,
+bool session_find_user(struct api *api, const struct api_request *request, const char *token,
                        struct access_user *ret_user);
 
 /* Describes the caller: name, role, namespaces and the time at which the token expires. */
-void session_get(struct api_connection *connection);
+void session_get(struct api_request *request);
 /* Starts a session. With ?link=true, the token is short-lived and can only start a session, once.
  */
-void session_create(struct api_connection *connection);
-void session_delete(struct api_connection *connection);
+void session_create(struct api_request *request);
+void session_delete(struct api_request *request);
 
 #endif

@@ -70,8 +70,7 @@ static bool subjects_are_by_tenant(struct api *api, const struct resource_path *
     return is_by_tenant;
 }
 
-bool subjects_choose(struct api_connection *connection, const struct resource_path *path,
-                     json_t *json)
+bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     /* No namespace is named "*", so only cluster-wide permissions apply. */
     const struct access_attrs everywhere = {.verb = "create",
@@ -80,9 +79,9 @@ bool subjects_choose(struct api_connection *connection, const struct resource_pa
                                             .subresource = "",
                                             .namespace_name = "*",
                                             .name = ""};
-    if (access_may(connection->api, &connection->user, &everywhere))
+    if (access_may(request->api, &request->user, &everywhere))
         return true;
-    if (!subjects_are_by_tenant(connection->api, path, json)) {
+    if (!subjects_are_by_tenant(request->api, path, json)) {
         (void)json_object_del(json_object_get(json_object_get(json, "metadata"), "annotations"),
                               SUBJECTS_BY_TENANT);
         return true;
@@ -101,11 +100,10 @@ bool subjects_choose(struct api_connection *connection, const struct resource_pa
 
 /* Only a cluster administrator may learn which namespaces have their own credentials. Other writers
  * are warned of every account that the binding does not protect. */
-void subjects_warn(struct api_connection *connection, const json_t *binding,
-                   const char *namespace_name)
+void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name)
 {
     const json_t *subjects = json_object_get(binding, "subjects");
-    const bool is_owner = access_is_owner(&connection->user);
+    const bool is_owner = access_is_owner(&request->user);
     struct buf name = BUF_INIT, text = BUF_INIT;
     for (size_t i = 0, foreign_count = 0; i < json_array_size(subjects) && text.size_bytes == 0 &&
                                           foreign_count < SUBJECTS_WARNED_MAX;
@@ -117,7 +115,7 @@ void subjects_warn(struct api_connection *connection, const json_t *binding,
             strcmp(own, namespace_name) == 0)
             continue;
         foreign_count++;
-        if (is_owner && access_has_tenants(connection->api, own))
+        if (is_owner && access_has_tenants(request->api, own))
             buf_printf(&text,
                        "namespace %s has its own users, who can gain these permissions through "
                        "pods that run as %.400s; see `shoal access list`",
@@ -127,7 +125,7 @@ void subjects_warn(struct api_connection *connection, const json_t *binding,
                        own);
     }
     if (text.size_bytes > 0)
-        respond_warning(connection, buf_text(&text));
+        respond_warning(request, buf_text(&text));
     buf_fini(&name);
     buf_fini(&text);
 }

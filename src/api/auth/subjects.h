@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_AUTH_SUBJECTS_H
 #define SHOAL_API_AUTH_SUBJECTS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 #define SUBJECT_EVERYONE "system:authenticated"
 /* The group of all service accounts. Those of a namespace are also in this group plus ":NAME". */
@@ -19,10 +19,8 @@ bool subjects_are_protected(const json_t *binding);
 
 /* The `choose` hook of RoleBindings. Marks one through which a tenant names an account of another
  * namespace, so that it does not protect that account. */
-bool subjects_choose(struct api_connection *connection, const struct resource_path *path,
-                     json_t *json);
+bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* Warns the writer of a binding if the users of another namespace can gain its permissions. */
-void subjects_warn(struct api_connection *connection, const json_t *binding,
-                   const char *namespace_name);
+void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name);
 
 #endif

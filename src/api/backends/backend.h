@@ -50,11 +50,11 @@ struct backend {
     /* Gives an object the form in which `put` takes it, so that two objects can be compared. */
     void (*normalize)(json_t *object);
     /* Optional. Sends an error response and returns false to reject the object. */
-    bool (*admit)(struct api_connection *connection, const json_t *object);
+    bool (*admit)(struct api_request *request, const json_t *object);
     /* Optional. Adds what is computed on each read. */
     void (*present)(json_t *object, uint64_t age_ms);
     /* Optional. Returns true if it has responded to a GET of an object that is not stored. */
-    bool (*serve_implicit)(struct api_connection *connection, const struct resource_path *path);
+    bool (*serve_implicit)(struct api_request *request, const struct resource_path *path);
     bool always_renews; /* An unconditional update is a write even if it changes nothing. */
 };
 
@@ -80,12 +80,12 @@ void backend_list_fields(struct api *api, const struct model_kind_info *kind, st
 
 /* ---- requests.c */
 /* Handles any request for a kind that has a backend. */
-void backend_handle(struct api_connection *connection, const struct resource_path *path);
+void backend_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- submit.c: these take the place of the core for a write that has passed admission */
 /* Responds with the result, or runs the request again if the cached object was outdated. */
-void backend_submit(struct api_connection *connection, const struct model_kind_info *kind,
-                    const struct core_request *request);
+void backend_submit(struct api_request *request, const struct model_kind_info *kind,
+                    const struct core_request *core_request);
 /* Deletes an object without preconditions, and replies as `api_host.submit` does. */
 void backend_delete(struct api *api, const struct core_request *request,
                     void (*reply)(void *user, enum error_code code, const char *message,

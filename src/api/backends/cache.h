@@ -71,6 +71,6 @@ void scopes_free(struct cache *cache);
 /* Continues the requests that waited for the fetch that has just ended. */
 void waiters_resume(struct cache *cache, const struct backend_listing *listing);
 /* Runs the request's ordinary handler again, in a later event loop iteration. */
-void waiter_retry(struct cache *cache, struct api_connection *connection);
+void waiter_retry(struct cache *cache, struct api_request *request);
 
 #endif

@@ -5,14 +5,14 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "cache.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "write/quarantine.h"
 
 struct waiter {
     TAILQ_ENTRY(waiter) link;
     struct work work; /* Continues the request. */
     struct cache *cache;
-    struct api_connection *connection;
+    struct api_request *request;
     const struct scope *scope; /* The scope whose fetch it awaits; NULL once it can continue. */
     uint64_t since_clock;      /* Only a fetch that begins later is recent enough. */
     struct error error;
@@ -29,34 +29,33 @@ static void waiter_free(void *state)
 static void waiter_run(void *state)
 {
     struct waiter *waiter = state;
-    struct api_connection *connection = waiter->connection;
-    const struct resource_path path = connection->request.subject;
+    struct api_request *request = waiter->request;
+    const struct resource_path path = request->subject;
     const struct error error = waiter->error;
     waiter_free(waiter);
-    connection->pending = (struct pending){.state = NULL};
-    connection->request.attempt = (struct attempt){.is_admitted = false};
-    buf_clear(&connection->warnings);
+    request->pending = (struct pending){.state = NULL};
+    request->attempt = (struct attempt){.is_admitted = false};
+    buf_clear(&request->response.headers);
     if (error.code != ERROR_NONE)
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
     else
-        quarantine_guard(connection, &path, objects_serve);
+        quarantine_guard(request, &path, objects_serve);
 }
 
-static struct waiter *waiter_new(struct cache *cache, struct api_connection *connection)
+static struct waiter *waiter_new(struct cache *cache, struct api_request *request)
 {
     struct waiter *waiter = MEM_NEW(struct waiter);
     waiter->work = (struct work){.run = waiter_run, .state = waiter};
     waiter->cache = cache;
-    waiter->connection = connection;
+    waiter->request = request;
     TAILQ_INSERT_TAIL(&cache->waiters, waiter, link);
-    connection->pending =
-        (struct pending){.state = waiter, .cancel = waiter_free, .times_out = true};
+    request->pending = (struct pending){.state = waiter, .cancel = waiter_free, .times_out = true};
     return waiter;
 }
 
-void waiter_retry(struct cache *cache, struct api_connection *connection)
+void waiter_retry(struct cache *cache, struct api_request *request)
 {
-    work_later(cache->api, &waiter_new(cache, connection)->work);
+    work_later(cache->api, &waiter_new(cache, request)->work);
 }
 
 void waiters_resume(struct cache *cache, const struct backend_listing *listing)
@@ -75,7 +74,7 @@ void waiters_resume(struct cache *cache, const struct backend_listing *listing)
 /* ---- Collections */
 
 /* Returns the version from which the request resumes a watch, or 0. */
-static uint64_t resumed_version(const struct request *request)
+static uint64_t resumed_version(const struct api_request *request)
 {
     const char *text = request_query(request, "resourceVersion");
     bool resumes = request_flag(request, "watch") && !request_flag(request, "sendInitialEvents");
@@ -105,7 +104,7 @@ static bool is_complete_since(const struct cache *cache, const char *namespace_n
 /* Returns true if a watch can resume from `version`. Before a scope is complete, this node does not
  * learn of deletions through other nodes. A client that keeps a copy of the collection, and
  * therefore asks for bookmarks, must then list again. */
-static bool can_resume(struct cache *cache, const struct request *request, uint64_t version)
+static bool can_resume(struct cache *cache, const struct api_request *request, uint64_t version)
 {
     const char *namespace_name = request->subject.namespace_name;
     return is_complete_since(cache, namespace_name, version) ||
@@ -113,30 +112,29 @@ static bool can_resume(struct cache *cache, const struct request *request, uint6
             has_seen(cache, namespace_name, version));
 }
 
-static void respond_expired(struct api_connection *connection)
+static void respond_expired(struct api_request *request)
 {
-    respond_begin(connection, 200, "application/json");
-    respond_line(connection,
+    respond_begin(request, 200, "application/json");
+    respond_line(request,
                  json_pack("{s:s, s:{s:s, s:s, s:{}, s:s, s:s, s:s, s:i}}", "type", "ERROR",
                            "object", "kind", "Status", "apiVersion", "v1", "metadata", "status",
                            "Failure", "message",
                            "too old resource version: this node does not have the changes since "
                            "then",
                            "reason", "Expired", "code", 410));
-    respond_end(connection);
+    respond_end(request);
 }
 
-static void await_collection(struct cache *cache, struct api_connection *connection)
+static void await_collection(struct cache *cache, struct api_request *request)
 {
-    const struct request *request = &connection->request;
     uint64_t version = resumed_version(request);
     if (version != 0 && !can_resume(cache, request, version)) {
-        respond_expired(connection);
+        respond_expired(request);
         return;
     }
     struct scope *scope = scope_use(cache, request->subject.namespace_name);
     if (scope == NULL) {
-        respond_error(connection, ERROR_LIMIT,
+        respond_error(request, ERROR_LIMIT,
                       "too many namespaces are being listed or watched on this node; try again");
         return;
     }
@@ -145,7 +143,7 @@ static void await_collection(struct cache *cache, struct api_connection *connect
         scope->report_after = version;
     scope->wanted = true;
     scope->watched = scope->watched || request_flag(request, "watch");
-    struct waiter *waiter = waiter_new(cache, connection);
+    struct waiter *waiter = waiter_new(cache, request);
     waiter->scope = scope;
     waiter->since_clock = cache->clock;
     cache->api->host.wake(cache->api->host.context);
@@ -154,7 +152,7 @@ static void await_collection(struct cache *cache, struct api_connection *connect
 /* ---- Single objects */
 
 struct reading {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     struct cache *cache;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t began;
@@ -163,8 +161,8 @@ struct reading {
 static void on_read(void *user, const struct backend_reply *reply)
 {
     struct reading *reading = user;
-    if (reading->connection != NULL) {
-        struct waiter *waiter = waiter_new(reading->cache, reading->connection);
+    if (reading->request != NULL) {
+        struct waiter *waiter = waiter_new(reading->cache, reading->request);
         if (reply->code == ERROR_NONE)
             cache_observe(reading->cache, reading->key, reply->object, reading->began, false);
         else
@@ -174,31 +172,31 @@ static void on_read(void *user, const struct backend_reply *reply)
     mem_free(reading);
 }
 
-static void await_object(struct cache *cache, struct api_connection *connection,
+static void await_object(struct cache *cache, struct api_request *request,
                          const struct model_key *key)
 {
     struct reading *reading = MEM_NEW(struct reading);
     reading->cache = cache;
     reading->began = cache_begin_read(cache);
     (void)model_key_format(key, reading->key);
-    pending_wait(connection, &reading->connection, true);
+    pending_wait(request, &reading->request, true);
     cache->backend->get(cache->api, reading->key, on_read, reading);
 }
 
-void backend_handle(struct api_connection *connection, const struct resource_path *path)
+void backend_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct cache *cache = cache_of(connection->api, path->kind);
-    enum http1_method method = connection->request.method;
+    struct cache *cache = cache_of(request->api, path->kind);
+    enum http1_method method = request->method;
     struct model_key key;
     if (method == HTTP1_GET && path->name != NULL && cache->backend->serve_implicit != NULL &&
-        cache->backend->serve_implicit(connection, path))
+        cache->backend->serve_implicit(request, path))
         return;
     if (path->name == NULL &&
         (method == HTTP1_GET || method == HTTP1_HEAD || method == HTTP1_DELETE))
-        await_collection(cache, connection);
+        await_collection(cache, request);
     else if (path->name != NULL &&
              model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
-        await_object(cache, connection, &key);
+        await_object(cache, request, &key);
     else
-        objects_serve(connection, path);
+        objects_serve(request, path);
 }

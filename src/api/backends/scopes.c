@@ -79,14 +79,14 @@ uint64_t scopes_complete_since(const struct cache *cache, const char *namespace_
     return since;
 }
 
-/* Returns true if a request for the scope's collection is in progress. O(connections). */
+/* Returns true if a request for the scope's collection is in progress. O(requests). */
 static bool is_in_use(const struct cache *cache, const struct scope *scope)
 {
-    for (const struct api_connection *connection = cache->api->connections; connection != NULL;
-         connection = connection->next) {
-        const struct resource_path *subject = &connection->request.subject;
-        if (connection->busy && subject->kind == cache->kind && subject->name == NULL &&
-            connection->request.method != HTTP1_POST &&
+    const struct api_request *request = NULL;
+    LIST_FOREACH (request, &cache->api->requests, link) {
+        const struct resource_path *subject = &request->subject;
+        if (request_is_running(request) && subject->kind == cache->kind && subject->name == NULL &&
+            request->method != HTTP1_POST &&
             strcmp(subject->namespace_name, scope->namespace_name) == 0)
             return true;
     }

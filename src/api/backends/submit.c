@@ -13,7 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "watch/changes.h"
 #include "write/delete.h"
 
@@ -126,7 +126,7 @@ static int plan(struct cache *cache, const struct core_request *request,
 
 struct submission {
     struct cache *cache;
-    struct api_connection *connection; /* NULL if there is none, or it has disconnected. */
+    struct api_request *request; /* NULL if there is none, or it has disconnected. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     enum core_verb verb;
     bool existed, dry_run;
@@ -158,122 +158,119 @@ static void observe_reply(const struct submission *submission, const struct back
 
 /* ---- Requests for one object */
 
-static void respond_write_error(struct api_connection *connection, const char *key,
-                                enum error_code code, const char *message)
+static void respond_write_error(struct api_request *request, const char *key, enum error_code code,
+                                const char *message)
 {
     const struct model_kind_info *kind = model_key_kind(key);
-    const char *name = strrchr(key, '/') + 1, *group = connection->request.url.group;
+    const char *name = strrchr(key, '/') + 1, *group = request->url.group;
     const char *dot = group[0] != '\0' ? "." : "";
     if (code == ERROR_NOT_FOUND)
-        respond_not_found(connection, kind, name);
+        respond_not_found(request, kind, name);
     else if (code == ERROR_EXISTS)
-        respond_failure(connection, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
+        respond_failure(request, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
                         kind->plural, dot, group, name);
     else if (code == ERROR_CONFLICT)
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
                         group, name, message);
     else
-        respond_error(connection, code, message);
+        respond_error(request, code, message);
 }
 
-static void respond_object(struct api_connection *connection, const struct submission *submission,
+static void respond_object(struct api_request *request, const struct submission *submission,
                            const struct text_object *object, const char *result)
 {
     const struct model_kind_info *kind = submission->cache->kind;
     json_t *json = cache_present(submission->cache, object);
     if (!submission->dry_run)
-        changes_acknowledged(connection->api, kind, json);
-    respond_header(connection, "Shoal-Result",
-                   submission->verb == CORE_DELETE ? "deleted" : result);
+        changes_acknowledged(request->api, kind, json);
+    respond_header(request, "Shoal-Result", submission->verb == CORE_DELETE ? "deleted" : result);
     if (submission->verb != CORE_DELETE || !object->deleted) {
-        respond_json(connection, submission->existed ? 200 : 201,
-                     view_in_version(view_old_version(&connection->request, kind), json));
+        respond_json(request, submission->existed ? 200 : 201,
+                     view_in_version(view_old_version(request, kind), json));
         return;
     }
-    json = view_in_version(view_old_version(&connection->request, kind), json);
-    respond_json(connection, 200, delete_status(json));
+    json = view_in_version(view_old_version(request, kind), json);
+    respond_json(request, 200, delete_status(json));
 }
 
 static void respond_reply(const struct submission *submission, const struct backend_reply *reply)
 {
-    struct api_connection *connection = submission->connection;
+    struct api_request *request = submission->request;
     char holds[24];
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     if (reply->holds_ms > 0) {
         (void)snprintf(holds, sizeof(holds), "%" PRIu64, reply->holds_ms);
-        respond_header(connection, "Shoal-Lease-Holds-Ms", holds);
+        respond_header(request, "Shoal-Lease-Holds-Ms", holds);
     }
     if (reply->code == ERROR_NONE)
-        respond_object(connection, submission, reply->object,
+        respond_object(request, submission, reply->object,
                        submission->existed ? "configured" : "created");
     else if (reply->code == ERROR_EXISTS && submission->verb != CORE_CREATE)
-        waiter_retry(submission->cache, connection);
+        waiter_retry(submission->cache, request);
     else
-        respond_write_error(connection, submission->key, reply->code, reply->message);
+        respond_write_error(request, submission->key, reply->code, reply->message);
 }
 
 static void on_written(void *user, const struct backend_reply *reply)
 {
     struct submission *submission = user;
     observe_reply(submission, reply);
-    if (submission->connection != NULL)
+    if (submission->request != NULL)
         respond_reply(submission, reply);
     mem_free(submission);
 }
 
 /* Runs the checks that need the complete object. Sends an error response and returns false if one
  * fails. */
-static bool admits(struct api_connection *connection, const struct cache *cache, const json_t *live,
+static bool admits(struct api_request *request, const struct cache *cache, const json_t *live,
                    const json_t *object)
 {
-    const struct model_legacy_version *version =
-        view_old_version(&connection->request, cache->kind);
-    struct access_attrs create = access_attrs_of(&connection->request);
+    const struct model_legacy_version *version = view_old_version(request, cache->kind);
+    struct access_attrs create = access_attrs_of(request);
     const char *field = NULL;
     const char *problem = version != NULL && version->check_write != NULL
                               ? version->check_write(live, object, &field)
                               : NULL;
     /* As in Kubernetes, an update that creates the object also needs "create". */
     create.verb = "create";
-    if (live == NULL && !access_requires(connection, &create))
+    if (live == NULL && !access_requires(request, &create))
         return false;
     if (problem != NULL)
-        respond_failure(connection, 422, "Invalid", NULL, "%s: %s", field, problem);
+        respond_failure(request, 422, "Invalid", NULL, "%s: %s", field, problem);
     return problem == NULL &&
-           (cache->backend->admit == NULL || cache->backend->admit(connection, object));
+           (cache->backend->admit == NULL || cache->backend->admit(request, object));
 }
 
-static void commit(struct api_connection *connection, struct cache *cache,
-                   const struct core_request *request, const struct backend_write *write,
+static void commit(struct api_request *request, struct cache *cache,
+                   const struct core_request *core_request, const struct backend_write *write,
                    const json_t *live)
 {
-    struct submission *submission = submission_new(cache, request);
+    struct submission *submission = submission_new(cache, core_request);
     bool renews = write->unconditional && cache->backend->always_renews;
     submission->existed = live != NULL;
     if (!write->deletes && !renews && json_equal(live, write->object)) {
-        respond_object(connection, submission, &cache_entry(cache, request->key)->object,
+        respond_object(request, submission, &cache_entry(cache, core_request->key)->object,
                        "unchanged");
         mem_free(submission);
         return;
     }
-    pending_wait(connection, &submission->connection, true);
+    pending_wait(request, &submission->request, true);
     cache->backend->put(cache->api, write, on_written, submission);
 }
 
-void backend_submit(struct api_connection *connection, const struct model_kind_info *kind,
-                    const struct core_request *request)
+void backend_submit(struct api_request *request, const struct model_kind_info *kind,
+                    const struct core_request *core_request)
 {
-    struct cache *cache = cache_of(connection->api, kind);
+    struct cache *cache = cache_of(request->api, kind);
     struct backend_write write;
     struct error error = ERROR_INIT;
     json_t *live = NULL;
-    if (plan(cache, request, &write, &live, &error) < 0) {
-        respond_write_error(connection, request->key, error.code, error.message);
-    } else if (request->verb == CORE_DELETE || admits(connection, cache, live, write.object)) {
-        write.unconditional =
-            connection->request.method == HTTP1_PUT && request->precondition_hlc == 0;
-        commit(connection, cache, request, &write, live);
+    if (plan(cache, core_request, &write, &live, &error) < 0) {
+        respond_write_error(request, core_request->key, error.code, error.message);
+    } else if (core_request->verb == CORE_DELETE || admits(request, cache, live, write.object)) {
+        write.unconditional = request->method == HTTP1_PUT && core_request->precondition_hlc == 0;
+        commit(request, cache, core_request, &write, live);
     }
     json_decref(write.object);
     json_decref(live);

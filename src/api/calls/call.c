@@ -8,8 +8,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "destination.h"
+#include "request/request.h"
 #include "seal/digest.h"
-#include "server/server.h"
 
 /* Idle links are closed before most servers would close them. Each holds about 50 kB. */
 #define IDLE_MS        30000

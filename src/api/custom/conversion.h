@@ -33,7 +33,7 @@ void conversion_cancel(struct conversion *conversion); /* Accepts NULL. */
 /* ---- conversion_requests.c */
 /* Replaces `*object`, which may be NULL or shared. Returns false if the request has been rejected,
  * or waits and will run again (server/answers.h). */
-bool conversion_require(struct api_connection *connection, const struct model_kind_info *kind,
+bool conversion_require(struct api_request *request, const struct model_kind_info *kind,
                         json_t **object);
 
 /* Copies the parts of the metadata that a webhook may change: labels and annotations. */
@@ -43,24 +43,23 @@ void conversion_copy_metadata(const json_t *converted, json_t *metadata);
  * others do nothing, and the result of the computation is meaningless. */
 struct converter {
     struct model_converter model; /* First, so that it leads back here. */
-    struct api_connection *connection;
+    struct api_request *request;
     const struct model_kind_info *kind;
     bool waits;
     const char *failure; /* Valid until the request ends. */
 };
-void converter_init(struct api_connection *connection, const struct model_kind_info *kind,
+void converter_init(struct api_request *request, const struct model_kind_info *kind,
                     struct converter *ret_converter);
 /* Returns like `conversion_require`. */
 bool converter_succeeded(const struct converter *converter);
 
 /* For a request that must not run again: converts `object` and passes it to `send`, or responds
  * with the failure. Takes ownership of `object`, and so does `send`. */
-void conversion_respond(struct api_connection *connection, const struct model_kind_info *kind,
-                        int status, json_t *object,
-                        void (*send)(struct api_connection *connection, int status,
-                                     json_t *object));
+void conversion_respond(struct api_request *request, const struct model_kind_info *kind, int status,
+                        json_t *object,
+                        void (*send)(struct api_request *request, int status, json_t *object));
 json_t *conversion_failure_status(const char *failure); /* Returns a new Status. */
-void conversion_respond_failure(struct api_connection *connection, const char *failure);
+void conversion_respond_failure(struct api_request *request, const char *failure);
 
 /* ---- conversion_queue.c: converts the items of a list or watch in batches, and keeps their order.
  * It also evaluates the selectors on fields of the schema, which exist only in one version. */
@@ -73,8 +72,8 @@ struct conversion_sink {
     void *state;
 };
 /* Moves those selectors out of `view`. */
-struct conversion_queue *conversion_queue_new(const struct api_connection *connection,
-                                              struct view *view, struct conversion_sink sink);
+struct conversion_queue *conversion_queue_new(const struct api_request *request, struct view *view,
+                                              struct conversion_sink sink);
 void conversion_queue_free(struct conversion_queue *queue);
 /* Returns false if the queue passes every item on at once, as a match. */
 bool conversion_queue_is_active(const struct conversion_queue *queue);

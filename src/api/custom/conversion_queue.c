@@ -1,6 +1,7 @@
 /* Converts the items of a list or watch in batches. */
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -41,14 +42,12 @@ static void take_selectors(struct conversion_queue *queue, struct model_query *f
     from->fields_count = kept_count;
 }
 
-struct conversion_queue *conversion_queue_new(const struct api_connection *connection,
-                                              struct view *view, struct conversion_sink sink)
+struct conversion_queue *conversion_queue_new(const struct api_request *request, struct view *view,
+                                              struct conversion_sink sink)
 {
     struct conversion_queue *queue = MEM_NEW(struct conversion_queue);
-    *queue = (struct conversion_queue){.api = connection->api,
-                                       .tenant = limits_tenant(connection),
-                                       .kind = view->kind,
-                                       .sink = sink};
+    *queue = (struct conversion_queue){
+        .api = request->api, .tenant = access_tenant(request), .kind = view->kind, .sink = sink};
     if (view->kind->custom == NULL)
         return queue;
     take_selectors(queue, &view->query);

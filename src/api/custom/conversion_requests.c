@@ -2,6 +2,7 @@
  * request, so nothing is cached between requests. */
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -9,7 +10,7 @@
 #include "definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "server/answers.h"
+#include "request/answers.h"
 
 json_t *conversion_failure_status(const char *failure)
 {
@@ -18,9 +19,9 @@ json_t *conversion_failure_status(const char *failure)
                      present_text(bytes_of_string(failure)), "code", 500);
 }
 
-void conversion_respond_failure(struct api_connection *connection, const char *failure)
+void conversion_respond_failure(struct api_request *request, const char *failure)
 {
-    respond_json(connection, 500, conversion_failure_status(failure));
+    respond_json(request, 500, conversion_failure_status(failure));
 }
 
 /* ---- Before a request has had an effect */
@@ -85,15 +86,15 @@ void conversion_copy_metadata(const json_t *converted, json_t *metadata)
 static void convert(struct converter *converter, const struct model_kind_info *kind,
                     json_t **object)
 {
-    struct api_connection *connection = converter->connection;
+    struct api_request *request = converter->request;
     if (converter->waits || converter->failure != NULL)
         return;
     if (!conversion_is_needed(kind, *object)) {
-        *object = custom_in_version(connection->api, kind, *object);
+        *object = custom_in_version(request->api, kind, *object);
         return;
     }
     const struct question question = question_for(kind, *object);
-    const json_t *answer = answers_find(connection, &question);
+    const json_t *answer = answers_find(request, &question);
     converter->failure = json_is_string(answer) ? json_text(answer) : NULL;
     converter->waits = answer == NULL;
     if (json_is_object(answer)) {
@@ -103,9 +104,9 @@ static void convert(struct converter *converter, const struct model_kind_info *k
     } else if (converter->waits) {
         struct wait *wait = MEM_NEW(struct wait);
         json_t *objects = json_pack("[o]", json_deep_copy(*object));
-        wait->conversion = conversion_start(connection->api, limits_tenant(connection), kind,
-                                            objects, on_answer, wait);
-        wait->awaited = answers_await(connection, &question, wait_cancel, wait);
+        wait->conversion =
+            conversion_start(request->api, access_tenant(request), kind, objects, on_answer, wait);
+        wait->awaited = answers_await(request, &question, wait_cancel, wait);
         json_decref(objects);
     }
 }
@@ -120,25 +121,25 @@ static void convert_for_model(struct model_converter *model, const char *api_ver
         convert(converter, &version->info, object);
 }
 
-void converter_init(struct api_connection *connection, const struct model_kind_info *kind,
+void converter_init(struct api_request *request, const struct model_kind_info *kind,
                     struct converter *ret_converter)
 {
-    *ret_converter = (struct converter){
-        .model.convert = convert_for_model, .connection = connection, .kind = kind};
+    *ret_converter =
+        (struct converter){.model.convert = convert_for_model, .request = request, .kind = kind};
 }
 
 bool converter_succeeded(const struct converter *converter)
 {
     if (converter->failure != NULL)
-        conversion_respond_failure(converter->connection, converter->failure);
+        conversion_respond_failure(converter->request, converter->failure);
     return !converter->waits && converter->failure == NULL;
 }
 
-bool conversion_require(struct api_connection *connection, const struct model_kind_info *kind,
+bool conversion_require(struct api_request *request, const struct model_kind_info *kind,
                         json_t **object)
 {
     struct converter converter;
-    converter_init(connection, kind, &converter);
+    converter_init(request, kind, &converter);
     convert(&converter, kind, object);
     return converter_succeeded(&converter);
 }
@@ -146,10 +147,10 @@ bool conversion_require(struct api_connection *connection, const struct model_ki
 /* ---- Responses */
 
 struct response {
-    struct api_connection *connection;
+    struct api_request *request;
     struct conversion *conversion;
     int status;
-    void (*send)(struct api_connection *connection, int status, json_t *object);
+    void (*send)(struct api_request *request, int status, json_t *object);
 };
 
 static void response_cancel(void *state)
@@ -163,28 +164,27 @@ static void on_converted(void *user, json_t *objects, const char *failure)
 {
     const struct response response = *(struct response *)user;
     mem_free(user);
-    response.connection->pending = (struct pending){.state = NULL};
+    response.request->pending = (struct pending){.state = NULL};
     if (objects != NULL)
-        response.send(response.connection, response.status,
-                      json_incref(json_array_get(objects, 0)));
+        response.send(response.request, response.status, json_incref(json_array_get(objects, 0)));
     else
-        conversion_respond_failure(response.connection, failure);
+        conversion_respond_failure(response.request, failure);
 }
 
-void conversion_respond(struct api_connection *connection, const struct model_kind_info *kind,
-                        int status, json_t *object,
-                        void (*send)(struct api_connection *connection, int status, json_t *object))
+void conversion_respond(struct api_request *request, const struct model_kind_info *kind, int status,
+                        json_t *object,
+                        void (*send)(struct api_request *request, int status, json_t *object))
 {
     if (!conversion_is_needed(kind, object)) {
-        send(connection, status, object);
+        send(request, status, object);
         return;
     }
     struct response *response = MEM_NEW(struct response);
     json_t *objects = json_pack("[o]", object);
-    *response = (struct response){connection,
-                                  conversion_start(connection->api, limits_tenant(connection), kind,
+    *response = (struct response){request,
+                                  conversion_start(request->api, access_tenant(request), kind,
                                                    objects, on_converted, response),
                                   status, send};
-    connection->pending = (struct pending){.state = response, .cancel = response_cancel};
+    request->pending = (struct pending){.state = response, .cancel = response_cancel};
     json_decref(objects);
 }

@@ -8,7 +8,7 @@
 
 /* ---- objects.c */
 /* Prepares a request for its handler. */
-void custom_begin(struct api_connection *connection, const struct model_kind_info *kind);
+void custom_begin(struct api_request *request, const struct model_kind_info *kind);
 /* Completes `present_object`: prunes and defaults `json`, and converts it unless that needs a
  * webhook. `kind` may be the one that stands for objects without a definition. */
 void custom_present(struct api *api, const struct core_object *object,
@@ -17,26 +17,24 @@ void custom_present(struct api *api, const struct core_object *object,
 bool custom_is_stored_in(struct api *api, const struct core_object *object,
                          const struct model_definition *definition);
 /* The `choose` hook of custom objects. */
-bool custom_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json);
+bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* Like `model_load_json_as`. `custom_choose` must have succeeded. */
-int custom_load(struct api_connection *connection, const struct resource_path *path, json_t *json,
+int custom_load(struct api_request *request, const struct resource_path *path, json_t *json,
                 enum model_unknown unknown, struct model_object *ret_object,
                 struct model_issues *ret_issues);
 /* These two return like `conversion_require`, and do nothing for a built-in kind. The first gives
  * `*stored`, a result of `object_stored`, the form in which field managers compare it. The second
  * turns a result of `custom_load` into the body to store. */
-bool custom_live(struct api_connection *connection, const struct resource_path *path,
-                 json_t **stored);
-bool custom_store(struct api_connection *connection, const struct resource_path *path,
+bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored);
+bool custom_store(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
 /* ---- definition_status.c: hooks for `struct api_kind` and `struct status_rules` */
 json_t *definition_status(struct api *api, const struct core_object *object);
 json_t *definition_initial_status(const json_t *item);
 void definition_finish(struct api *api, struct model_object *object);
-bool definition_admit(struct api_connection *connection, const struct model_object *object);
-bool definition_complete_status(struct api_connection *connection, const struct resource_path *path,
+bool definition_admit(struct api_request *request, const struct model_object *object);
+bool definition_complete_status(struct api_request *request, const struct resource_path *path,
                                 const json_t *object, json_t *status);
 void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
                             json_t *kept);

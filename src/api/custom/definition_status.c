@@ -119,22 +119,22 @@ void definition_finish(struct api *api, struct model_object *object)
 }
 
 /* Responds with 422. Takes ownership of `field` and `message`, which are strings. */
-static bool reject(struct api_connection *connection, json_t *field, json_t *message)
+static bool reject(struct api_request *request, json_t *field, json_t *message)
 {
     json_t *causes = json_pack("[{s:s, s:o, s:o}]", "reason", "FieldValueInvalid", "message",
                                message, "field", field);
-    respond_failure(connection, 422, "Invalid", json_incref(causes), "%s: %s", json_text(field),
+    respond_failure(request, 422, "Invalid", json_incref(causes), "%s: %s", json_text(field),
                     json_text(message));
     json_decref(causes);
     return false;
 }
 
-static bool lists_all(struct api_connection *connection, const json_t *spec, const json_t *names)
+static bool lists_all(struct api_request *request, const json_t *spec, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_text(json_array_get(names, i));
         if (field_find(json_object_get(spec, "versions"), "name", name) == NULL)
-            return reject(connection, json_sprintf("status.storedVersions[%zu]", i),
+            return reject(request, json_sprintf("status.storedVersions[%zu]", i),
                           json_sprintf("%s is missing from spec.versions; a version must remain "
                                        "there until its objects have been migrated and it has been "
                                        "removed from status.storedVersions",
@@ -159,9 +159,9 @@ static bool find_unreadable(void *context, const struct core_object *object)
 
 /* Clients may edit status.storedVersions at will, so this also looks at the objects. Without a
  * webhook, an object of any version is readable. */
-static bool keeps_objects_readable(struct api_connection *connection, const struct update *update)
+static bool keeps_objects_readable(struct api_request *request, const struct update *update)
 {
-    struct search search = {.api = connection->api, .definition = &update->after};
+    struct search search = {.api = request->api, .definition = &update->after};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool removes = false;
     for (size_t i = 0; i < update->before->versions_count; i++)
@@ -172,30 +172,30 @@ static bool keeps_objects_readable(struct api_connection *connection, const stru
                          model_key_prefix(&update->before->storage->info, NULL, prefix),
                          find_unreadable, &search);
     return search.key == NULL ||
-           reject(connection, json_string("spec.versions"),
+           reject(request, json_string("spec.versions"),
                   json_sprintf("%s is still stored in a version that would be removed; write it "
                                "again to migrate it",
                                strchr(search.key, '/') + 1));
 }
 
-bool definition_admit(struct api_connection *connection, const struct model_object *object)
+bool definition_admit(struct api_request *request, const struct model_object *object)
 {
     struct update update;
-    if (connection->request.method == HTTP1_POST || !update_init(connection->api, object, &update))
+    if (request->method == HTTP1_POST || !update_init(request->api, object, &update))
         return true;
     json_t *names =
-        stored_versions(connection->api, &update.current, update.before->spec, &(uint64_t){0});
-    const bool is_admitted = lists_all(connection, update.after.spec, names) &&
-                             keeps_objects_readable(connection, &update);
+        stored_versions(request->api, &update.current, update.before->spec, &(uint64_t){0});
+    const bool is_admitted =
+        lists_all(request, update.after.spec, names) && keeps_objects_readable(request, &update);
     json_decref(names);
     model_definition_fini(&update.after);
     return is_admitted;
 }
 
-bool definition_complete_status(struct api_connection *connection, const struct resource_path *path,
+bool definition_complete_status(struct api_request *request, const struct resource_path *path,
                                 const json_t *object, json_t *status)
 {
-    (void)connection, (void)path;
+    (void)request, (void)path;
     if (json_array_size(json_object_get(status, "storedVersions")) == 0)
         (void)json_object_set_new(
             status, "storedVersions",

@@ -11,7 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "read/read.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "shoal/coordinator.h"
 #include "shoal/quarantine.h"
 
@@ -281,15 +281,14 @@ struct definition *definitions_find(struct api *api, const char *name)
     return find_among(definitions->current, definitions->current_count, name);
 }
 
-const struct model_kind_info *definitions_resolve(struct api_connection *connection)
+const struct model_kind_info *definitions_resolve(struct api_request *request)
 {
-    struct request *request = &connection->request;
     const struct resource_url *url = &request->url;
     char name[MODEL_NAME_CHARS_MAX + 2];
     if (url->resource == NULL)
         return NULL;
     (void)snprintf(name, sizeof(name), "%s.%s", url->resource, url->group);
-    struct definition *definition = definitions_find(connection->api, name);
+    struct definition *definition = definitions_find(request->api, name);
     const struct model_custom_version *version =
         definition != NULL && definition->is_established
             ? model_definition_version(&definition->model, url->version)
@@ -304,10 +303,9 @@ const struct model_kind_info *definitions_resolve(struct api_connection *connect
     return &version->info;
 }
 
-bool definitions_fetch(struct api_connection *connection)
+bool definitions_fetch(struct api_request *request)
 {
-    struct request *request = &connection->request;
-    const struct core *core = connection->api->host.core;
+    const struct core *core = request->api->host.core;
     char name[MODEL_NAME_CHARS_MAX + 2];
     struct model_key key;
     if (request->fetched_definition || request->url.resource == NULL ||
@@ -318,11 +316,11 @@ bool definitions_fetch(struct api_connection *connection)
         model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name);
     if (!request->fetched_definition)
         return false;
-    pending_fetch_key(connection, &key);
+    pending_fetch_key(request, &key);
     return true;
 }
 
-void definitions_release(struct request *request)
+void definitions_release(struct api_request *request)
 {
     if (request->definition != NULL)
         request->definition->requests_count--;

@@ -7,7 +7,7 @@
 #define SHOAL_API_CUSTOM_DEFINITIONS_H
 
 #include "model/custom/definition.h"
-#include "server/server.h"
+#include "request/request.h"
 
 struct definition {
     struct model_definition model; /* First, so that a kind leads back here. */
@@ -37,11 +37,11 @@ boot_ms_t definitions_deadline(const struct api *api);
 /* Returns the definition with this name, established or not, or NULL. O(log n). */
 struct definition *definitions_find(struct api *api, const char *name);
 /* Returns the kind in the request's URL, or NULL if it is not a served custom resource. */
-const struct model_kind_info *definitions_resolve(struct api_connection *connection);
+const struct model_kind_info *definitions_resolve(struct api_request *request);
 /* The definition that the URL needs may have been written through another node a moment ago. Asks
  * its coordinator, once, and restarts the request. Returns false if it does not. */
-bool definitions_fetch(struct api_connection *connection);
-void definitions_release(struct request *request);
+bool definitions_fetch(struct api_request *request);
+void definitions_release(struct api_request *request);
 /* Returns the storage version of the resource with this `key_type`, or NULL. O(n). */
 const struct model_kind_info *definitions_kind_of_type(struct api *api, const char *key_type);
 /* Returns the served version at `index`, or NULL past the end. They are ordered by group, with the

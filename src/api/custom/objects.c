@@ -14,8 +14,7 @@
 #include "shoal/quarantine.h"
 #include "write/write.h"
 
-static void warn_of_deprecation(struct api_connection *connection,
-                                const struct model_kind_info *kind)
+static void warn_of_deprecation(struct api_request *request, const struct model_kind_info *kind)
 {
     const char *given = field_text(kind->custom->spec, "deprecationWarning");
     const struct model_definition *definition = kind->custom->definition;
@@ -30,21 +29,21 @@ static void warn_of_deprecation(struct api_connection *connection,
     buf_printf(&text, "%s %s is deprecated", kind->api_version, kind->name);
     if (successor != kind)
         buf_printf(&text, "; use %s %s", successor->api_version, kind->name);
-    respond_warning(connection, given[0] != '\0' ? given : buf_text(&text));
+    respond_warning(request, given[0] != '\0' ? given : buf_text(&text));
     buf_fini(&text);
 }
 
-void custom_begin(struct api_connection *connection, const struct model_kind_info *kind)
+void custom_begin(struct api_request *request, const struct model_kind_info *kind)
 {
     const struct model_definition *definition = kind->custom->definition;
     if (field_true(kind->custom->spec, "deprecated"))
-        warn_of_deprecation(connection, kind);
-    if (connection->request.method == HTTP1_GET)
+        warn_of_deprecation(request, kind);
+    if (request->method == HTTP1_GET)
         return;
     /* Patches read `schema`, and each field manager that of its own version. */
     for (size_t i = 0; i < definition->versions_count; i++)
         if (definition->webhook != NULL || &definition->versions[i] == kind->custom)
-            (void)definitions_load(connection->api, &definition->versions[i].info);
+            (void)definitions_load(request->api, &definition->versions[i].info);
 }
 
 /* ---- Reading */
@@ -124,29 +123,28 @@ void custom_present(struct api *api, const struct core_object *object,
 }
 
 /* Sets `*ret_object` to the object in the request's version, or to NULL if it does not exist. */
-static bool find_current(struct api_connection *connection, const struct resource_path *path,
+static bool find_current(struct api_request *request, const struct resource_path *path,
                          json_t **ret_object)
 {
-    *ret_object = path->name != NULL ? object_find(connection->api, path) : NULL;
-    if (conversion_require(connection, path->kind, ret_object))
+    *ret_object = path->name != NULL ? object_find(request->api, path) : NULL;
+    if (conversion_require(request, path->kind, ret_object))
         return true;
     json_decref(*ret_object);
     *ret_object = NULL;
     return false;
 }
 
-bool custom_live(struct api_connection *connection, const struct resource_path *path,
-                 json_t **stored)
+bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored)
 {
     json_t *current = NULL;
     if (path->kind->custom == NULL || *stored == NULL || path->name == NULL)
         return true;
-    if (!find_current(connection, path, &current))
+    if (!find_current(request, path, &current))
         return false;
     if (path->kind->custom->has_status)
         (void)json_object_del(current, "status");
     /* An apply would attribute a new default to the original applier, and conflict with it. */
-    if (write_is_apply(connection) && !conversion_is_needed(path->kind, *stored)) {
+    if (write_is_apply(request) && !conversion_is_needed(path->kind, *stored)) {
         model_custom_prune(path->kind->custom, *stored);
         set_or_remove(*stored, "status", json_incref(json_object_get(current, "status")));
         json_decref(current);
@@ -161,33 +159,32 @@ bool custom_live(struct api_connection *connection, const struct resource_path *
 
 /* ---- Writing */
 
-bool custom_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json)
+bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const struct definition *definition = definition_of(path->kind);
     json_t *current = NULL;
     (void)json;
     if (!definition->is_terminating && definition->model.webhook == NULL)
         return true;
-    if (!find_current(connection, path, &current))
+    if (!find_current(request, path, &current))
         return false;
     const bool is_allowed = current != NULL || !definition->is_terminating;
     json_decref(current);
     if (!is_allowed)
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "create not allowed while custom resource definition is terminating");
     return is_allowed;
 }
 
-int custom_load(struct api_connection *connection, const struct resource_path *path, json_t *json,
+int custom_load(struct api_request *request, const struct resource_path *path, json_t *json,
                 enum model_unknown unknown, struct model_object *ret_object,
                 struct model_issues *ret_issues)
 {
     json_t *old = NULL;
-    const bool is_converted = find_current(connection, path, &old);
+    const bool is_converted = find_current(request, path, &old);
     ASSERT(is_converted);
-    const struct model_custom_write write = {definitions_load(connection->api, path->kind), json,
-                                             old, unknown, connection->request.skips_schema};
+    const struct model_custom_write write = {definitions_load(request->api, path->kind), json, old,
+                                             unknown, request->skips_schema};
     int result =
         model_custom_load(&write, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
                           ret_object, ret_issues);
@@ -233,8 +230,7 @@ static void add_records(struct api *api, const struct resource_path *path, const
         model_custom_supersede_status(status.hlc, body);
 }
 
-static bool set_body(struct api_connection *connection, const json_t *body,
-                     struct model_object *object)
+static bool set_body(struct api_request *request, const json_t *body, struct model_object *object)
 {
     struct error error = ERROR_INIT;
     mem_free(object->canonical);
@@ -244,29 +240,29 @@ static bool set_body(struct api_connection *connection, const json_t *body,
     if (object->size_bytes <= MODEL_OBJECT_BYTES_MAX + managed_bytes &&
         model_measure(body, 0, 2 * MODEL_OBJECT_VALUES_MAX, &(size_t){0}, &error) == 0)
         return true;
-    respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+    respond_failure(request, 413, "RequestEntityTooLarge", NULL,
                     "the object is too large in its storage version");
     return false;
 }
 
-bool custom_store(struct api_connection *connection, const struct resource_path *path,
+bool custom_store(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *old = NULL;
     if (path->kind->custom == NULL)
         return true;
-    if (!find_current(connection, path, &old))
+    if (!find_current(request, path, &old))
         return false;
     json_t *body = model_stored_parse(object->canonical, object->size_bytes);
     if (path->kind->custom->has_status)
         (void)json_object_set(body, "status", json_object_get(old, "status"));
     const bool has_changed = old != NULL && differs_outside_metadata(old, body);
     bool is_ready =
-        conversion_require(connection, &path->kind->custom->definition->storage->info, &body);
+        conversion_require(request, &path->kind->custom->definition->storage->info, &body);
     if (is_ready) {
-        add_records(connection->api, path, model_key_format(&object->key, key), has_changed, body);
-        is_ready = set_body(connection, body, object);
+        add_records(request->api, path, model_key_format(&object->key, key), has_changed, body);
+        is_ready = set_body(request, body, object);
     }
     json_decref(body);
     json_decref(old);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/peer_target.h"
+#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -15,27 +16,23 @@
 #include "shoal/autoscaling.h"
 
 /* Between rounds after a change of a decision, and while any autoscaler has a custom target. */
-#define SOON_MS            1000
-#define ROUND_MS           15000
-#define WRITES_MAX         16
-#define RESPONSE_BYTES_MAX 8192
+#define SOON_MS    1000
+#define ROUND_MS   15000
+#define WRITES_MAX 16
 
-/* A request on a connection within this process. */
+/* A request within this process. */
 struct rescale {
     LIST_ENTRY(rescale) link;
     struct rescaler *rescaler;
-    struct api_connection *connection;
     struct model_key autoscaler;
     char uid[MODEL_UID_TEXT_BYTES];
-    struct buf response;
-    bool has_ended;
 };
 
 struct rescaler {
     struct api *api;
     LIST_HEAD(, rescale) writes;
     size_t writes_count;
-    bool has_ended_writes, has_targets, is_paused;
+    bool has_targets, is_paused;
     boot_ms_t round_boot_ms;
     char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last autoscaler of this round so far. */
 };
@@ -51,8 +48,7 @@ static void rescale_free(struct rescale *write)
 {
     LIST_REMOVE(write, link);
     write->rescaler->writes_count--;
-    api_connection_closed(write->connection);
-    buf_fini(&write->response);
+
     mem_free(write);
 }
 
@@ -63,39 +59,15 @@ void rescaler_free(struct rescaler *rescaler)
     mem_free(rescaler);
 }
 
-/* ---- The connection */
-
-static void on_write(void *context, struct bytes data)
-{
-    struct rescale *write = context;
-    buf_append_bytes(&write->response, data);
-}
-
-static size_t on_queued_bytes(void *context)
-{
-    (void)context;
-    return 0;
-}
-
-static void on_pause(void *context, bool paused)
-{
-    (void)context, (void)paused;
-}
-
-static void on_close(void *context)
-{
-    struct rescale *write = context;
-    const struct api_host *host = &write->rescaler->api->host;
-    write->has_ended = write->rescaler->has_ended_writes = true;
-    host->wake(host->context);
-}
-
 /* ---- Writes */
 
-static void report(struct rescale *write)
+static void on_response(void *user, const struct api_request *request)
 {
-    const char *response = buf_text(&write->response), *body = strstr(response, "\r\n\r\n");
-    json_t *json = body != NULL ? json_loads(body, 0, NULL) : NULL;
+    struct rescale *write = user;
+    /* The response is raw if another node has handled the request. */
+    const char *relayed = strstr(buf_text(&request->response.raw), "\r\n\r\n");
+    json_t *json =
+        json_loads(relayed != NULL ? relayed : buf_text(&request->response.body), 0, NULL);
     const bool failed = strcmp(field_text(json, "kind"), "Scale") != 0;
     struct buf message = BUF_INIT;
     if (failed)
@@ -115,13 +87,14 @@ static void report(struct rescale *write)
                                    .message = buf_text(&message)});
     buf_fini(&message);
     json_decref(json);
+    rescale_free(write);
 }
 
 /* The resourceVersion keeps the write from undoing another, such as one that stops the target. */
-static void format_request(const struct autoscaled *target, int64_t replicas, struct buf *request)
+static void format_request(const struct autoscaled *target, int64_t replicas,
+                           struct api_request *request)
 {
     struct peer_target url = PEER_TARGET("/apis");
-    struct buf body = BUF_INIT;
     peer_target_segment(&url, target->kind->group);
     peer_target_segment(&url, target->kind->version);
     peer_target_segment(&url, "namespaces");
@@ -129,41 +102,32 @@ static void format_request(const struct autoscaled *target, int64_t replicas, st
     peer_target_segment(&url, target->kind->plural);
     peer_target_segment(&url, field_text(target->scale, "metadata.name"));
     peer_target_segment(&url, "scale");
-    buf_printf(&body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"spec\":{\"replicas\":%d}}",
+    peer_target_query(&url, "fieldManager", "horizontal-pod-autoscaler");
+    request->method = HTTP1_PATCH;
+    request_parse_target(request, buf_text(&url.text));
+    buf_append_text(&request->content_type, "application/merge-patch+json");
+    buf_append_text(&request->as_user, RESCALER_USER);
+    buf_append_text(&request->as_group, "system:masters");
+    buf_printf(&request->body,
+               "{\"metadata\":{\"resourceVersion\":\"%s\"},\"spec\":{\"replicas\":%d}}",
                field_text(target->scale, "metadata.resourceVersion"), (int)replicas);
-    buf_printf(request,
-               "PATCH %s?fieldManager=horizontal-pod-autoscaler HTTP/1.1\r\nHost: shoal\r\n"
-               "Impersonate-User: " RESCALER_USER "\r\nImpersonate-Group: system:masters\r\n"
-               "Connection: close\r\nContent-Type: application/merge-patch+json\r\n"
-               "Content-Length: %zu\r\n\r\n%s",
-               buf_text(&url.text), body.size_bytes, buf_text(&body));
-    buf_fini(&body);
+
     peer_target_fini(&url);
 }
 
 static void start(struct rescaler *rescaler, const struct model_key *autoscaler,
-                  const uint8_t uid[static 16], const struct buf *request)
+                  const uint8_t uid[static 16], struct api_request *request)
 {
     struct rescale *write = MEM_NEW(struct rescale);
-    const struct api_transport transport = {.context = write,
-                                            .local = true,
-                                            .write = on_write,
-                                            .queued_bytes = on_queued_bytes,
-                                            .pause = on_pause,
-                                            .close = on_close,
-                                            .abort = on_close};
-    write->connection = api_connection_new(rescaler->api, &transport, false);
-    if (write->connection == NULL) {
-        mem_free(write);
-        return;
-    }
     write->rescaler = rescaler;
     write->autoscaler = *autoscaler;
     (void)model_uid_format(uid, write->uid);
-    buf_init(&write->response, RESPONSE_BYTES_MAX);
     LIST_INSERT_HEAD(&rescaler->writes, write, link);
     rescaler->writes_count++;
-    buf_append_bytes(&write->connection->waiting, bytes_of_buf(request));
+    request->on_response = on_response;
+    request->on_response_user = write;
+    access_authenticate(request);
+    request_start(request);
 }
 
 /* ---- Rounds */
@@ -184,7 +148,6 @@ static void apply(struct rescaler *rescaler, const struct core_object *object,
 {
     struct autoscaled target;
     struct core_object decision;
-    struct buf request = BUF_INIT;
     if (!autoscaled_find(rescaler->api, key->namespace_name, reference, &target))
         return;
     json_t *spec = autoscaled_decision(rescaler->api, target.key, &decision)
@@ -193,10 +156,11 @@ static void apply(struct rescaler *rescaler, const struct core_object *object,
     const int64_t current = field_number(target.scale, "spec.replicas", 0);
     const int64_t wanted = field_number(spec, "replicas", current);
     if (wanted != current && field_number(spec, "fromReplicas", -1) == current) {
-        format_request(&target, wanted, &request);
-        start(rescaler, key, object->uid, &request);
+        struct api_request *request =
+            request_new(rescaler->api, &(struct api_client){.local = true});
+        format_request(&target, wanted, request);
+        start(rescaler, key, object->uid, request);
     }
-    buf_fini(&request);
     json_decref(spec);
     json_decref(target.scale);
 }
@@ -248,27 +212,13 @@ void rescaler_note_decision(struct api *api, const char *key)
 
 boot_ms_t rescaler_deadline(const struct rescaler *rescaler)
 {
-    if (rescaler->has_ended_writes)
-        return 0;
+
     return rescaler->writes_count < WRITES_MAX ? rescaler->round_boot_ms : BOOT_MS_NEVER;
 }
 
 void rescaler_tick(struct rescaler *rescaler)
 {
     const boot_ms_t now_boot_ms = rescaler->api->host.now(rescaler->api->host.context).boot_ms;
-    if (now_boot_ms < rescaler_deadline(rescaler))
-        return;
-    if (now_boot_ms >= rescaler->round_boot_ms)
+    if (now_boot_ms >= rescaler_deadline(rescaler))
         run_round(rescaler, now_boot_ms);
-    rescaler->has_ended_writes = false;
-    /* New requests run only now, because the store must not change during a round. */
-    for (struct rescale *write = LIST_FIRST(&rescaler->writes), *next = NULL; write != NULL;
-         write = next) {
-        next = LIST_NEXT(write, link);
-        connection_feed(write->connection);
-        if (write->has_ended) {
-            report(write);
-            rescale_free(write);
-        }
-    }
 }

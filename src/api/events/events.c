@@ -369,16 +369,16 @@ static bool is_in_right_namespace(const json_t *event)
            (has_time && strcmp(own, "kube-system") == 0);
 }
 
-static bool admit(struct api_connection *connection, const json_t *event)
+static bool admit(struct api_request *request, const json_t *event)
 {
     char *text = backend_dump(event);
     bool fits = strlen(text) + VERSION_BYTES <= EVENT_BYTES_MAX;
     mem_free(text);
     if (!fits)
-        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+        respond_failure(request, 413, "RequestEntityTooLarge", NULL,
                         "an Event must be smaller than %zu bytes", EVENT_BYTES_MAX);
     else if (!is_in_right_namespace(event))
-        respond_failure(connection, 422, "Invalid",
+        respond_failure(request, 422, "Invalid",
                         json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                   "does not match event.namespace", "field",
                                   "involvedObject.namespace"),

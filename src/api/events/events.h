@@ -13,9 +13,9 @@ struct events *events_new(struct api *api);
 void events_free(struct events *events);
 
 /* ---- holder.c: routes for other nodes */
-void events_held_get(struct api_connection *connection);
-void events_held_merge(struct api_connection *connection);
-void events_held_put(struct api_connection *connection);
+void events_held_get(struct api_request *request);
+void events_held_merge(struct api_request *request);
+void events_held_put(struct api_request *request);
 
 /* ---- delivery.c */
 /* Checks whether Events must move to other holders. */

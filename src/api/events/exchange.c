@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "events_internal.h"
 #include "model/encoding/json_field.h"
-#include "server/peer_request.h"
+#include "peers/peer_request.h"
 
 /* Limit for concurrent requests, each of which uses a tunnel. */
 #define OPEN_MAX           16

@@ -94,33 +94,32 @@ enum error_code held_put(struct events *events, const struct backend_write *writ
 
 /* ---- Routes */
 
-static uint64_t query_number(const struct request *request, const char *name, uint64_t otherwise)
+static uint64_t query_number(const struct api_request *request, const char *name,
+                             uint64_t otherwise)
 {
     const char *text = request_query(request, name);
     return text != NULL ? strtoull(text, NULL, 10) : otherwise;
 }
 
-static const char *namespace_of(const struct request *request)
+static const char *namespace_of(const struct api_request *request)
 {
     return strcmp(request->name, "-") == 0 ? "" : request->name;
 }
 
 /* Responds with the Events, and frees them. */
-static void respond_records(struct api_connection *connection, int status,
-                            struct text_table *events)
+static void respond_records(struct api_request *request, int status, struct text_table *events)
 {
     struct buf text = BUF_INIT;
     const struct text_entry *entry = NULL;
     TAILQ_FOREACH (entry, &events->by_arrival, by_arrival)
         event_record_write(&entry->object, &text);
     text_table_fini(events);
-    respond(connection, status, EVENT_RECORDS_TYPE, bytes_of_buf(&text));
+    respond(request, status, EVENT_RECORDS_TYPE, bytes_of_buf(&text));
     buf_fini(&text);
 }
 
-void events_held_get(struct api_connection *connection)
+void events_held_get(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const struct held_query query = {.namespace_name = namespace_of(request),
                                      .name = request_query(request, "name"),
                                      .within_ms = query_number(request, "withinMs", 0),
@@ -128,41 +127,39 @@ void events_held_get(struct api_connection *connection)
                                          query_number(request, "bytes", EVENTS_NODE_BYTES_MAX)};
     struct text_table events;
     text_table_init(&events);
-    held_select(connection->api->events, &query, &events);
-    respond_records(connection, 200, &events);
+    held_select(request->api->events, &query, &events);
+    respond_records(request, 200, &events);
 }
 
-static void reject_records(struct api_connection *connection, struct text_table *events)
+static void reject_records(struct api_request *request, struct text_table *events)
 {
     text_table_fini(events);
-    respond_failure(connection, 400, "BadRequest", NULL, "the body has malformed Event records");
+    respond_failure(request, 400, "BadRequest", NULL, "the body has malformed Event records");
 }
 
-void events_held_merge(struct api_connection *connection)
+void events_held_merge(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const struct text_entry *entry = NULL;
     struct text_table events;
     text_table_init(&events);
     if (!event_records_read(bytes_of_buf(&request->body), &events)) {
-        reject_records(connection, &events);
+        reject_records(request, &events);
         return;
     }
     TAILQ_FOREACH (entry, &events.by_arrival, by_arrival)
-        events_keep(connection->api->events, &entry->object, query_number(request, "holders", 0));
+        events_keep(request->api->events, &entry->object, query_number(request, "holders", 0));
     text_table_fini(&events);
-    respond_records(connection, 200, &events);
+    respond_records(request, 200, &events);
 }
 
 /* The body is one record, whose version is the base of the write. */
-void events_held_put(struct api_connection *connection)
+void events_held_put(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     struct text_table given, result;
     text_table_init(&given);
     text_table_init(&result);
     if (!event_records_read(bytes_of_buf(&request->body), &given) || given.count != 1) {
-        reject_records(connection, &given);
+        reject_records(request, &given);
         return;
     }
     const struct text_object *event = &TAILQ_FIRST(&given.by_arrival)->object;
@@ -171,8 +168,8 @@ void events_held_put(struct api_connection *connection)
                                         .object = text_object_parse(event),
                                         .deletes = event->deleted,
                                         .dry_run = request_flag(request, "dryRun")};
-    enum error_code code = held_put(connection->api->events, &write, &result);
+    enum error_code code = held_put(request->api->events, &write, &result);
     json_decref(write.object);
     text_table_fini(&given);
-    respond_records(connection, code == ERROR_NONE ? 200 : 409, &result);
+    respond_records(request, code == ERROR_NONE ? 200 : 409, &result);
 }

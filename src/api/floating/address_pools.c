@@ -119,25 +119,25 @@ static bool overlaps_service_range(struct bytes body, struct number_range range)
     return found;
 }
 
-bool addresspool_admit(struct api_connection *connection, const struct model_object *object)
+bool addresspool_admit(struct api_request *request, const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct tally tally = {.key = model_key_format(&object->key, key)};
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    const struct number_range range = core_service_range(connection->api->host.core);
+    const struct number_range range = core_service_range(request->api->host.core);
     size_t count = size_of(body);
     if (overlaps_service_range(body, range)) {
         char text[MODEL_SERVICE_RANGE_TEXT_BYTES];
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "spec: the addresses must be outside the Service range %s",
                         model_service_range_format(range, text));
         return false;
     }
-    core_each_object(connection->api->host.core,
+    core_each_object(request->api->host.core,
                      model_key_prefix(&model_kind_addresspool, NULL, prefix), tally_pool, &tally);
     if (count <= tally.stored_count || count + tally.others_count <= MODEL_POOL_ADDRESSES_MAX)
         return true;
-    respond_failure(connection, 403, "Forbidden", NULL,
+    respond_failure(request, 403, "Forbidden", NULL,
                     "all AddressPools together would have %zu addresses, and the limit is %d; use "
                     "smaller ranges",
                     count + tally.others_count, MODEL_POOL_ADDRESSES_MAX);
@@ -180,9 +180,9 @@ json_t *floating_list_api(struct api *api)
     return list;
 }
 
-void traffic_handle(struct api_connection *connection)
+void traffic_handle(struct api_request *request)
 {
-    bool is_draining = core_is_draining(connection->api->host.core);
-    respond(connection, is_draining ? 503 : 200, "text/plain",
+    bool is_draining = core_is_draining(request->api->host.core);
+    respond(request, is_draining ? 503 : 200, "text/plain",
             bytes_of_string(is_draining ? "draining" : "ok"));
 }

@@ -7,7 +7,7 @@
 #include "model/encoding/json_field.h"
 
 struct assignment {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct services *services;
     const struct floating_nodes *nodes;
     const char *namespace_name, *name;
@@ -42,13 +42,14 @@ static void warn(const struct assignment *assignment, const char *field, const c
 {
     struct buf text = BUF_INIT;
     buf_printf(&text, "%s: ignored: %s %s", field, value, obstacle);
-    respond_warning(assignment->connection, buf_text(&text));
+    respond_warning(assignment->request, buf_text(&text));
     buf_fini(&text);
 }
 
 /* Handles loadBalancerIP. A value that cannot be used is only a warning if it is stored already, or
  * if the cluster has no pools, so that manifests for other clusters can be applied. */
-static bool request(const struct assignment *assignment, const char *requested, uint32_t *ret_ip)
+static bool take_requested(const struct assignment *assignment, const char *requested,
+                           uint32_t *ret_ip)
 {
     char text[MODEL_IPV4_TEXT_BYTES];
     const uint32_t ip = model_ipv4_parse(requested);
@@ -64,7 +65,7 @@ static bool request(const struct assignment *assignment, const char *requested, 
     }
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                obstacle, "field", "spec.loadBalancerIP");
-    respond_failure(assignment->connection, 422, "Invalid", causes,
+    respond_failure(assignment->request, 422, "Invalid", causes,
                     "spec.loadBalancerIP: %s %s; omit it, or ask an administrator for an address",
                     shown, obstacle);
     return false;
@@ -90,16 +91,16 @@ static uint32_t allocate(const struct assignment *assignment, const char *given)
     if (ip == 0 && assignment->stored_ip == 0 &&
         (given[0] != '\0' ||
          services_offer_floating(assignment->services, assignment->namespace_name)))
-        respond_warning(assignment->connection,
+        respond_warning(assignment->request,
                         "no AddressPool has a free address for this Service, so it uses the "
                         "addresses of the nodes");
     return ip != 0 ? ip : assignment->stored_ip;
 }
 
-bool floating_assign(struct api_connection *connection, const char *namespace_name, json_t *json,
+bool floating_assign(struct api_request *request, const char *namespace_name, json_t *json,
                      const json_t *stored)
 {
-    struct core *core = connection->api->host.core;
+    struct core *core = request->api->host.core;
     const char *requested = field_text(json, "spec.loadBalancerIP");
     struct arena arena;
     uint32_t ip = 0;
@@ -109,7 +110,7 @@ bool floating_assign(struct api_connection *connection, const char *namespace_na
         return true;
     }
     arena_init(&arena, SIZE_MAX);
-    struct assignment assignment = {.connection = connection,
+    struct assignment assignment = {.request = request,
                                     .services = core_services(core),
                                     .nodes = core_floating_nodes(core, &arena),
                                     .namespace_name = namespace_name,
@@ -117,7 +118,7 @@ bool floating_assign(struct api_connection *connection, const char *namespace_na
                                     .stored = is_load_balancer(stored) ? stored : NULL};
     assignment.stored_ip = model_ipv4_parse(model_service_floating_annotation(assignment.stored));
     if (requested[0] != '\0')
-        allowed = request(&assignment, requested, &ip);
+        allowed = take_requested(&assignment, requested, &ip);
     else
         ip = allocate(&assignment, model_service_floating_annotation(json));
     model_service_set_floating_ip(json, ip);

@@ -9,7 +9,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 static void stop(struct api *api, const struct core_object *object, const char *reason)
 {

@@ -23,17 +23,17 @@ static bool differs(json_t *written, const json_t *stored)
     return false;
 }
 
-bool certificate_request_choose(struct api_connection *connection, const struct resource_path *path,
+bool certificate_request_choose(struct api_request *request, const struct resource_path *path,
                                 json_t *json)
 {
-    json_t *current = path->name != NULL ? object_find(connection->api, path) : NULL;
+    json_t *current = path->name != NULL ? object_find(request->api, path) : NULL;
     json_t *spec = json_object_get(json, "spec");
     if (current != NULL) {
         if (differs(spec, json_object_get(current, "spec")))
-            respond_warning(connection, "spec: is immutable, and was not changed");
+            respond_warning(request, "spec: is immutable, and was not changed");
         (void)json_object_set(json, "spec", json_object_get(current, "spec"));
     } else {
-        json_t *user = access_present_user(&connection->user);
+        json_t *user = access_present_user(&request->user);
         (void)json_object_update(spec, user);
         json_decref(user);
     }
@@ -139,8 +139,7 @@ static const char *certificate_problem(const char *before, const char *after)
 }
 
 /* Requires `verb` on the request's signer, or on all signers of its domain. */
-static bool may_act_for_signer(struct api_connection *connection, const json_t *object,
-                               const char *verb)
+static bool may_act_for_signer(struct api_request *request, const json_t *object, const char *verb)
 {
     const char *signer = field_text(object, "spec.signerName");
     struct buf any = BUF_INIT;
@@ -151,10 +150,10 @@ static bool may_act_for_signer(struct api_connection *connection, const json_t *
                                  .subresource = "",
                                  .namespace_name = "",
                                  .name = buf_text(&any)};
-    bool may = access_may(connection->api, &connection->user, &attrs);
+    bool may = access_may(request->api, &request->user, &attrs);
     buf_fini(&any);
     attrs.name = signer;
-    return may || access_requires(connection, &attrs);
+    return may || access_requires(request, &attrs);
 }
 
 /* Approvers cannot change the certificate, and signers cannot change the decision. */
@@ -173,9 +172,8 @@ static void restore_other_part(bool approves, const json_t *object, json_t *stat
         (void)json_object_del(status, "conditions");
 }
 
-bool certificate_request_check_status(struct api_connection *connection,
-                                      const struct resource_path *path, const json_t *object,
-                                      json_t *status)
+bool certificate_request_check_status(struct api_request *request, const struct resource_path *path,
+                                      const json_t *object, json_t *status)
 {
     bool approves = strcmp(path->subresource, "approval") == 0;
     const json_t *before = field_at(object, "status.conditions");
@@ -185,14 +183,14 @@ bool certificate_request_check_status(struct api_connection *connection,
     const char *of_certificate = certificate_problem(field_text(object, "status.certificate"),
                                                      field_text(status, "certificate"));
     if (of_conditions != NULL || of_certificate != NULL) {
-        respond_failure(connection, 422, "Invalid", NULL, "status.%s: %s",
+        respond_failure(request, 422, "Invalid", NULL, "status.%s: %s",
                         of_conditions != NULL ? "conditions" : "certificate",
                         of_conditions != NULL ? of_conditions : of_certificate);
         return false;
     }
-    add_times(connection->request.arrived_wall_ms, before, after);
+    add_times(request->arrived_wall_ms, before, after);
     if (approves)
-        return may_act_for_signer(connection, object, "approve");
+        return may_act_for_signer(request, object, "approve");
     return json_equal(status, json_object_get(object, "status")) ||
-           may_act_for_signer(connection, object, "sign");
+           may_act_for_signer(request, object, "sign");
 }

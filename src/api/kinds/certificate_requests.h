@@ -3,15 +3,14 @@
 #ifndef SHOAL_API_KINDS_CERTIFICATE_REQUESTS_H
 #define SHOAL_API_KINDS_CERTIFICATE_REQUESTS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* A hook for `struct api_kind`. Records who makes a new request, and keeps the spec of an existing
  * one. */
-bool certificate_request_choose(struct api_connection *connection, const struct resource_path *path,
+bool certificate_request_choose(struct api_request *request, const struct resource_path *path,
                                 json_t *json);
 /* A hook for `struct status_rules`, for both /approval and /status. */
-bool certificate_request_check_status(struct api_connection *connection,
-                                      const struct resource_path *path, const json_t *object,
-                                      json_t *status);
+bool certificate_request_check_status(struct api_request *request, const struct resource_path *path,
+                                      const json_t *object, json_t *status);
 
 #endif

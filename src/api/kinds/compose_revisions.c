@@ -8,12 +8,12 @@
 #include "model/pod/compose_settings.h"
 
 /* A tenant cannot remove the mark, because each of its writes sets it again. */
-bool compose_revision_mark(struct api_connection *connection, const struct resource_path *path,
+bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
                            struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
     (void)path;
-    if (access_is_owner(&connection->user) ||
+    if (access_is_owner(&request->user) ||
         slice_member(slice_from_member(slice_from_member(body, "metadata"), "labels"),
                      MODEL_LABEL_COMPOSE_REVISION)
                 .size_bytes == 0)
@@ -22,7 +22,7 @@ bool compose_revision_mark(struct api_connection *connection, const struct resou
     json_t *mark =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ESCALATION_BY_TENANT, "true");
     (void)json_object_update_recursive(json, mark);
-    const bool is_valid = grant_reload(connection, json, object);
+    const bool is_valid = grant_reload(request, json, object);
     json_decref(mark);
     json_decref(json);
     return is_valid;

@@ -138,10 +138,10 @@ json_t *implicit_present(struct api *api, const struct resource_path *path)
 
 /* The details name no UID, so a client that waits for the deletion takes the object for a new
  * one. */
-void implicit_respond_deleted(struct api_connection *connection, const struct resource_path *path)
+void implicit_respond_deleted(struct api_request *request, const struct resource_path *path)
 {
-    respond_warning(connection, "this object is built in, and was re-created");
-    respond_json(connection, 200,
+    respond_warning(request, "this object is built in, and was re-created");
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:{}, s:s, s:{s:s, s:s}}", "kind", "Status", "apiVersion",
                            "v1", "metadata", "status", "Success", "details", "name", path->name,
                            "kind", path->kind->plural));

@@ -39,13 +39,12 @@ json_t *implicit_namespace_metadata(struct api *api, const char *name);
 bool implicit_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
                    list_item add, void *context);
 /* Responds to the deletion of an implicit object, which is re-created at once. */
-void implicit_respond_deleted(struct api_connection *connection, const struct resource_path *path);
+void implicit_respond_deleted(struct api_request *request, const struct resource_path *path);
 /* Reports the implicit objects of a namespace to watches, if `key` is that of a namespace. */
 void implicit_note_namespace(struct api *api, const char *key, enum effect_change change);
 
 /* ---- root_ca.c: hooks for `struct api_kind` */
 void root_ca_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool root_ca_choose(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json);
+bool root_ca_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

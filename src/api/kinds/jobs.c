@@ -23,7 +23,7 @@ void job_enrich(struct api *api, const struct core_object *object, json_t *json)
 }
 
 /* Undoes `job_enrich` in a Job that a client sends back, because its template is immutable. */
-bool job_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
+bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     static const char *const names[] = {MODEL_LABEL_CONTROLLER_UID,
                                         MODEL_LABEL_CONTROLLER_UID_LEGACY};
@@ -31,9 +31,9 @@ bool job_choose(struct api_connection *connection, const struct resource_path *p
     struct model_key key;
     struct core_object object;
     if (path->name == NULL || !model_key_of(&key, path->kind, path->namespace_name, path->name) ||
-        !core_raw_object(connection->api->host.core, model_key_format(&key, text), &object))
+        !core_raw_object(request->api->host.core, model_key_format(&key, text), &object))
         return true;
-    json_t *stored = object_stored(connection->api, text);
+    json_t *stored = object_stored(request->api, text);
     json_t *shown = json_string(model_uid_format(object.uid, uid));
     json_t *labels = field_at(json, TEMPLATE_LABELS);
     if (field_at(stored, "metadata.labels") == NULL &&

@@ -7,6 +7,6 @@
 
 /* Hooks for `struct api_kind`. */
 void job_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool job_choose(struct api_connection *connection, const struct resource_path *path, json_t *json);
+bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

@@ -30,7 +30,7 @@ json_t *cronjob_status(struct api *api, const struct core_object *object);
 json_t *workload_status(struct api *api, const struct core_object *object);
 /* Adds the findings of the kind's `diagnose` hook to `item`, if the client asked for them. Takes
  * ownership of `item`, which may be shared. */
-json_t *present_diagnostics(struct api_connection *connection, const struct model_kind_info *kind,
+json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,
                             json_t *item);
 /* Appends to status.conditions, and returns the condition as a borrowed reference. */
 json_t *present_condition(json_t *status, const char *type, bool is_true, const char *reason,
@@ -70,11 +70,11 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
                 list_item add, void *context);
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
 json_t *nodes_present(struct api *api, const struct core_member *member);
-void nodes_write(struct api_connection *connection, const struct resource_path *path);
-void nodes_remove(struct api_connection *connection, const struct resource_path *path);
+void nodes_write(struct api_request *request, const struct resource_path *path);
+void nodes_remove(struct api_request *request, const struct resource_path *path);
 /* Responds with a node's heartbeat as a Lease in kube-node-lease. Returns false if `path` names no
  * node there. */
-bool nodes_lease_serve(struct api_connection *connection, const struct resource_path *path);
+bool nodes_lease_serve(struct api_request *request, const struct resource_path *path);
 /* A namespace list starts with the built-in ones, each in its own `list_cursor.part`. */
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context);
@@ -86,8 +86,7 @@ void ingress_describe_ports_taken(const struct services *services, const char *k
                                   struct buf *text);
 bool namespace_exists(struct api *api, const char *name);
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name);
-void serviceaccounts_token_handle(struct api_connection *connection,
-                                  const struct resource_path *path);
+void serviceaccounts_token_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- kinds.c */
 struct api_kind {
@@ -98,18 +97,18 @@ struct api_kind {
     json_t *(*find)(struct api *api, const char *namespace_name, const char *name);
     const char *deprecation; /* Optional. A warning for every request. */
     /* Optional. Adds warnings about what a Table response omits. */
-    void (*warn)(struct api_connection *connection, const char *namespace_name);
+    void (*warn)(struct api_request *request, const char *namespace_name);
     /* Reads and writes the objects of an unreplicated kind, which `each` and `find` then see. */
     const struct backend *backend;
     /* Handles all methods except GET and HEAD, for kinds that are not in the store. */
-    void (*write)(struct api_connection *connection, const struct resource_path *path);
+    void (*write)(struct api_request *request, const struct resource_path *path);
     /* Optional. For an object that is stored on its first write, returns what would be stored, as
      * `object_stored` does. */
     json_t *(*unstored)(struct api *api, const struct model_key *key);
     /* Optional. Admits and submits the validated write of such an object, or of one that was stored
      * that way. Returns false, without responding, for any other object. */
-    bool (*write_generated)(struct api_connection *connection, const struct model_object *object,
-                            struct core_request *request, json_t *(*present)(json_t *object));
+    bool (*write_generated)(struct api_request *request, const struct model_object *object,
+                            struct core_request *core_request, json_t *(*present)(json_t *object));
     /* Returns the status as a new reference. The hook is NULL if the kind has no status. */
     json_t *(*status)(struct api *api, const struct core_object *object);
     /* Optional. Replaces `status` for an object that only a dry run creates. */
@@ -130,16 +129,15 @@ struct api_kind {
     /* Optional. Fills in server-assigned values before the document is validated. Sends an error
      * response and returns false on failure. It must not check privileges, because validation
      * still changes the document. */
-    bool (*choose)(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json);
+    bool (*choose)(struct api_request *request, const struct resource_path *path, json_t *json);
     /* Optional. Adds credentials, or the mark of a tenant, to the validated object. Sends an error
      * response and returns false on denial. */
-    bool (*grant)(struct api_connection *connection, const struct resource_path *path,
+    bool (*grant)(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
     /* Optional. Sets server-assigned values that depend on the validated object. */
     void (*finish)(struct api *api, struct model_object *object);
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
-    bool (*admit)(struct api_connection *connection, const struct model_object *object);
+    bool (*admit)(struct api_request *request, const struct model_object *object);
     bool needs_version;                     /* A PUT must have a resourceVersion. */
     bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
     /* Optional. Describes the node or host ports that the object needs but another object already
@@ -159,14 +157,14 @@ const struct model_kind_info *kinds_served(struct api *api, size_t index);
 /* ---- write/admission.c */
 /* Warns about existing workloads that violate the namespace's new Pod Security level. Always
  * returns true. */
-bool namespace_admit(struct api_connection *connection, const struct model_object *namespace);
+bool namespace_admit(struct api_request *request, const struct model_object *namespace);
 
 /* ---- unscheduled.c */
 #define UNSCHEDULED_REASON_BYTES 512
 /* Explains why a pod of the workload with this status is unscheduled. Returns false if none is. */
 bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED_REASON_BYTES]);
 /* Adds Warning headers for workloads with unscheduled pods in the namespace ("" for all). */
-void unscheduled_warn(struct api_connection *connection, const char *namespace_name);
+void unscheduled_warn(struct api_request *request, const char *namespace_name);
 
 /* ---- priority_classes.c */
 bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -176,7 +174,7 @@ bool priorityclasses_is_builtin(const char *name);
 /* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */
 json_t *priorityclasses_pod_fields(struct api *api, const char *name);
 /* Adds a warning if `name` is not empty and no PriorityClass has that name. */
-void priorityclasses_check(struct api_connection *connection, const char *name);
+void priorityclasses_check(struct api_request *request, const char *name);
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
 /* Returns how many members named `name` are listed or alive. `*ret_node` is the one that is listed,
  * if it is counted, and 0 if none is. */
@@ -188,8 +186,7 @@ void service_describe_ports_taken(const struct services *services, const char *k
 json_t *service_status(struct api *api, const struct core_object *object);
 void service_diagnose(struct api *api, const struct core_object *object, json_t *item);
 void service_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool service_choose(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json);
+bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 /* ---- autoscalers.c: hooks for `struct api_kind` */
 void scaled_enrich(struct api *api, const struct core_object *object, json_t *json);
@@ -209,32 +206,30 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
 bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision);
 
 /* ---- compose_revisions.c: the `grant` hook of ConfigMaps */
-bool compose_revision_mark(struct api_connection *connection, const struct resource_path *path,
+bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
                            struct model_object *object);
 
 /* ---- secrets.c: hooks for `struct api_kind` */
 /* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
  * because the additions count toward its limits. Responds and returns false if it is invalid. */
-bool grant_reload(struct api_connection *connection, json_t *json, struct model_object *object);
-bool secret_grant(struct api_connection *connection, const struct resource_path *path,
+bool grant_reload(struct api_request *request, json_t *json, struct model_object *object);
+bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 /* Returns false if the token is bound to a Secret that no longer exists. */
 bool secret_holds_token(struct api *api, const json_t *claims);
 
 /* ---- pipelines.c: hooks for `struct api_kind` */
-bool pipeline_choose(struct api_connection *connection, const struct resource_path *path,
-                     json_t *json);
-bool pipelinerun_choose(struct api_connection *connection, const struct resource_path *path,
+bool pipeline_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+bool pipelinerun_choose(struct api_request *request, const struct resource_path *path,
                         json_t *json);
 json_t *pipelinerun_status(struct api *api, const struct core_object *object);
 
 /* ---- volumes/volumes.c: hooks for `struct api_kind` */
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool pvc_choose(struct api_connection *connection, const struct resource_path *path, json_t *json);
+bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 json_t *pvc_status(struct api *api, const struct core_object *object);
 void volume_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool volume_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json);
+bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 json_t *volume_status(struct api *api, const struct core_object *object);
 
 /* ---- endpoints_kinds.c: hooks for `struct api_kind` */
@@ -244,9 +239,8 @@ json_t *endpoints_find(struct api *api, const char *namespace_name, const char *
 bool endpointslices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                          list_item add, void *context);
 json_t *endpointslices_find(struct api *api, const char *namespace_name, const char *name);
-bool endpoints_choose(struct api_connection *connection, const struct resource_path *path,
-                      json_t *json);
-bool endpointslices_choose(struct api_connection *connection, const struct resource_path *path,
+bool endpoints_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+bool endpointslices_choose(struct api_request *request, const struct resource_path *path,
                            json_t *json);
 
 #endif

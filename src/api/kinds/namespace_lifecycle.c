@@ -155,14 +155,13 @@ static json_t *initial_finalizers(const json_t *json)
     return NULL;
 }
 
-bool namespace_choose(struct api_connection *connection, const struct resource_path *path,
-                      json_t *json)
+bool namespace_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const char *name = field_text(json, "metadata.name");
     if (path->subresource != NULL)
         return true;
-    json_t *stored = object_stored(connection->api, key_of(name, text));
+    json_t *stored = object_stored(request->api, key_of(name, text));
     model_namespace_set_finalizers(json, stored != NULL
                                              ? json_incref(field_at(stored, "spec.finalizers"))
                                              : initial_finalizers(json));
@@ -171,17 +170,17 @@ bool namespace_choose(struct api_connection *connection, const struct resource_p
 }
 
 /* Unlike Kubernetes, this ignores the rest of the body, whose labels set the Pod Security level. */
-void namespace_finalize_handle(struct api_connection *connection, const struct resource_path *path)
+void namespace_finalize_handle(struct api_request *request, const struct resource_path *path)
 {
     static const char *const copied[] = {"name", "uid", "resourceVersion"};
-    struct core_request request = {.verb = CORE_REPLACE};
-    if (!write_begin(connection, path->kind, &request))
+    struct core_request core_request = {.verb = CORE_REPLACE};
+    if (!write_begin(request, path->kind, &core_request))
         return;
-    json_t *given = body_document(connection);
-    json_t *object = given != NULL && status_is_unchanged(connection, path, given)
-                         ? write_current(connection, path)
+    json_t *given = body_document(request);
+    json_t *object = given != NULL && status_is_unchanged(request, path, given)
+                         ? write_current(request, path)
                          : NULL;
-    if (object != NULL && admit_subresource(connection, &given, object)) {
+    if (object != NULL && admit_subresource(request, &given, object)) {
         json_t *metadata = json_object_get(object, "metadata");
         json_t *finalizers = field_at(given, "spec.finalizers");
         for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
@@ -192,7 +191,7 @@ void namespace_finalize_handle(struct api_connection *connection, const struct r
         model_namespace_set_finalizers(object, finalizers == NULL || json_is_null(finalizers)
                                                    ? json_array()
                                                    : json_incref(finalizers));
-        write_document(connection, path, object, &request, NULL);
+        write_document(request, path, object, &core_request, NULL);
     }
     json_decref(object);
     json_decref(given);
@@ -207,23 +206,23 @@ static bool updates_existing(struct api *api, const struct resource_path *path)
     return object != NULL;
 }
 
-bool namespace_admits(struct api_connection *connection, const struct resource_path *path,
+bool namespace_admits(struct api_request *request, const struct resource_path *path,
                       const struct model_key *key)
 {
     const struct model_kind_info *kind = path->kind;
     const char *name = key->namespace_name;
-    bool is_terminating = namespace_is_terminating(connection->api, name);
-    if ((!is_terminating && namespace_exists(connection->api, name)) ||
-        updates_existing(connection->api, path))
+    bool is_terminating = namespace_is_terminating(request->api, name);
+    if ((!is_terminating && namespace_exists(request->api, name)) ||
+        updates_existing(request->api, path))
         return true;
     if (!is_terminating) {
-        respond_not_found(connection, &model_kind_namespace, name);
+        respond_not_found(request, &model_kind_namespace, name);
         return false;
     }
     json_t *causes =
         json_pack("[{s:s, s:s++, s:s}]", "reason", "NamespaceTerminating", "message", "namespace ",
                   name, " is being terminated", "field", "metadata.namespace");
-    respond_failure(connection, 403, "Forbidden", causes,
+    respond_failure(request, 403, "Forbidden", causes,
                     "%s%s%s \"%s\" is forbidden: unable to create new content in namespace %s "
                     "because it is being terminated",
                     kind->plural, kind->group[0] != '\0' ? "." : "", kind->group, key->name, name);

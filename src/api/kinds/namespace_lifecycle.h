@@ -2,20 +2,19 @@
 #ifndef SHOAL_API_KINDS_NAMESPACE_LIFECYCLE_H
 #define SHOAL_API_KINDS_NAMESPACE_LIFECYCLE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 bool namespace_is_terminating(struct api *api, const char *name);
 /* Checks that the request can write the object `key` in its namespace. An object that exists can
  * always be updated, so that its finalizers can be removed. Sends an error response and returns
  * false otherwise. */
-bool namespace_admits(struct api_connection *connection, const struct resource_path *path,
+bool namespace_admits(struct api_request *request, const struct resource_path *path,
                       const struct model_key *key);
 /* Serves PUT .../finalize, the only way to change spec.finalizers. */
-void namespace_finalize_handle(struct api_connection *connection, const struct resource_path *path);
+void namespace_finalize_handle(struct api_request *request, const struct resource_path *path);
 
 /* Hooks for `struct api_kind`. */
 void namespace_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool namespace_choose(struct api_connection *connection, const struct resource_path *path,
-                      json_t *json);
+bool namespace_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "server/peer_request.h"
+#include "peers/peer_request.h"
 
 #define HEADER "Shoal-Incarnation"
 /* A Node is a few kilobytes. */
@@ -16,7 +16,7 @@
 #define WAIT_MS_MAX 1000
 
 struct forward {
-    struct api_connection *connection;
+    struct api_request *request;
     uint64_t node;
     void *peer; /* NULL once the response is complete. */
     struct buf response;
@@ -24,21 +24,21 @@ struct forward {
     boot_ms_t until_boot_ms;
 };
 
-void node_forward_stamp(struct api_connection *connection)
+void node_forward_stamp(struct api_request *request)
 {
     struct core_member self;
     char text[16];
-    if (!connection->from_peer ||
-        !core_member(connection->api->host.core, relay_self(connection->api), &self))
+    if (!request->client.from_peer ||
+        !core_member(request->api->host.core, relay_self(request->api), &self))
         return;
     (void)snprintf(text, sizeof(text), "%" PRIu32, self.record->incarnation);
-    respond_header(connection, HEADER, text);
+    respond_header(request, HEADER, text);
 }
 
 static void cancel(void *state)
 {
     struct forward *forward = state;
-    const struct api_host *host = &forward->connection->api->host;
+    const struct api_host *host = &forward->request->api->host;
     if (forward->peer != NULL)
         host->peers->close(host->context, forward->peer);
     buf_fini(&forward->response);
@@ -48,20 +48,20 @@ static void cancel(void *state)
 static void respond_when_known(void *state)
 {
     struct forward *forward = state;
-    struct api_connection *connection = forward->connection;
-    const struct api_host *host = &connection->api->host;
+    struct api_request *request = forward->request;
+    const struct api_host *host = &request->api->host;
     boot_ms_t now_boot_ms = host->now(host->context).boot_ms;
     struct core_member member;
     if (now_boot_ms < forward->until_boot_ms && core_member(host->core, forward->node, &member) &&
         member.record->incarnation < forward->incarnation) {
-        connection->pending.due = respond_when_known;
-        connection->pending.due_boot_ms = now_boot_ms + POLL_MS;
+        request->pending.due = respond_when_known;
+        request->pending.due_boot_ms = now_boot_ms + POLL_MS;
         return;
     }
-    connection->pending = (struct pending){.state = NULL};
-    respond_raw(connection, (struct bytes){forward->response.data, forward->response.size_bytes});
+    request->pending = (struct pending){.state = NULL};
+    respond_raw(request, (struct bytes){forward->response.data, forward->response.size_bytes});
     cancel(forward);
-    respond_raw_end(connection);
+    respond_raw_end(request);
 }
 
 static void on_data(void *context, struct bytes data)
@@ -79,13 +79,13 @@ static void on_closed(void *context, const struct error *error)
 {
     static const char name[] = "\r\n" HEADER ": ";
     struct forward *forward = context;
-    struct api_connection *connection = forward->connection;
-    const struct api_host *host = &connection->api->host;
+    struct api_request *request = forward->request;
+    const struct api_host *host = &request->api->host;
     forward->peer = NULL;
     if (forward->response.size_bytes == 0 || forward->response.overflowed) {
-        connection->pending = (struct pending){.state = NULL};
+        request->pending = (struct pending){.state = NULL};
         cancel(forward);
-        respond_failure(connection, 502, "BadGateway", NULL, "the node is not responding: %s",
+        respond_failure(request, 502, "BadGateway", NULL, "the node is not responding: %s",
                         error != NULL ? error->message : "connection closed");
         return;
     }
@@ -95,22 +95,21 @@ static void on_closed(void *context, const struct error *error)
     respond_when_known(forward);
 }
 
-void node_forward(struct api_connection *connection, uint64_t node)
+void node_forward(struct api_request *request, uint64_t node)
 {
     struct error error = ERROR_INIT;
     struct forward *forward = MEM_NEW(struct forward);
-    *forward = (struct forward){.connection = connection, .node = node};
+    *forward = (struct forward){.request = request, .node = node};
     buf_init(&forward->response, RESPONSE_BYTES_MAX);
     const struct api_peer_callbacks callbacks = {
         .context = forward, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
-    struct peer_target target = relay_target(&connection->request);
-    const struct peer_request request = {.target = &target, .client = connection};
-    if (peer_request_send(connection->api, node, &request, &callbacks, &forward->peer, &error) <
-        0) {
+    struct peer_target target = relay_target(request);
+    const struct peer_request outgoing = {.target = &target, .client = request};
+    if (peer_request_send(request->api, node, &outgoing, &callbacks, &forward->peer, &error) < 0) {
         mem_free(forward);
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
     } else {
-        connection->pending = (struct pending){.state = forward, .cancel = cancel};
+        request->pending = (struct pending){.state = forward, .cancel = cancel};
     }
     peer_target_fini(&target);
 }

@@ -3,10 +3,10 @@
 #ifndef SHOAL_API_KINDS_NODE_FORWARD_H
 #define SHOAL_API_KINDS_NODE_FORWARD_H
 
-#include "server/server.h"
+#include "request/request.h"
 
-void node_forward(struct api_connection *connection, uint64_t node);
+void node_forward(struct api_request *request, uint64_t node);
 /* On the node that made the change, tells the forwarding node which record to wait for. */
-void node_forward_stamp(struct api_connection *connection);
+void node_forward_stamp(struct api_request *request);
 
 #endif

@@ -301,11 +301,11 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 
 /* Serves GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}, which kubectl
  * reads to show a node's last heartbeat. */
-bool nodes_lease_serve(struct api_connection *connection, const struct resource_path *path)
+bool nodes_lease_serve(struct api_request *request, const struct resource_path *path)
 {
     const char *name = path->name;
     json_t *node = strcmp(path->namespace_name, "kube-node-lease") == 0
-                       ? nodes_find(connection->api, "", name)
+                       ? nodes_find(request->api, "", name)
                        : NULL;
     if (node == NULL)
         return false;
@@ -314,7 +314,7 @@ bool nodes_lease_serve(struct api_connection *connection, const struct resource_
     struct buf time = BUF_INIT;
     /* Convert to Kubernetes' MicroTime format. */
     buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:i, s:s}}", "apiVersion",
                            "coordination.k8s.io/v1", "kind", "Lease", "metadata", "name", name,
                            "namespace", "kube-node-lease", "spec", "holderIdentity", name,

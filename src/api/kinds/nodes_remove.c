@@ -9,7 +9,7 @@
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "volumes/stranded.h"
 #include "write/delete.h"
 #include "write/write.h"
@@ -46,33 +46,32 @@ static bool consider_target(void *context, const struct core_member *member)
 
 /* Parses the DeleteOptions. A Node's UID is its ID and not a UUID, so the preconditions are checked
  * here. Sends an error response and returns false on failure. */
-static bool read_removal_options(struct api_connection *connection, const json_t *node,
-                                 struct core_request *request)
+static bool read_removal_options(struct api_request *request, const json_t *node,
+                                 struct core_request *core_request)
 {
     static const char *const fields[] = {"uid", "resourceVersion"};
     struct delete_options options;
-    json_t *json =
-        connection->request.body.size_bytes > 0 ? body_document(connection) : json_object();
+    json_t *json = request->body.size_bytes > 0 ? body_document(request) : json_object();
     bool is_valid = json != NULL;
     for (size_t i = 0; is_valid && i < sizeof(fields) / sizeof(fields[0]); i++) {
         const char *wanted = field_text(field_at(json, "preconditions"), fields[i]);
         is_valid = wanted[0] == '\0' ||
                    strcmp(wanted, field_text(field_at(node, "metadata"), fields[i])) == 0;
         if (!is_valid)
-            respond_failure(connection, 409, "Conflict", NULL,
+            respond_failure(request, 409, "Conflict", NULL,
                             "precondition failed: the node's %s is not \"%.40s\"", fields[i],
                             wanted);
     }
     (void)json_object_del(json, "preconditions");
-    is_valid = is_valid && delete_options_read(connection, &model_kind_node, json, &options) &&
-               write_parse_options(connection, request);
-    request->dry_run = is_valid && (request->dry_run || options.dry_run);
+    is_valid = is_valid && delete_options_read(request, &model_kind_node, json, &options) &&
+               write_parse_options(request, core_request);
+    core_request->dry_run = is_valid && (core_request->dry_run || options.dry_run);
     json_decref(json);
     return is_valid;
 }
 
-static void submit_removal(struct api_connection *connection, json_t *node, uint64_t id,
-                           struct core_request *request, const json_t *stranded)
+static void submit_removal(struct api_request *request, json_t *node, uint64_t id,
+                           struct core_request *core_request, const json_t *stranded)
 {
     char key[CORE_REMOVAL_KEY_BYTES];
     const char *name = field_text(node, "metadata.name");
@@ -82,54 +81,54 @@ static void submit_removal(struct api_connection *connection, json_t *node, uint
         (void)json_array_append_new(causes, json_pack("{s:s, s:O}", "reason", "StrandedVolume",
                                                       "message", json_array_get(stranded, i)));
     (void)json_object_set_new(json_object_get(status, "details"), "causes", causes);
-    if (request->dry_run) {
-        respond_json(connection, 200, status);
+    if (core_request->dry_run) {
+        respond_json(request, 200, status);
         return;
     }
-    json_t *record = json_pack("{s:s, s:s}", "name", name, "by", connection->api->host.node_name);
+    json_t *record = json_pack("{s:s, s:s}", "name", name, "by", request->api->host.node_name);
     char *body = json_dumps(record, JSON_COMPACT | JSON_SORT_KEYS);
-    request->key = core_removal_key(id, key);
-    request->body = bytes_of_string(body != NULL ? body : "{}");
-    access_log(connection, "DELETE", connection->request.path);
-    pending_submit_json(connection, request, status);
+    core_request->key = core_removal_key(id, key);
+    core_request->body = bytes_of_string(body != NULL ? body : "{}");
+    access_log(request, "DELETE", request->path);
+    pending_submit_json(request, core_request, status);
     free(body);
     json_decref(record);
 }
 
-static void remove_member(struct api_connection *connection, const struct core_member *member,
-                          json_t *node, struct core_request *request)
+static void remove_member(struct api_request *request, const struct core_member *member,
+                          json_t *node, struct core_request *core_request)
 {
     const char *name = field_text(node, "metadata.name");
     if (is_running(member)) {
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "node %s is running: run `shoal leave` on it, which moves its pods first. "
                         "If it has just failed, try again when `shoal status` shows it as dead",
                         name);
         return;
     }
-    json_t *stranded = stranded_by_removal(connection->api, member->node);
-    if (json_array_size(stranded) > 0 && !request_flag(&connection->request, "keepVolumes"))
-        respond_failure(connection, 409, "Conflict", NULL,
+    json_t *stranded = stranded_by_removal(request->api, member->node);
+    if (json_array_size(stranded) > 0 && !request_flag(request, "keepVolumes"))
+        respond_failure(request, 409, "Conflict", NULL,
                         "%s. To remove the node anyway, run `shoal node remove %s`",
                         json_text(json_array_get(stranded, 0)), name);
     else
-        submit_removal(connection, node, member->node, request, stranded);
+        submit_removal(request, node, member->node, core_request, stranded);
     json_decref(stranded);
 }
 
-void nodes_remove(struct api_connection *connection, const struct resource_path *path)
+void nodes_remove(struct api_request *request, const struct resource_path *path)
 {
     struct removal_target target = {.text = path->name};
-    struct core_request request = {.verb = CORE_APPLY};
-    core_each_member(connection->api->host.core, consider_target, &target);
+    struct core_request core_request = {.verb = CORE_APPLY};
+    core_each_member(request->api->host.core, consider_target, &target);
     if (target.rank == 0) {
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
         return;
     }
-    json_t *node = nodes_present(connection->api, &target.member), *none = NULL;
-    if (read_removal_options(connection, node, &request) &&
-        admit_objects(connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, &none, node))
-        remove_member(connection, &target.member, node, &request);
+    json_t *node = nodes_present(request->api, &target.member), *none = NULL;
+    if (read_removal_options(request, node, &core_request) &&
+        admit_objects(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, &none, node))
+        remove_member(request, &target.member, node, &core_request);
     json_decref(none);
     json_decref(node);
 }

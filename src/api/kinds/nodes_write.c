@@ -14,25 +14,25 @@
 #include "write/write.h"
 
 /* Applies the request to `*node`. Sends an error response and returns false on failure. */
-static bool apply_change(struct api_connection *connection, json_t *old, json_t **node)
+static bool apply_change(struct api_request *request, json_t *old, json_t **node)
 {
     struct error error = ERROR_INIT;
-    bool patch = connection->request.method == HTTP1_PATCH;
-    if (patch && !write_patch(connection, node, NULL))
+    bool patch = request->method == HTTP1_PATCH;
+    if (patch && !write_patch(request, node, NULL))
         return false;
     if (!patch) {
         json_decref(*node);
-        *node = body_document(connection);
+        *node = body_document(request);
         if (*node == NULL)
             return false;
     }
-    if (!admit_objects(connection, ADMISSION_MUTATE, node, old))
+    if (!admit_objects(request, ADMISSION_MUTATE, node, old))
         return false;
     if (json_object_size(field_at(*node, "metadata.annotations")) > 0)
-        respond_warning(connection, "node annotations are not stored");
+        respond_warning(request, "node annotations are not stored");
     if (model_node_check_labels_and_taints(*node, &error) == 0)
-        return admit_objects(connection, ADMISSION_VALIDATE, node, old);
-    respond_failure(connection, 422, "Invalid",
+        return admit_objects(request, ADMISSION_VALIDATE, node, old);
+    respond_failure(request, 422, "Invalid",
                     json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",
                               error.message, strcspn(error.message, ":"), "message",
                               strstr(error.message, ": ") + 2),
@@ -41,54 +41,53 @@ static bool apply_change(struct api_connection *connection, json_t *old, json_t 
 }
 
 /* A drain starts with a cordon, also of a node that is cordoned already. */
-static bool confirm_cordon(struct api_connection *connection, const json_t *old, const json_t *node)
+static bool confirm_cordon(struct api_request *request, const json_t *old, const json_t *node)
 {
     if (field_true(node, "spec.unschedulable") &&
         (!field_true(old, "spec.unschedulable") || json_equal(old, node)))
-        drain_warn_of_node(connection);
-    return respond_allows_harm(connection);
+        drain_warn_of_node(request);
+    return respond_allows_harm(request);
 }
 
-static void write_local(struct api_connection *connection, const struct resource_path *path,
-                        json_t *old)
+static void write_local(struct api_request *request, const struct resource_path *path, json_t *old)
 {
     json_t *node = json_deep_copy(old);
-    const struct api_host *host = &connection->api->host;
-    const char *dry_run = request_query(&connection->request, "dryRun");
-    if (apply_change(connection, old, &node) && confirm_cordon(connection, old, node)) {
+    const struct api_host *host = &request->api->host;
+    const char *dry_run = request_query(request, "dryRun");
+    if (apply_change(request, old, &node) && confirm_cordon(request, old, node)) {
         if (dry_run == NULL || dry_run[0] == '\0') {
-            access_log(connection, http1_method_str(connection->request.method), path->name);
+            access_log(request, http1_method_str(request->method), path->name);
             host->node->set_metadata(host->context, node);
-            node_forward_stamp(connection);
+            node_forward_stamp(request);
             json_decref(node);
-            node = nodes_find(connection->api, "", path->name);
+            node = nodes_find(request->api, "", path->name);
         }
-        respond_json(connection, 200, json_incref(node));
+        respond_json(request, 200, json_incref(node));
     }
     json_decref(node);
 }
 
-void nodes_write(struct api_connection *connection, const struct resource_path *path)
+void nodes_write(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = connection->request.method;
+    enum http1_method method = request->method;
     if (path->name != NULL && method == HTTP1_DELETE) {
-        nodes_remove(connection, path);
+        nodes_remove(request, path);
         return;
     }
-    json_t *node = path->name != NULL ? nodes_find(connection->api, "", path->name) : NULL;
+    json_t *node = path->name != NULL ? nodes_find(request->api, "", path->name) : NULL;
     if (path->name == NULL || (method != HTTP1_PATCH && method != HTTP1_PUT)) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+        respond_failure(request, 405, "MethodNotAllowed", NULL,
                         "nodes cannot be created through the API, and are deleted one at a time: "
                         "use `shoal node add` and `shoal node remove`");
     } else if (node == NULL) {
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
     } else if (field_true(node, "status.shoal.self")) {
-        write_local(connection, path, node);
-    } else if (connection->from_peer) {
-        respond_failure(connection, 409, "Conflict", NULL, "node %s has been renamed", path->name);
+        write_local(request, path, node);
+    } else if (request->client.from_peer) {
+        respond_failure(request, 409, "Conflict", NULL, "node %s has been renamed", path->name);
     } else {
         uint64_t id = strtoull(field_text(node, "status.shoal.id"), NULL, 16);
-        node_forward(connection, id);
+        node_forward(request, id);
     }
     json_decref(node);
 }

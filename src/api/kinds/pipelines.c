@@ -21,10 +21,9 @@ static void complete_steps(struct api *api, const struct resource_path *path, co
     }
 }
 
-bool pipeline_choose(struct api_connection *connection, const struct resource_path *path,
-                     json_t *json)
+bool pipeline_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    complete_steps(connection->api, path, json);
+    complete_steps(request->api, path, json);
     return true;
 }
 
@@ -50,19 +49,18 @@ static void put_owner(json_t *json, json_t *owners)
 
 /* Fills in the run from `source`, a Pipeline or the existing run. Sends an error response and
  * returns false on failure. */
-static bool fill(struct api_connection *connection, const json_t *source, json_t *json)
+static bool fill(struct api_request *request, const json_t *source, json_t *json)
 {
     struct error error = ERROR_INIT;
     if (model_pipeline_fill(source, json, &error) == 0)
         return true;
-    respond_failure(connection, 422, "Invalid", NULL, "spec.parameters: %s", error.message);
+    respond_failure(request, 422, "Invalid", NULL, "spec.parameters: %s", error.message);
     return false;
 }
 
-bool pipelinerun_choose(struct api_connection *connection, const struct resource_path *path,
-                        json_t *json)
+bool pipelinerun_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const char *pipeline = field_text(json, "spec.pipeline");
     struct model_key key;
     struct core_object object;
@@ -76,13 +74,13 @@ bool pipelinerun_choose(struct api_connection *connection, const struct resource
         source = present_body(api, &object);
         put_owner(json, json_pack("[o]", model_owner_reference(&key, object.uid)));
     } else if (pipeline[0] != '\0' && !steps) {
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "spec.pipeline: pipeline '%.100s' not found in this namespace", pipeline);
         return false;
     } else {
         complete_steps(api, path, json);
     }
-    bool good = source == NULL || steps || fill(connection, source, json);
+    bool good = source == NULL || steps || fill(request, source, json);
     json_decref(source);
     return good;
 }

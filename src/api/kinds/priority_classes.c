@@ -92,17 +92,17 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
                      search.default_name[0] != '\0' ? search.default_name : NULL);
 }
 
-void priorityclasses_check(struct api_connection *connection, const char *name)
+void priorityclasses_check(struct api_request *request, const char *name)
 {
     struct core_object object;
     struct buf warning = BUF_INIT;
     if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
-        find_object(connection->api, name, &object))
+        find_object(request->api, name, &object))
         return;
     buf_printf(
         &warning,
         "PriorityClass %s does not exist; the pods use the default priority until it is created",
         name);
-    respond_warning(connection, buf_text(&warning));
+    respond_warning(request, buf_text(&warning));
     buf_fini(&warning);
 }

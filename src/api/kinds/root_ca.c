@@ -38,21 +38,20 @@ void root_ca_enrich(struct api *api, const struct core_object *object, json_t *j
         restore_data(api, json);
 }
 
-bool root_ca_choose(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json)
+bool root_ca_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     if (!is_root_ca(json))
         return true;
-    if (path->name == NULL && namespace_exists(connection->api, path->namespace_name)) {
-        respond_failure(connection, 409, "AlreadyExists", NULL,
+    if (path->name == NULL && namespace_exists(request->api, path->namespace_name)) {
+        respond_failure(request, 409, "AlreadyExists", NULL,
                         "configmaps \"" ROOT_CA "\" already exists");
         return false;
     }
     json_t *given = json_incref(json_object_get(json, "data"));
-    restore_data(connection->api, json);
+    restore_data(request->api, json);
     if (given != NULL && !json_equal(given, json_object_get(json, "data")))
-        respond_warning(connection, "data: " ROOT_CA
-                                    " always holds the cluster's CA certificate, and was restored");
+        respond_warning(request, "data: " ROOT_CA
+                                 " always holds the cluster's CA certificate, and was restored");
     json_decref(given);
     return true;
 }

@@ -37,18 +37,18 @@ static void put(json_t *data, const char *key, const char *text)
 
 /* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
  * failure. */
-static bool create_token(struct api_connection *connection, const json_t *secret,
-                         const json_t *account, bool confined, json_t *data)
+static bool create_token(struct api_request *request, const json_t *secret, const json_t *account,
+                         bool confined, json_t *data)
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct wire_ring_key key;
     struct buf token = BUF_INIT, authority = BUF_INIT;
-    uint64_t now_wall_s = connection->request.arrived_wall_ms / 1000;
+    uint64_t now_wall_s = request->arrived_wall_ms / 1000;
     if (!host->node->authority(host->context, &authority) ||
         !host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
         buf_fini(&authority);
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "the cluster has no token signing key yet; try again in a few seconds");
         return false;
     }
@@ -72,36 +72,36 @@ static bool create_token(struct api_connection *connection, const json_t *secret
 
 /* Adds a new token to `data`, unless the Secret comes from a tenant who could not get one now.
  * Sends an error response and returns false on failure. */
-static bool add_token(struct api_connection *connection, const json_t *secret, bool is_of_tenant,
+static bool add_token(struct api_request *request, const json_t *secret, bool is_of_tenant,
                       json_t *data)
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const char *name = account_of(secret);
-    if (is_of_tenant && api_protects_account(connection->api, namespace_name, name)) {
+    if (is_of_tenant && api_protects_account(request->api, namespace_name, name)) {
         struct buf text = BUF_INIT;
         buf_printf(&text,
                    "Secret %s/%s gets no token: service account \"%s\" is protected, and no "
                    "cluster administrator chose it; delete the Secret, and create it without the "
                    "annotation " ESCALATION_BY_TENANT,
                    namespace_name, field_text(secret, "metadata.name"), name);
-        respond_warning(connection, buf_text(&text));
+        respond_warning(request, buf_text(&text));
         buf_fini(&text);
         return true;
     }
-    if (!escalation_allows_account(connection, namespace_name, name))
+    if (!escalation_allows_account(request, namespace_name, name))
         return false;
-    json_t *account = serviceaccounts_find(connection->api, namespace_name, name);
-    const char *dry_run = request_query(&connection->request, "dryRun");
+    json_t *account = serviceaccounts_find(request->api, namespace_name, name);
+    const char *dry_run = request_query(request, "dryRun");
     bool good = account != NULL;
     if (good)
         good = create_token(
-            connection, secret, account,
-            is_of_tenant || escalation_confines_token(connection, namespace_name, name), data);
+            request, secret, account,
+            is_of_tenant || escalation_confines_token(request, namespace_name, name), data);
     else if (dry_run != NULL && dry_run[0] != '\0')
         /* Allow a missing account in a dry run, because the same manifest may create it. */
         good = true;
     else
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "metadata.annotations[" ANNOTATION
                         "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
                         name, namespace_name);
@@ -117,14 +117,14 @@ static bool has_tenant_mark(const json_t *secret)
 /* Adds the token and the mark of a tenant. `before` is the stored Secret if it names the same
  * account. Otherwise the writer chooses the account, which needs the right to use it even if the
  * Secret has a token, because a restore replaces that. */
-static bool complete_secret(struct api_connection *connection, const json_t *before, json_t *secret)
+static bool complete_secret(struct api_request *request, const json_t *before, json_t *secret)
 {
     const bool is_of_tenant = has_tenant_mark(secret) || has_tenant_mark(before);
     if (before == NULL &&
-        !escalation_allows_account(connection, field_text(secret, "metadata.namespace"),
+        !escalation_allows_account(request, field_text(secret, "metadata.namespace"),
                                    account_of(secret)))
         return false;
-    if (is_of_tenant || (before == NULL && !access_is_owner(&connection->user)))
+    if (is_of_tenant || (before == NULL && !access_is_owner(&request->user)))
         (void)json_object_set_new(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT,
                                   json_string("true"));
     if (field_text(secret, "data.token")[0] != '\0')
@@ -134,12 +134,12 @@ static bool complete_secret(struct api_connection *connection, const json_t *bef
     json_t *data = json_object_get(secret, "data");
     (void)json_object_del(data, "token");
     if (field_text(before, "data.token")[0] == '\0')
-        return add_token(connection, secret, is_of_tenant, data);
+        return add_token(request, secret, is_of_tenant, data);
     (void)json_object_update_missing(data, json_object_get(before, "data"));
     return true;
 }
 
-bool grant_reload(struct api_connection *connection, json_t *json, struct model_object *object)
+bool grant_reload(struct api_request *request, json_t *json, struct model_object *object)
 {
     struct model_object completed;
     struct model_issues issues;
@@ -148,13 +148,13 @@ bool grant_reload(struct api_connection *connection, json_t *json, struct model_
         model_object_fini(object);
         *object = completed;
     } else {
-        respond_issues(connection, 422, "Invalid", &issues);
+        respond_issues(request, 422, "Invalid", &issues);
     }
     model_issues_fini(&issues);
     return is_valid;
 }
 
-bool secret_grant(struct api_connection *connection, const struct resource_path *path,
+bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
@@ -162,12 +162,12 @@ bool secret_grant(struct api_connection *connection, const struct resource_path 
     if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || strcmp(type, TYPE) != 0)
         return true;
     json_t *secret = model_body_parse(body);
-    json_t *before = path->name != NULL ? object_find(connection->api, path) : NULL;
+    json_t *before = path->name != NULL ? object_find(request->api, path) : NULL;
     const bool has_same_account = strcmp(field_text(before, "type"), TYPE) == 0 &&
                                   strcmp(account_of(before), account_of(secret)) == 0;
     const bool good = account_of(secret)[0] == '\0' ||
-                      (complete_secret(connection, has_same_account ? before : NULL, secret) &&
-                       grant_reload(connection, secret, object));
+                      (complete_secret(request, has_same_account ? before : NULL, secret) &&
+                       grant_reload(request, secret, object));
     json_decref(before);
     json_decref(secret);
     return good;

@@ -41,7 +41,7 @@ static const char *pod_of(const json_t *spec)
 }
 
 /* Validates the TokenRequest. Sends an error response and returns false if it is invalid. */
-static bool is_valid_request(struct api_connection *connection, const json_t *spec, int64_t ttl_s)
+static bool is_valid_request(struct api_request *request, const json_t *spec, int64_t ttl_s)
 {
     const json_t *audiences = json_object_get(spec, "audiences");
     const char *pod = pod_of(spec), *problem = NULL;
@@ -53,27 +53,26 @@ static bool is_valid_request(struct api_connection *connection, const json_t *sp
     else if (pod != NULL && pod[0] == '\0')
         problem = "spec.boundObjectRef: must name a Pod";
     if (problem != NULL)
-        respond_failure(connection, 422, "Invalid", NULL, "%s", problem);
+        respond_failure(request, 422, "Invalid", NULL, "%s", problem);
     return problem == NULL;
 }
 
 /* Fills in the UID of the bound pod, if any. Sends an error response and returns false on
  * failure. */
-static bool bind_pod(struct api_connection *connection, const struct resource_path *path,
-                     json_t *spec)
+static bool bind_pod(struct api_request *request, const struct resource_path *path, json_t *spec)
 {
     const char *name = pod_of(spec), *uid = field_text(spec, "boundObjectRef.uid");
     if (name == NULL)
         return true;
-    json_t *pod = pods_find(connection->api, path->namespace_name, name);
+    json_t *pod = pods_find(request->api, path->namespace_name, name);
     const char *own = field_text(pod, "metadata.uid");
     bool same = pod != NULL && (uid[0] == '\0' || strcmp(uid, own) == 0);
     if (same)
         (void)json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
     else if (pod == NULL)
-        respond_not_found(connection, &model_kind_pod, name);
+        respond_not_found(request, &model_kind_pod, name);
     else
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "spec.boundObjectRef.uid: pod \"%s\" has UID %s", name, own);
     json_decref(pod);
     return same;
@@ -97,22 +96,22 @@ static json_t *present_request(const struct token_claims *claims, json_t *reques
                      token, "expirationTimestamp", present_time(claims->expires_wall_s * 1000));
 }
 
-static void issue_token(struct api_connection *connection, const struct resource_path *path,
+static void issue_token(struct api_request *request, const struct resource_path *path,
                         json_t *account, json_t *document)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct wire_ring_key authority;
     struct buf token = BUF_INIT;
     json_t *spec = json_object_get(document, "spec");
     json_t *audiences = json_object_get(spec, "audiences");
     int64_t ttl_s = field_number(spec, "expirationSeconds", 3600);
     wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
-    if (!is_valid_request(connection, spec, ttl_s) ||
-        !escalation_allows_account(connection, path->namespace_name, path->name) ||
-        !bind_pod(connection, path, spec))
+    if (!is_valid_request(request, spec, ttl_s) ||
+        !escalation_allows_account(request, path->namespace_name, path->name) ||
+        !bind_pod(request, path, spec))
         return;
     if (!host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "the cluster has no token signing key yet; try again in a few seconds");
         return;
     }
@@ -123,48 +122,46 @@ static void issue_token(struct api_connection *connection, const struct resource
         .pod_name = pod_of(spec),
         .pod_uid = field_text(spec, "boundObjectRef.uid"),
         .audiences = json_array_size(audiences) > 0 ? audiences : NULL,
-        .confined = escalation_confines_token(connection, path->namespace_name, path->name),
+        .confined = escalation_confines_token(request, path->namespace_name, path->name),
         .issued_wall_s = now_wall_ms / 1000,
         .expires_wall_s = now_wall_ms / 1000 + (uint64_t)ttl_s,
     };
     token_format(&authority, &claims, &token);
     explicit_bzero(&authority, sizeof(authority));
-    access_log(connection, "token", path->name);
+    access_log(request, "token", path->name);
     json_t *response = present_request(&claims, spec, buf_text(&token));
-    respond_json(connection, 201, managed_response(connection, spec, response));
+    respond_json(request, 201, managed_response(request, spec, response));
     buf_fini(&token);
 }
 
 /* As in Kubernetes, a TokenRequest gets the identity of its account between the two phases. */
-static bool admit_request(struct api_connection *connection, const json_t *account,
-                          json_t **document)
+static bool admit_request(struct api_request *request, const json_t *account, json_t **document)
 {
     json_t *name = field_at(account, "metadata.name");
-    admit_complete(connection, *document);
+    admit_complete(request, *document);
     (void)json_object_set_new(*document, "status", json_pack("{s:s}", "token", ""));
-    (void)managed_response(connection, json_object_get(*document, "spec"), *document);
+    (void)managed_response(request, json_object_get(*document, "spec"), *document);
     if (field_at(*document, "metadata.name") != NULL)
         (void)json_object_set(json_object_get(*document, "metadata"), "name", name);
-    if (!admit_objects(connection, ADMISSION_MUTATE, document, NULL))
+    if (!admit_objects(request, ADMISSION_MUTATE, document, NULL))
         return false;
     (void)json_object_update_new(json_object_get(*document, "metadata"),
                                  json_pack("{s:O*, s:O*, s:o}", "name", name, "uid",
                                            field_at(account, "metadata.uid"), "creationTimestamp",
-                                           present_time(connection->request.arrived_wall_ms)));
-    return admit_objects(connection, ADMISSION_VALIDATE, document, NULL);
+                                           present_time(request->arrived_wall_ms)));
+    return admit_objects(request, ADMISSION_VALIDATE, document, NULL);
 }
 
-void serviceaccounts_token_handle(struct api_connection *connection,
-                                  const struct resource_path *path)
+void serviceaccounts_token_handle(struct api_request *request, const struct resource_path *path)
 {
-    json_t *account = serviceaccounts_find(connection->api, path->namespace_name, path->name);
+    json_t *account = serviceaccounts_find(request->api, path->namespace_name, path->name);
     if (account == NULL) {
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
         return;
     }
-    json_t *document = body_document(connection);
-    if (document != NULL && admit_request(connection, account, &document))
-        issue_token(connection, path, account, document);
+    json_t *document = body_document(request);
+    if (document != NULL && admit_request(request, account, &document))
+        issue_token(request, path, account, document);
     json_decref(document);
     json_decref(account);
 }

@@ -247,15 +247,15 @@ static void complete_port(const struct writing *writing, json_t *port, size_t in
 
 /* Kubernetes checks the range of a node port only when it allocates the port, so a dry run succeeds
  * with any number. */
-static void excuse_node_port(struct api_connection *connection, json_t *port)
+static void excuse_node_port(struct api_request *request, json_t *port)
 {
-    const char *dry_run = request_query(&connection->request, "dryRun");
+    const char *dry_run = request_query(request, "dryRun");
     int64_t number = field_number(port, "nodePort", 0);
     if (dry_run == NULL || dry_run[0] == '\0' || number == 0 ||
         (number >= MODEL_NODE_PORT_MIN && number <= MODEL_NODE_PORT_MAX))
         return;
     (void)json_object_del(port, "nodePort");
-    respond_warning(connection,
+    respond_warning(request,
                     "a nodePort is outside the range 30000-32767; only a dry run accepts it");
 }
 
@@ -347,29 +347,29 @@ static bool is_another(const struct writing *writing, const struct service *othe
     return other != NULL && other != writing->current;
 }
 
-static bool reject(struct api_connection *connection, const char *field, const char *value,
+static bool reject(struct api_request *request, const char *field, const char *value,
                    const char *owner_namespace, const char *owner_name)
 {
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                "already used by another Service", "field", field);
-    respond_failure(connection, 422, "Invalid", causes,
+    respond_failure(request, 422, "Invalid", causes,
                     "%s: %s is used by Service %s/%s; omit it to allocate a free one", field, value,
                     owner_namespace, owner_name);
     return false;
 }
 
-static bool reject_address(struct api_connection *connection, const char *value,
-                           const char *problem, const char *detail)
+static bool reject_address(struct api_request *request, const char *value, const char *problem,
+                           const char *detail)
 {
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                problem, "field", "spec.clusterIPs");
-    respond_failure(connection, 422, "Invalid", causes,
+    respond_failure(request, 422, "Invalid", causes,
                     "spec.clusterIP: %s %s%s; omit it to allocate a free one", value, problem,
                     detail);
     return false;
 }
 
-static bool check_address(struct api_connection *connection, const struct writing *writing)
+static bool check_address(struct api_request *request, const struct writing *writing)
 {
     const char *text = wanted_address(writing->spec);
     struct address address;
@@ -378,7 +378,7 @@ static bool check_address(struct api_connection *connection, const struct writin
     const struct number_range range = services_range(writing->services);
     (void)model_service_range_format(range, range_text + 1);
     if (text[0] == '\0' && strcmp(field_text(writing->spec, "type"), "ExternalName") != 0) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "the Service range%s has no free address; delete a Service", range_text);
         return false;
     }
@@ -391,28 +391,28 @@ static bool check_address(struct api_connection *connection, const struct writin
     uint32_t ip = load_be32(bytes);
     if (!model_service_range_contains(range, ip))
         return !model_service_range_may_contain(ip) || /* Validation rejects it. */
-               reject_address(connection, text, "is not in the Service range", range_text);
+               reject_address(request, text, "is not in the Service range", range_text);
     if (is_node_address(writing, ip))
-        return reject_address(connection, text, "is the address of a node", "");
+        return reject_address(request, text, "is the address of a node", "");
     if (ip == model_api_service_ip(range))
-        return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
+        return reject(request, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
                       MODEL_API_SERVICE_NAME);
     if (ip == model_dns_service_ip(range))
-        return reject(connection, "spec.clusterIP", text, MODEL_DNS_SERVICE_NAMESPACE,
+        return reject(request, "spec.clusterIP", text, MODEL_DNS_SERVICE_NAMESPACE,
                       MODEL_DNS_SERVICE_NAME);
     const struct service *other = services_at(writing->services, ip);
     return !is_another(writing, other) ||
-           reject(connection, "spec.clusterIP", text, other->namespace_name, other->name);
+           reject(request, "spec.clusterIP", text, other->namespace_name, other->name);
 }
 
-static bool check_name(struct api_connection *connection, const struct writing *writing)
+static bool check_name(struct api_request *request, const struct writing *writing)
 {
-    bool creates = connection->request.method == HTTP1_POST;
+    bool creates = request->method == HTTP1_POST;
     bool is_dns = strcmp(writing->namespace_name, MODEL_DNS_SERVICE_NAMESPACE) == 0 &&
                   strcmp(writing->name, MODEL_DNS_SERVICE_NAME) == 0 && writing->stored == NULL;
     if (!is_dns && !model_service_is_api(writing->namespace_name, writing->name))
         return true;
-    respond_failure(connection, creates ? 409 : 403, creates ? "AlreadyExists" : "Forbidden", NULL,
+    respond_failure(request, creates ? 409 : 403, creates ? "AlreadyExists" : "Forbidden", NULL,
                     "services \"%s\" %s: it is built in and points to the %s; choose another name",
                     writing->name, creates ? "already exists" : "is forbidden",
                     is_dns ? "DNS server" : "API");
@@ -429,7 +429,7 @@ static bool keeps_node_port(const struct writing *writing, const json_t *port)
                                              "nodePort", 0) == field_number(port, "nodePort", 0);
 }
 
-static bool check_ports(struct api_connection *connection, const struct writing *writing)
+static bool check_ports(struct api_request *request, const struct writing *writing)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
     bool balancer =
@@ -447,7 +447,7 @@ static bool check_ports(struct api_connection *connection, const struct writing 
             (void)snprintf(field, sizeof(field), "spec.ports[%zu].nodePort", i);
             (void)snprintf(value, sizeof(value), "%lld", (long long)numbers[j]);
             if (is_another(writing, other) && j == 0)
-                return reject(connection, field, value, other->namespace_name, other->name);
+                return reject(request, field, value, other->namespace_name, other->name);
             if (!is_another(writing, other))
                 continue;
             struct buf warning = BUF_INIT;
@@ -455,7 +455,7 @@ static bool check_ports(struct api_connection *connection, const struct writing 
                        "port %s on the nodes is already used by Service %s/%s; use this Service's "
                        "node port instead",
                        value, other->namespace_name, other->name);
-            respond_warning(connection, buf_text(&warning));
+            respond_warning(request, buf_text(&warning));
             buf_fini(&warning);
         }
     }
@@ -485,7 +485,7 @@ static bool tally_service(void *context, const struct service *service)
     return true;
 }
 
-static bool check_budget(struct api_connection *connection, const struct writing *writing)
+static bool check_budget(struct api_request *request, const struct writing *writing)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
     bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
@@ -499,7 +499,7 @@ static bool check_budget(struct api_connection *connection, const struct writing
         tally.own_count + count <=
             LIMIT_SHARE_FACTOR * (SERVICES_NODE_PORTS_COUNT - tally.all_count - count))
         return true;
-    respond_failure(connection, 403, "Forbidden", NULL,
+    respond_failure(request, 403, "Forbidden", NULL,
                     "namespace %s has used its share of the cluster's node ports; delete some of "
                     "its NodePort or LoadBalancer Services, or use an Ingress",
                     writing->namespace_name);
@@ -519,20 +519,19 @@ static json_t *stored_service(struct api *api, const struct resource_path *path,
     return model_body_parse(object.body);
 }
 
-bool service_choose(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json)
+bool service_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const char *name = field_text(json, "metadata.name");
-    struct writing writing = {.core = connection->api->host.core,
-                              .services = table_of(connection->api),
+    struct writing writing = {.core = request->api->host.core,
+                              .services = table_of(request->api),
                               .namespace_name = path->namespace_name,
                               .name = name,
                               .spec = json_object_get(json, "spec")};
     if (!json_is_object(writing.spec) || name[0] == '\0')
         return true; /* Validation rejects the document later. */
-    if (!check_name(connection, &writing))
+    if (!check_name(request, &writing))
         return false;
-    json_t *stored = stored_service(connection->api, path, name);
+    json_t *stored = stored_service(request->api, path, name);
     writing.stored = json_object_get(stored, "spec");
     writing.current =
         stored != NULL ? services_find(writing.services, path->namespace_name, name) : NULL;
@@ -548,15 +547,15 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     if (stored != NULL)
         drop_leftovers(&writing, external, on_nodes);
     for (size_t i = 0; i < json_array_size(ports) && on_nodes; i++)
-        excuse_node_port(connection, json_array_get(ports, i));
+        excuse_node_port(request, json_array_get(ports, i));
     complete_address(&writing, external, model_service_wants_all_ports(json));
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_is_object(json_array_get(ports, i)))
             complete_port(&writing, json_array_get(ports, i), i, on_nodes);
-    bool free = floating_assign(connection, path->namespace_name, json, stored);
+    bool free = floating_assign(request, path->namespace_name, json, stored);
     writing.floats = model_service_floating_annotation(json)[0] != '\0';
-    free = free && check_address(connection, &writing) && check_ports(connection, &writing) &&
-           (!on_nodes || check_budget(connection, &writing));
+    free = free && check_address(request, &writing) && check_ports(request, &writing) &&
+           (!on_nodes || check_budget(request, &writing));
     json_decref(stored);
     return free;
 }

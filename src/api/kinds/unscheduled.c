@@ -10,7 +10,7 @@
 #define PLACING_MS 3000
 
 struct search {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct model_kind_info *kind;
     size_t warnings_count;
 };
@@ -20,7 +20,7 @@ static void warn(struct search *search, const char *key, const char *reason)
     struct buf text = BUF_INIT;
     buf_printf(&text, "%s %s has unscheduled pods: %s", search->kind->singular,
                strchr(key, '/') + 1, reason);
-    respond_warning(search->connection, buf_text(&text));
+    respond_warning(search->request, buf_text(&text));
     buf_fini(&text);
     search->warnings_count++;
 }
@@ -28,7 +28,7 @@ static void warn(struct search *search, const char *key, const char *reason)
 static bool visit(void *context, const struct core_object *object)
 {
     struct search *search = context;
-    struct api *api = search->connection->api;
+    struct api *api = search->request->api;
     char reason[UNSCHEDULED_REASON_BYTES];
     /* Stop when the time budget is used up, so that warnings do not delay the list. */
     if (search->warnings_count == WARNINGS_MAX || !work_has_budget(api))
@@ -58,15 +58,15 @@ bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED
     return false;
 }
 
-void unscheduled_warn(struct api_connection *connection, const char *namespace_name)
+void unscheduled_warn(struct api_request *request, const char *namespace_name)
 {
-    struct search search = {.connection = connection};
+    struct search search = {.request = request};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         search.kind = model_kind_info((enum model_kind)kind);
         (void)model_key_prefix(search.kind, namespace_name[0] != '\0' ? namespace_name : NULL,
                                prefix);
         if (model_kind_is_workload(search.kind))
-            core_each_object(connection->api->host.core, prefix, visit, &search);
+            core_each_object(request->api->host.core, prefix, visit, &search);
     }
 }

@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 /* Arena limit for the largest list, 16,384 registers. Their contents are not copied. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
@@ -325,16 +325,16 @@ const struct backend leases_backend = {.get = get,
 
 /* ---- POST /shoal/v1/roster/reset?voters-are-lost=true */
 
-void roster_reset_handle(struct api_connection *connection)
+void roster_reset_handle(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const struct core_register_request strong = {.verb = CORE_ROSTER_RESET};
-    const struct core_request request = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
-    if (!request_flag(&connection->request, "voters-are-lost")) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+    const struct core_request core_request = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
+    if (!request_flag(request, "voters-are-lost")) {
+        respond_failure(request, 400, "BadRequest", NULL,
                         "set voters-are-lost=true to confirm that the voters are permanently lost");
         return;
     }
-    pending_submit(connection, &request, respond_success);
+    pending_submit(request, &core_request, respond_success);
     api_review_volumes(api);
 }

@@ -10,7 +10,7 @@ extern const struct backend leases_backend;
 bool leases_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                  list_item add, void *context);
 json_t *leases_find(struct api *api, const char *namespace_name, const char *name);
-void roster_reset_handle(struct api_connection *connection);
+void roster_reset_handle(struct api_request *request);
 
 /* ---- lease_value.c: converts between Lease objects and the values of their registers */
 #define LEASE_KEY_BYTES    (WIRE_REGISTER_RECORD_KEY_BYTES_MAX + 1)

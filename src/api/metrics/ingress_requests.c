@@ -2,7 +2,7 @@
  * /shoal/v1/requests/here returns those of one node. */
 #include "api/host/ingress.h"
 #include "metrics.h"
-#include "server/gather.h"
+#include "peers/gather.h"
 
 /* ---- This node */
 
@@ -26,9 +26,9 @@ static json_t *local_requests(const struct api_host *host)
     return json_pack("{s:s, s:o}", "node", host->node_name, "routes", routes);
 }
 
-void requests_local(struct api_connection *connection)
+void requests_local(struct api_request *request)
 {
-    respond_json(connection, 200, local_requests(&connection->api->host));
+    respond_json(request, 200, local_requests(&request->api->host));
 }
 
 /* ---- All nodes */
@@ -38,9 +38,9 @@ static void take(void *state, const json_t *response)
     (void)json_array_append_new(state, json_deep_copy(response));
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
-    respond_json(connection, 200, json_pack("{s:s, s:O}", "kind", "RequestsList", "items", state));
+    respond_json(request, 200, json_pack("{s:s, s:O}", "kind", "RequestsList", "items", state));
 }
 
 static void release(void *state)
@@ -48,9 +48,9 @@ static void release(void *state)
     json_decref(state);
 }
 
-void requests_list(struct api_connection *connection)
+void requests_list(struct api_request *request)
 {
     static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
-    gather(connection, PEER_TARGET("/shoal/v1/requests/here"),
-           local_requests(&connection->api->host), &handler, json_array());
+    gather(request, PEER_TARGET("/shoal/v1/requests/here"), local_requests(&request->api->host),
+           &handler, json_array());
 }

@@ -235,40 +235,40 @@ static void put_agent(const struct api_host *host, struct buf *out)
     put_process(out, host);
 }
 
-void metrics_respond(struct api_connection *connection, const struct buf *text)
+void metrics_respond(struct api_request *request, const struct buf *text)
 {
-    respond(connection, 200, "text/plain; version=0.0.4; charset=utf-8",
+    respond(request, 200, "text/plain; version=0.0.4; charset=utf-8",
             (struct bytes){text->data, text->size_bytes});
 }
 
-static void respond_metrics(struct api_connection *connection, bool of_agent, bool of_pods)
+static void respond_metrics(struct api_request *request, bool of_agent, bool of_pods)
 {
     struct buf out = BUF_INIT;
     if (of_agent) {
-        put_agent(&connection->api->host, &out);
-        replicas_put_metrics(connection->api, &out);
-        webhooks_put_metrics(connection->api, &out);
+        put_agent(&request->api->host, &out);
+        replicas_put_metrics(request->api, &out);
+        webhooks_put_metrics(request->api, &out);
     }
     if (of_pods)
-        metrics_put_pods(&connection->api->host, &out);
+        metrics_put_pods(&request->api->host, &out);
     if (of_agent)
-        metrics_respond_with_state(connection, &out);
+        metrics_respond_with_state(request, &out);
     else
-        metrics_respond(connection, &out);
+        metrics_respond(request, &out);
     buf_fini(&out);
 }
 
-void metrics_handle(struct api_connection *connection)
+void metrics_handle(struct api_request *request)
 {
-    respond_metrics(connection, true, true);
+    respond_metrics(request, true, true);
 }
 
-void metrics_agent_handle(struct api_connection *connection)
+void metrics_agent_handle(struct api_request *request)
 {
-    respond_metrics(connection, true, false);
+    respond_metrics(request, true, false);
 }
 
-void metrics_pods_handle(struct api_connection *connection)
+void metrics_pods_handle(struct api_request *request)
 {
-    respond_metrics(connection, false, true);
+    respond_metrics(request, false, true);
 }

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_METRICS_H
 #define SHOAL_API_METRICS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Appends a label value in quotes. */
 void metrics_quote(struct buf *out, const char *text);
@@ -12,22 +12,22 @@ void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);
 
 /* ---- metrics.c */
-void metrics_respond(struct api_connection *connection, const struct buf *text);
+void metrics_respond(struct api_request *request, const struct buf *text);
 /* Serve all metrics, those of the agent, or those that cAdvisor would report. */
-void metrics_handle(struct api_connection *connection);
-void metrics_agent_handle(struct api_connection *connection);
-void metrics_pods_handle(struct api_connection *connection);
+void metrics_handle(struct api_request *request);
+void metrics_agent_handle(struct api_request *request);
+void metrics_pods_handle(struct api_request *request);
 
 /* ---- state.c */
 /* Responds with `text`, which it empties, followed by the metrics of objects. */
-void metrics_respond_with_state(struct api_connection *connection, struct buf *text);
+void metrics_respond_with_state(struct api_request *request, struct buf *text);
 
 /* ---- ingress_requests.c: Ingress request statistics for all nodes, or for this node */
-void requests_list(struct api_connection *connection);
-void requests_local(struct api_connection *connection);
+void requests_list(struct api_request *request);
+void requests_local(struct api_request *request);
 
 /* ---- usage.c: resource usage of this node's pods, or of all pods */
-void usage_handle(struct api_connection *connection);
-void usage_all_handle(struct api_connection *connection);
+void usage_handle(struct api_request *request);
+void usage_all_handle(struct api_request *request);
 
 #endif

@@ -15,7 +15,7 @@
 
 struct scrape {
     struct work work;
-    struct api_connection *connection;
+    struct api_request *request;
     struct api *api;
     uint64_t self;
     struct buf text;
@@ -147,7 +147,7 @@ static void scrape_free(void *state)
 static void pump(void *state)
 {
     struct scrape *scrape = state;
-    struct api_connection *connection = scrape->connection;
+    struct api_request *request = scrape->request;
     scrape->has_advanced = scrape->is_paused = false;
     for (; scrape->stage < sizeof(stages) / sizeof(stages[0]); scrape->stage++) {
         scrape->kind = stages[scrape->stage].kind;
@@ -160,21 +160,21 @@ static void pump(void *state)
         scrape->assignment = (struct core_assignment_cursor){.node = 0};
     }
     state_samples_write(scrape->samples, &scrape->text);
-    connection->pending = (struct pending){.state = NULL};
-    metrics_respond(connection, &scrape->text);
+    request->pending = (struct pending){.state = NULL};
+    metrics_respond(request, &scrape->text);
     scrape_free(scrape);
 }
 
-void metrics_respond_with_state(struct api_connection *connection, struct buf *text)
+void metrics_respond_with_state(struct api_request *request, struct buf *text)
 {
     struct scrape *scrape = MEM_NEW(struct scrape);
     *scrape = (struct scrape){.work = {.run = pump, .state = scrape},
-                              .connection = connection,
-                              .api = connection->api,
-                              .self = relay_self(connection->api),
+                              .request = request,
+                              .api = request->api,
+                              .self = relay_self(request->api),
                               .text = *text,
                               .samples = state_samples_new()};
     *text = BUF_INIT;
-    connection->pending = (struct pending){.state = scrape, .cancel = scrape_free};
+    request->pending = (struct pending){.state = scrape, .cancel = scrape_free};
     pump(scrape);
 }

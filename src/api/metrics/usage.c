@@ -11,7 +11,7 @@
 #include "kinds/kinds.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
-#include "server/gather.h"
+#include "peers/gather.h"
 
 #define API_VERSION "metrics.k8s.io/v1beta1"
 
@@ -118,21 +118,20 @@ static json_t *usage_local(const struct api *api, const struct history *history)
     return json;
 }
 
-static uint64_t seconds_of(const struct request *request)
+static uint64_t seconds_of(const struct api_request *request)
 {
     const char *text = request_query(request, "sinceSeconds");
     return text != NULL ? strtoull(text, NULL, 10) : 0;
 }
 
-void usage_handle(struct api_connection *connection)
+void usage_handle(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const char *namespace_name = request_query(request, "namespace");
     const struct history history = {.seconds = seconds_of(request),
                                     .namespace_name = namespace_name != NULL ? namespace_name : "",
                                     .pod = request_query(request, "pod"),
                                     .node = request_query(request, "node")};
-    respond_json(connection, 200, usage_local(connection->api, &history));
+    respond_json(request, 200, usage_local(request->api, &history));
 }
 
 /* ---- Usage of all nodes */
@@ -198,40 +197,39 @@ static void set_kind(const struct wanted *wanted, json_t *json, const char *suff
     (void)json_object_set_new(json, "apiVersion", json_string(API_VERSION));
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
     const struct wanted *wanted = state;
     json_t *items = json_array();
     for (size_t i = 0; i < json_array_size(wanted->items); i++) {
         json_t *item = json_array_get(wanted->items, i);
-        if (is_selected(connection->api, wanted, item))
+        if (is_selected(request->api, wanted, item))
             (void)json_array_append(items, item);
     }
     if (wanted->name[0] == '\0') {
         json_t *list =
             json_pack("{s:{s:s}, s:o}", "metadata", "resourceVersion", "", "items", items);
         set_kind(wanted, list, "List");
-        respond_json(connection, 200, list);
+        respond_json(request, 200, list);
         return;
     }
     json_t *one = json_incref(json_array_get(items, 0));
     json_decref(items);
     if (one == NULL) {
-        respond_failure(connection, 404, "NotFound", NULL,
+        respond_failure(request, 404, "NotFound", NULL,
                         "%s.metrics.k8s.io \"%s\" not found: it is not running or has just started",
                         wanted->kind->plural, wanted->name);
         return;
     }
     set_kind(wanted, one, "");
-    respond_json(connection, 200, one);
+    respond_json(request, 200, one);
 }
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = wanted_free};
 
-static void gather_usage(struct api_connection *connection, struct wanted *wanted)
+static void gather_usage(struct api_request *request, struct wanted *wanted)
 {
-    struct history history = {.seconds =
-                                  wanted->name[0] != '\0' ? seconds_of(&connection->request) : 0};
+    struct history history = {.seconds = wanted->name[0] != '\0' ? seconds_of(request) : 0};
     struct peer_target target = PEER_TARGET("/shoal/v1/usage");
     if (history.seconds > 0)
         peer_target_number(&target, "sinceSeconds", history.seconds);
@@ -244,20 +242,19 @@ static void gather_usage(struct api_connection *connection, struct wanted *wante
         peer_target_query(&target, "namespace", history.namespace_name);
         peer_target_query(&target, "pod", history.pod);
     }
-    gather(connection, target, usage_local(connection->api, &history), &handler, wanted);
+    gather(request, target, usage_local(request->api, &history), &handler, wanted);
 }
 
 /* Serves nodes[/NAME], pods and namespaces/NS/pods[/NAME] under /apis/metrics.k8s.io/v1beta1. With
  * sinceSeconds, a single pod or node includes up to an hour of history. */
-void usage_all_handle(struct api_connection *connection)
+void usage_all_handle(struct api_request *request)
 {
-    struct request *request = &connection->request;
     const struct resource_url *url = &request->url;
     struct error error = ERROR_INIT;
     bool is_nodes = strcmp(url->resource, "nodes") == 0;
     if (url->subresource[0] != '\0' || (!is_nodes && strcmp(url->resource, "pods") != 0) ||
         (is_nodes && url->namespace_name[0] != '\0')) {
-        respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+        respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
         return;
     }
     struct wanted *wanted = MEM_NEW(struct wanted);
@@ -268,8 +265,8 @@ void usage_all_handle(struct api_connection *connection)
     if (model_query_parse(wanted->kind, request_query(request, "labelSelector"),
                           request_query(request, "fieldSelector"), &wanted->query, &error) < 0) {
         wanted_free(wanted);
-        respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+        respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
         return;
     }
-    gather_usage(connection, wanted);
+    gather_usage(request, wanted);
 }

@@ -21,7 +21,7 @@ enum part { PART_PATHS, PART_KINDS, PART_TYPES };
 
 struct document {
     struct work work;
-    struct api_connection *connection;
+    struct api_request *request;
     bool is_protobuf;
     /* An `enum model_kind`, or the name and version of a definition, which may be deleted during
      * the response. */
@@ -118,7 +118,7 @@ static void put_head(struct document *document)
     const bool is_v2 = document->types.is_v2;
     json_t *head =
         json_pack("{s:s, s:{s:s, s:s}}", is_v2 ? "swagger" : "openapi", is_v2 ? "2.0" : "3.0.0",
-                  "info", "title", "Shoal", "version", document->connection->api->host.version);
+                  "info", "title", "Shoal", "version", document->request->api->host.version);
     put_punctuation(document, "{", "{");
     if (document->is_protobuf)
         openapi_put_protobuf(head, &document->text);
@@ -138,7 +138,7 @@ static void put_kind(struct document *document, const struct model_kind_info *ki
         put_members(
             document, "definitions",
             json_pack("{s:o}", buf_text(&name),
-                      openapi_custom_schema(document->connection->api, &document->types, kind)));
+                      openapi_custom_schema(document->request->api, &document->types, kind)));
     } else if (kind->schema != NULL) {
         (void)openapi_type_index(&document->types, kind->schema);
     }
@@ -158,7 +158,7 @@ static void put_type(struct document *document, const struct model_schema_object
 /* Returns NULL for a custom resource that is no longer served. */
 static const struct model_kind_info *kind_at(const struct document *document)
 {
-    struct api *api = document->connection->api;
+    struct api *api = document->request->api;
     const json_t *item = json_array_get(document->kinds, document->index);
     if (json_is_integer(item))
         return model_kind_info((enum model_kind)json_integer_value(item));
@@ -195,7 +195,7 @@ static bool put_next(struct document *document)
 static void document_free(void *state)
 {
     struct document *document = state;
-    work_cancel(document->connection->api, &document->work);
+    work_cancel(document->request->api, &document->work);
     json_decref(document->kinds);
     buf_fini(&document->text);
     mem_free(document);
@@ -203,28 +203,27 @@ static void document_free(void *state)
 
 static void flush(struct document *document)
 {
-    respond_chunk(document->connection, bytes_of_buf(&document->text));
+    respond_chunk(document->request, bytes_of_buf(&document->text));
     buf_clear(&document->text);
 }
 
 static void pump(void *state)
 {
     struct document *document = state;
-    struct api_connection *connection = document->connection;
-    const struct api_transport *transport = &connection->transport;
-    while (transport->queued_bytes(transport->context) < WRITE_AHEAD_BYTES) {
+    struct api_request *request = document->request;
+    while (!respond_is_full(request)) {
         if (!put_next(document)) {
             put_punctuation(document, "}}\n", "}}}\n");
             flush(document);
-            connection->pending = (struct pending){.state = NULL};
+            request->pending = (struct pending){.state = NULL};
             document_free(document);
-            respond_end(connection);
+            respond_end(request);
             return;
         }
         if (document->text.size_bytes >= CHUNK_BYTES)
             flush(document);
-        if (!work_has_budget(connection->api)) {
-            work_later(connection->api, &document->work);
+        if (!work_has_budget(request->api)) {
+            work_later(request->api, &document->work);
             return;
         }
     }
@@ -233,7 +232,7 @@ static void pump(void *state)
 static void on_writable(void *state)
 {
     struct document *document = state;
-    work_later(document->connection->api, &document->work);
+    work_later(document->request->api, &document->work);
 }
 
 /* Lists the kinds of a group version, or all kinds if `group` is NULL. */
@@ -252,30 +251,30 @@ static json_t *kinds_of(struct api *api, const char *group, const char *version)
 }
 
 /* Takes ownership of `kinds`. */
-static void serve(struct api_connection *connection, json_t *kinds, bool is_v2, bool is_protobuf)
+static void serve(struct api_request *request, json_t *kinds, bool is_v2, bool is_protobuf)
 {
     struct document *document = MEM_NEW(struct document);
     document->work = (struct work){.run = pump, .state = document};
-    document->connection = connection;
+    document->request = request;
     document->kinds = kinds;
     document->is_protobuf = is_protobuf;
     document->types.is_v2 = is_v2;
-    connection->pending =
+    request->pending =
         (struct pending){.state = document, .cancel = document_free, .writable = on_writable};
-    respond_begin(connection, 200, is_protobuf ? PROTOBUF_TYPE : "application/json");
+    respond_begin(request, 200, is_protobuf ? PROTOBUF_TYPE : "application/json");
     put_head(document);
     pump(document);
 }
 
-void openapi_v2_document(struct api_connection *connection)
+void openapi_v2_document(struct api_request *request)
 {
-    const char *accept = buf_text(&connection->request.accept);
+    const char *accept = buf_text(&request->accept);
     const bool is_protobuf = strstr(accept, "proto-openapi") != NULL;
     if (is_protobuf || accept[0] == '\0' || strstr(accept, "application/json") != NULL ||
         strstr(accept, "/*") != NULL)
-        serve(connection, kinds_of(connection->api, NULL, NULL), true, is_protobuf);
+        serve(request, kinds_of(request->api, NULL, NULL), true, is_protobuf);
     else
-        respond_failure(connection, 406, "NotAcceptable", NULL,
+        respond_failure(request, 406, "NotAcceptable", NULL,
                         "only application/json and " PROTOBUF_TYPE " are served");
 }
 
@@ -288,9 +287,9 @@ static void add_document(json_t *paths, const char *group, const char *version)
     buf_fini(&url);
 }
 
-void openapi_v3_list(struct api_connection *connection)
+void openapi_v3_list(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     json_t *paths = json_object();
     const struct model_kind_info *kind = NULL;
     for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
@@ -298,19 +297,18 @@ void openapi_v3_list(struct api_connection *connection)
     for (const struct extension *at = NULL; (at = extensions_next(api, at)) != NULL;)
         if (at->is_available && at->has_openapi)
             add_document(paths, at->group, at->version);
-    respond_json(connection, 200, json_pack("{s:o}", "paths", paths));
+    respond_json(request, 200, json_pack("{s:o}", "paths", paths));
 }
 
 /* Serves /openapi/v3/api/v1 and /openapi/v3/apis/GROUP/VERSION. */
-void openapi_v3_document(struct api_connection *connection)
+void openapi_v3_document(struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    json_t *kinds = kinds_of(connection->api, request->parts_count == 4 ? "" : request->parts[3],
+    json_t *kinds = kinds_of(request->api, request->parts_count == 4 ? "" : request->parts[3],
                              request->parts[request->parts_count - 1]);
     if (json_array_size(kinds) > 0) {
-        serve(connection, kinds, false, false);
+        serve(request, kinds, false, false);
         return;
     }
     json_decref(kinds);
-    respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+    respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
 }

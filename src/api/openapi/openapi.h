@@ -3,7 +3,7 @@
 #define SHOAL_API_OPENAPI_OPENAPI_H
 
 #include "model/schema/schema.h"
-#include "server/server.h"
+#include "request/request.h"
 
 #define OPENAPI_TYPES_MAX 320 /* Maximum schema types across all kinds. */
 #define OPENAPI_GVK       "x-kubernetes-group-version-kind"
@@ -17,9 +17,9 @@ struct openapi_types {
 };
 
 /* ---- documents.c */
-void openapi_v2_document(struct api_connection *connection);
-void openapi_v3_list(struct api_connection *connection);
-void openapi_v3_document(struct api_connection *connection);
+void openapi_v2_document(struct api_request *request);
+void openapi_v3_list(struct api_request *request);
+void openapi_v3_document(struct api_request *request);
 
 /* ---- schemas.c. JSON results are new references. */
 /* Returns the schema's index, adding the schema if it is new. */

@@ -71,27 +71,28 @@ json_t *pods_unstored(struct api *api, const struct model_key *key)
 
 /* Checks the preconditions of the first write against the assignment, and turns it into a creation.
  * Sends an error response and returns false on failure. */
-static bool begin_storing(struct api_connection *connection, const struct model_object *object,
-                          const struct target *target, struct core_request *request)
+static bool begin_storing(struct api_request *request, const struct model_object *object,
+                          const struct target *target, struct core_request *core_request)
 {
-    const struct core *core = connection->api->host.core;
+    const struct core *core = request->api->host.core;
     const uint8_t *uid = target->mirror.pod_uid;
     const char *conflict = NULL;
-    if (request->precondition_uid != NULL && memcmp(request->precondition_uid, uid, 16) != 0)
+    if (core_request->precondition_uid != NULL &&
+        memcmp(core_request->precondition_uid, uid, 16) != 0)
         conflict = "the pod with that name has a different UID";
-    else if (request->precondition_hlc != 0 && request->precondition_hlc != target->seq)
+    else if (core_request->precondition_hlc != 0 && core_request->precondition_hlc != target->seq)
         conflict = CONFLICT_MESSAGE;
-    else if (core_is_deleted(core, request->key, uid))
+    else if (core_is_deleted(core, core_request->key, uid))
         conflict = "the pod has been deleted";
     if (conflict != NULL) {
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on pods \"%s\": %s", object->key.name,
                         conflict);
         return false;
     }
-    request->verb = CORE_APPLY;
-    request->precondition_hlc = 0;
-    request->precondition_uid = NULL;
+    core_request->verb = CORE_APPLY;
+    core_request->precondition_hlc = 0;
+    core_request->precondition_uid = NULL;
     return true;
 }
 
@@ -109,7 +110,7 @@ static struct bytes workload_of(struct api *api, const struct target *target)
 
 /* The first finalizer of a workload's pod uses quota, because the object can then outlast the pod.
  */
-static bool finalizers_are_allowed(struct api_connection *connection, const char *key,
+static bool finalizers_are_allowed(struct api_request *request, const char *key,
                                    const struct model_object *object, struct bytes before,
                                    struct buf *after)
 {
@@ -118,12 +119,12 @@ static bool finalizers_are_allowed(struct api_connection *connection, const char
         return true;
     const struct model_object mirror = {
         .key = object->key, .canonical = (char *)after->data, .size_bytes = after->size_bytes};
-    return quotas_allow(connection, key, &mirror);
+    return quotas_allow(request, key, &mirror);
 }
 
 /* A pod that had schedulingGates will run as its object says. Until a node has taken it, the rules
  * for a standalone Pod therefore apply to its spec and annotations. */
-static bool gated_update_is_allowed(struct api_connection *connection, const char *key,
+static bool gated_update_is_allowed(struct api_request *request, const char *key,
                                     const struct model_object *object, struct bytes before,
                                     struct buf *after)
 {
@@ -137,20 +138,20 @@ static bool gated_update_is_allowed(struct api_connection *connection, const cha
         return true;
     const bool is_valid = model_check_update(before, body, &issues) == 0;
     if (!is_valid)
-        respond_issues(connection, 422, "Invalid", &issues);
+        respond_issues(request, 422, "Invalid", &issues);
     model_issues_fini(&issues);
-    return is_valid && admission_allows_usage(connection, key, &mirror);
+    return is_valid && admission_allows_usage(request, key, &mirror);
 }
 
 /* Builds the body to store. Sends an error response and returns false if the update is invalid. */
-static bool build_update(struct api_connection *connection, const struct model_object *object,
-                         const struct target *target, const struct core_request *request,
+static bool build_update(struct api_request *request, const struct model_object *object,
+                         const struct target *target, const struct core_request *core_request,
                          struct buf *ret_body)
 {
     const struct model_kind_info *kind = model_kind_info(target->workload.kind);
     const struct bytes before = {target->body.data, target->body.size_bytes};
     enum model_mirror_update update = model_pod_mirror_update(
-        before, request->body, kind, workload_of(connection->api, target), ret_body);
+        before, core_request->body, kind, workload_of(request->api, target), ret_body);
     const char *problem = NULL;
     if (update == MODEL_MIRROR_SPEC_CHANGED)
         problem = "spec: Forbidden: only the metadata of a workload's pod can be changed; change "
@@ -159,34 +160,34 @@ static bool build_update(struct api_connection *connection, const struct model_o
         problem = "metadata: Forbidden: the pod cannot leave its workload, which needs its name; "
                   "keep the labels that the workload selects";
     if (problem != NULL) {
-        respond_failure(connection, 422, "Invalid", NULL, "Pod \"%s\" is invalid: %s",
+        respond_failure(request, 422, "Invalid", NULL, "Pod \"%s\" is invalid: %s",
                         object->key.name, problem);
         return false;
     }
     if (target->mirror.node == 0 &&
-        !gated_update_is_allowed(connection, request->key, object, before, ret_body))
+        !gated_update_is_allowed(request, core_request->key, object, before, ret_body))
         return false;
     if (update == MODEL_MIRROR_KEPT)
-        return escalation_allows_metadata(connection, &object->key, before, request->body) &&
-               finalizers_are_allowed(connection, request->key, object, before, ret_body);
+        return escalation_allows_metadata(request, &object->key, before, core_request->body) &&
+               finalizers_are_allowed(request, core_request->key, object, before, ret_body);
     /* The workload replaces a released pod, so the namespace gains one. */
-    return admission_allows_usage(connection, request->key, object);
+    return admission_allows_usage(request, core_request->key, object);
 }
 
-bool pods_write(struct api_connection *connection, const struct model_object *object,
-                struct core_request *request, json_t *(*present)(json_t *object))
+bool pods_write(struct api_request *request, const struct model_object *object,
+                struct core_request *core_request, json_t *(*present)(json_t *object))
 {
     struct target target;
     struct buf body = BUF_INIT;
-    bool is_of_workload = find_target(connection->api, &object->key, &target);
-    if (is_of_workload && request->verb == CORE_CREATE) {
-        respond_failure(connection, 409, "AlreadyExists", NULL, "pods \"%s\" already exists",
+    bool is_of_workload = find_target(request->api, &object->key, &target);
+    if (is_of_workload && core_request->verb == CORE_CREATE) {
+        respond_failure(request, 409, "AlreadyExists", NULL, "pods \"%s\" already exists",
                         object->key.name);
-    } else if (is_of_workload && quarantine_admits(connection, &object->key) &&
-               (target.is_stored || begin_storing(connection, object, &target, request)) &&
-               build_update(connection, object, &target, request, &body)) {
-        request->body = (struct bytes){body.data, body.size_bytes};
-        write_submit(connection, &model_kind_pod, request, present);
+    } else if (is_of_workload && quarantine_admits(request, &object->key) &&
+               (target.is_stored || begin_storing(request, object, &target, core_request)) &&
+               build_update(request, object, &target, core_request, &body)) {
+        core_request->body = (struct bytes){body.data, body.size_bytes};
+        write_submit(request, &model_kind_pod, core_request, present);
     }
     buf_fini(&body);
     buf_fini(&target.body);
@@ -222,11 +223,11 @@ static bool is_of_workload(struct api *api, const struct resource_path *path)
     return found;
 }
 
-static void bind_pod(struct api_connection *connection, const struct resource_path *path,
-                     const json_t *binding, struct core_request *request)
+static void bind_pod(struct api_request *request, const struct resource_path *path,
+                     const json_t *binding, struct core_request *core_request)
 {
     static const char *const preconditions[] = {"uid", "resourceVersion"};
-    json_t *pod = write_current(connection, path);
+    json_t *pod = write_current(request, path);
     if (pod == NULL)
         return;
     (void)json_object_set(json_object_get(pod, "spec"), "nodeName",
@@ -236,46 +237,46 @@ static void bind_pod(struct api_connection *connection, const struct resource_pa
         if (json_string_length(value) > 0)
             (void)json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);
     }
-    write_run(&(struct write){.connection = connection,
+    write_run(&(struct write){.request = request,
                               .path = path,
                               .source = WRITE_BINDING,
-                              .request = request,
+                              .core_request = core_request,
                               .document = pod,
                               .present = present_binding});
     json_decref(pod);
 }
 
-void binding_handle(struct api_connection *connection, const struct resource_path *path)
+void binding_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct core_request request = {.verb = CORE_REPLACE};
+    struct core_request core_request = {.verb = CORE_REPLACE};
     json_t *binding =
-        write_begin(connection, path->kind, &request) ? body_document(connection) : NULL;
+        write_begin(request, path->kind, &core_request) ? body_document(request) : NULL;
     if (binding == NULL)
         return;
-    admit_complete(connection, binding);
-    (void)managed_response(connection, NULL, binding);
-    if (!admit_subresource(connection, &binding, NULL)) {
+    admit_complete(request, binding);
+    (void)managed_response(request, NULL, binding);
+    if (!admit_subresource(request, &binding, NULL)) {
         json_decref(binding);
         return;
     }
     const char *target_kind = field_text(binding, "target.kind");
-    json_t *shown = pods_find(connection->api, path->namespace_name, path->name);
+    json_t *shown = pods_find(request->api, path->namespace_name, path->name);
     if (field_text(binding, "target.name")[0] == '\0' ||
         (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))
-        respond_failure(connection, 422, "Invalid", NULL, "target: must name a Node");
+        respond_failure(request, 422, "Invalid", NULL, "target: must name a Node");
     else if (shown == NULL)
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
     else if (binding_conflict(shown) != NULL)
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on pods/binding \"%s\": %s", path->name,
                         binding_conflict(shown));
-    else if (is_of_workload(connection->api, path))
-        respond_failure(connection, 409, "Conflict", NULL,
+    else if (is_of_workload(request->api, path))
+        respond_failure(request, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on pods/binding \"%s\": only its workload "
                         "can place the pod",
                         path->name);
     else
-        bind_pod(connection, path, binding, &request);
+        bind_pod(request, path, binding, &core_request);
     json_decref(shown);
     json_decref(binding);
 }

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_PROBLEMS_PROBLEMS_H
 #define SHOAL_API_PROBLEMS_PROBLEMS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Limits on the problems of one scan. The cluster's own have a separate limit, so that tenants
  * cannot crowd them out. */
@@ -61,6 +61,6 @@ void problem_scan_free(struct problem_scan *scan); /* Accepts NULL. */
 const struct problem_list *problem_scan_continue(struct problem_scan *scan);
 
 /* ---- serve.c: GET /shoal/v1/problems */
-void problems_handle(struct api_connection *connection);
+void problems_handle(struct api_request *request);
 
 #endif

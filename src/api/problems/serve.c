@@ -10,7 +10,7 @@
 
 struct problems_response {
     struct work work;
-    struct api_connection *connection;
+    struct api_request *request;
     struct problem_scan *scan;
     size_t next, written_count;
     struct buf text;
@@ -19,16 +19,16 @@ struct problems_response {
 static void response_free(void *state)
 {
     struct problems_response *response = state;
-    work_cancel(response->connection->api, &response->work);
+    work_cancel(response->request->api, &response->work);
     problem_scan_free(response->scan);
     buf_fini(&response->text);
     mem_free(response);
 }
 
-static bool may_list(struct api_connection *connection, const struct model_kind_info *kind,
+static bool may_list(struct api_request *request, const struct model_kind_info *kind,
                      const char *namespace_name)
 {
-    return kind == NULL || access_may(connection->api, &connection->user,
+    return kind == NULL || access_may(request->api, &request->user,
                                       &(struct access_attrs){.verb = "list",
                                                              .group = kind->group,
                                                              .resource = kind->plural,
@@ -37,16 +37,16 @@ static bool may_list(struct api_connection *connection, const struct model_kind_
                                                              .name = ""});
 }
 
-static bool may_see(struct api_connection *connection, const struct problem *problem)
+static bool may_see(struct api_request *request, const struct problem *problem)
 {
-    return may_list(connection, problem->reveals[0], problem->namespace_name) &&
-           may_list(connection, problem->reveals[1], problem->namespace_name) &&
+    return may_list(request, problem->reveals[0], problem->namespace_name) &&
+           may_list(request, problem->reveals[1], problem->namespace_name) &&
            (!problem->reveals_credential ||
-            credentials_may_manage(&connection->user, problem->namespace_name));
+            credentials_may_manage(&request->user, problem->namespace_name));
 }
 
 /* Returns the key of the problem's cause, or NULL if it has none that the user may see. */
-static const char *visible_cause(struct api_connection *connection, const struct problem_list *list,
+static const char *visible_cause(struct api_request *request, const struct problem_list *list,
                                  const struct problem *problem)
 {
     const json_t *index = json_object_get(list->indexes, problem->cause);
@@ -54,8 +54,8 @@ static const char *visible_cause(struct api_connection *connection, const struct
         return NULL;
     /* The scan of one namespace does not list the nodes that are down. */
     const bool is_visible = index != NULL
-                                ? may_see(connection, &list->items[json_integer_value(index)])
-                                : may_list(connection, &model_kind_node, "");
+                                ? may_see(request, &list->items[json_integer_value(index)])
+                                : may_list(request, &model_kind_node, "");
     return is_visible ? problem->cause : NULL;
 }
 
@@ -81,47 +81,47 @@ static void write_problem(const struct problem *problem, const char *cause, stru
 static void pump(void *state)
 {
     struct problems_response *response = state;
-    struct api_connection *connection = response->connection;
+    struct api_request *request = response->request;
     const struct problem_list *list = problem_scan_continue(response->scan);
     while (list != NULL && response->next < list->count) {
         const struct problem *problem = &list->items[response->next++];
-        if (may_see(connection, problem)) {
+        if (may_see(request, problem)) {
             buf_append_text(&response->text, response->written_count++ > 0 ? "," : "");
-            write_problem(problem, visible_cause(connection, list, problem), &response->text);
+            write_problem(problem, visible_cause(request, list, problem), &response->text);
         }
-        if (!work_has_budget(connection->api))
+        if (!work_has_budget(request->api))
             break;
     }
     if (list == NULL || response->next < list->count) {
-        work_later(connection->api, &response->work);
+        work_later(request->api, &response->work);
         return;
     }
     struct buf text = response->text;
     response->text = BUF_INIT;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     response_free(response);
     buf_append_text(&text, "]}\n");
-    respond(connection, 200, "application/json", bytes_of_buf(&text));
+    respond(request, 200, "application/json", bytes_of_buf(&text));
     buf_fini(&text);
 }
 
-void problems_handle(struct api_connection *connection)
+void problems_handle(struct api_request *request)
 {
-    const char *namespace_name = request_query(&connection->request, "namespace");
+    const char *namespace_name = request_query(request, "namespace");
     if (namespace_name == NULL || namespace_name[0] == '\0') {
-        namespace_name = connection->user.namespace_name;
+        namespace_name = request->user.namespace_name;
     } else if (!model_is_namespace_name(namespace_name)) {
-        respond_failure(connection, 400, "BadRequest", NULL, "the namespace name is invalid");
+        respond_failure(request, 400, "BadRequest", NULL, "the namespace name is invalid");
         return;
     }
     struct problems_response *response = MEM_NEW(struct problems_response);
     *response = (struct problems_response){
         .work = {.run = pump, .state = response},
-        .connection = connection,
-        .scan = problem_scan_new(connection->api, namespace_name, &connection->user)};
+        .request = request,
+        .scan = problem_scan_new(request->api, namespace_name, &request->user)};
     buf_append_text(&response->text, "{\"kind\":\"ProblemList\",\"node\":");
-    model_json_write_string(bytes_of_string(connection->api->host.node_name), &response->text);
+    model_json_write_string(bytes_of_string(request->api->host.node_name), &response->text);
     buf_printf(&response->text, ",\"namespace\":\"%s\",\"items\":[", namespace_name);
-    connection->pending = (struct pending){.state = response, .cancel = response_free};
+    request->pending = (struct pending){.state = response, .cancel = response_free};
     pump(response);
 }

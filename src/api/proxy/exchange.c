@@ -9,9 +9,10 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/forward.h"
+#include "http1/framing.h"
 #include "links.h"
+#include "peers/peer_request.h"
 #include "proxy.h"
-#include "server/peer_request.h"
 
 /* Maximum client input before the pod's 101 response. */
 #define EARLY_BYTES_MAX ((size_t)64 << 10)
@@ -37,7 +38,7 @@ static bool is_withheld(const struct http1_field *field)
            memmem(field->value.data, field->value.size_bytes, token, strlen(token)) != NULL;
 }
 
-void proxy_keep_fields(struct request *request, const struct http1_head *head)
+void proxy_keep_fields(struct api_request *request, const struct http1_head *head)
 {
     for (size_t i = 0; i < head->fields_count; i++) {
         const struct http1_field *field = &head->fields[i];
@@ -50,7 +51,7 @@ void proxy_keep_fields(struct request *request, const struct http1_head *head)
     }
 }
 
-static void format_head(const struct request *request, const char *pod_host, struct buf *head)
+static void format_head(const struct api_request *request, const char *pod_host, struct buf *head)
 {
     const char *slash = request->tail[0] == '/' ? "" : "/";
     buf_printf(head, "%s %s%s HTTP/1.1\r\nHost: %s\r\n%s", http1_method_str(request->method), slash,
@@ -73,7 +74,7 @@ static void format_head(const struct request *request, const char *pod_host, str
 enum stage { STAGE_HEAD, STAGE_BODY, STAGE_TUNNEL };
 
 struct exchange {
-    struct api_connection *connection;
+    struct api_request *request;
     void *dial;              /* NULL once the pod's side has ended. */
     struct api_host_dial io; /* Writes to, pauses and closes `dial`. */
     bool is_extension;
@@ -84,12 +85,11 @@ struct exchange {
     bool rewrites;
     struct buf pod_host; /* "10.244.0.2:80" */
     struct links links;
-    bool paused; /* Client input is paused until the pod reads. */
 };
 
 static const struct api_host *host_of(const struct exchange *exchange)
 {
-    return &exchange->connection->api->host;
+    return &exchange->request->api->host;
 }
 
 static void exchange_free(void *state)
@@ -106,14 +106,14 @@ static void exchange_free(void *state)
 }
 
 /* Frees the exchange, and returns its connection. */
-static struct api_connection *detach(struct exchange *exchange)
+static struct api_request *detach(struct exchange *exchange)
 {
-    struct api_connection *connection = exchange->connection;
-    connection->pending = (struct pending){.state = NULL};
-    connection->request.keep_alive = false;
-    connection_pause_input(connection, &exchange->paused, false);
+    struct api_request *request = exchange->request;
+    request->pending = (struct pending){.state = NULL};
+    request->keep_alive = false;
+    request_pause_input(request, false);
     exchange_free(exchange);
-    return connection;
+    return request;
 }
 
 /* Ends the exchange. If the response has begun, the client sees that it is incomplete. */
@@ -129,12 +129,12 @@ static void fail(struct exchange *exchange, const char *message)
 static void finish(struct exchange *exchange)
 {
     struct buf rest = BUF_INIT;
-    if (!exchange->connection->chunked) {
+    if (!exchange->request->response.is_chunked) {
         respond_raw_end(detach(exchange));
         return;
     }
     links_end(&exchange->links, &rest);
-    respond_chunk(exchange->connection, (struct bytes){rest.data, rest.size_bytes});
+    respond_chunk(exchange->request, (struct bytes){rest.data, rest.size_bytes});
     buf_fini(&rest);
     respond_end(detach(exchange));
 }
@@ -154,14 +154,14 @@ static void on_input(void *state, struct bytes data)
     } else if (exchange->stage == STAGE_TUNNEL) {
         exchange->io.write(host->context, exchange->dial, data);
         if (exchange->io.queued_bytes(host->context, exchange->dial) >= WRITE_AHEAD_BYTES)
-            connection_pause_input(exchange->connection, &exchange->paused, true);
+            request_pause_input(exchange->request, true);
     }
 }
 
 static void on_sent(void *user)
 {
     struct exchange *exchange = user;
-    connection_pause_input(exchange->connection, &exchange->paused, false);
+    request_pause_input(exchange->request, false);
 }
 
 static void on_writable(void *state)
@@ -196,7 +196,7 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
     struct http1_field *location = find_field(head, "location");
     struct buf url = BUF_INIT, text = BUF_INIT;
     http1_framing_init(&exchange->body, head);
-    exchange->connection->pending.times_out = false;
+    exchange->request->pending.times_out = false;
     exchange->rewrites =
         !exchange->is_extension && head->body != HTTP1_BODY_NONE && is_plain_html(head);
     exchange->stage = head->status == 101 ? STAGE_TUNNEL : STAGE_BODY;
@@ -207,9 +207,9 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
     if (exchange->stage == STAGE_BODY && (exchange->rewrites || head->body == HTTP1_BODY_TO_END))
         head->body = HTTP1_BODY_CHUNKED;
     head->upgrades = exchange->stage == STAGE_TUNNEL;
-    exchange->connection->chunked = !head->upgrades && head->body == HTTP1_BODY_CHUNKED;
+    exchange->request->response.is_chunked = !head->upgrades && head->body == HTTP1_BODY_CHUNKED;
     http1_forward_response(head, HTTP1_CLOSE, &text);
-    respond_raw(exchange->connection, (struct bytes){text.data, text.size_bytes});
+    respond_raw(exchange->request, (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);
     buf_fini(&url);
 }
@@ -217,7 +217,7 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
 /* Sends what follows the head to the client. May free the exchange. */
 static void send_body(struct exchange *exchange, struct bytes data)
 {
-    struct api_connection *connection = exchange->connection;
+    struct api_request *request = exchange->request;
     struct buf plain = BUF_INIT, page = BUF_INIT;
     size_t used_bytes = 0;
     bool is_body = exchange->stage == STAGE_BODY;
@@ -230,21 +230,21 @@ static void send_body(struct exchange *exchange, struct bytes data)
         data = (struct bytes){page.data, page.size_bytes};
     }
     if (data.size_bytes > 0)
-        (connection->chunked ? respond_chunk : respond_raw)(connection, data);
+        (request->response.is_chunked ? respond_chunk : respond_raw)(request, data);
     buf_fini(&plain);
     buf_fini(&page);
     if (!valid)
         fail(exchange, "the response body is malformed");
     else if (is_body && exchange->body.done)
         finish(exchange);
-    else if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
+    else if (respond_is_full(request))
         exchange->io.pause(host_of(exchange)->context, exchange->dial, true);
 }
 
 /* Parses the head of the final response, and discards informational responses before it. */
 static enum http1_verdict read_head(struct exchange *exchange, struct http1_head *ret_head)
 {
-    const struct request *request = &exchange->connection->request;
+    const struct api_request *request = exchange->request;
     struct buf *input = &exchange->head;
     for (;; buf_consume(input, ret_head->size_bytes)) {
         enum http1_verdict verdict =
@@ -303,11 +303,11 @@ static void on_ended(void *user, const struct error *error)
 
 /* ---- Starting */
 
-static struct exchange *exchange_new(struct api_connection *connection,
+static struct exchange *exchange_new(struct api_request *request,
                                      struct api_dial_callbacks *ret_callbacks)
 {
     struct exchange *exchange = MEM_NEW(struct exchange);
-    exchange->connection = connection;
+    exchange->request = request;
     buf_init(&exchange->early, EARLY_BYTES_MAX);
     *ret_callbacks = (struct api_dial_callbacks){
         .user = exchange, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
@@ -316,23 +316,22 @@ static struct exchange *exchange_new(struct api_connection *connection,
 
 static void send_request(struct exchange *exchange, const struct buf *head)
 {
-    struct api_connection *connection = exchange->connection;
+    struct api_request *request = exchange->request;
     void *context = host_of(exchange)->context;
-    connection->pending = (struct pending){.state = exchange,
-                                           .cancel = exchange_free,
-                                           .writable = on_writable,
-                                           .input = on_input,
-                                           .times_out = exchange->is_extension};
+    request->pending = (struct pending){.state = exchange,
+                                        .cancel = exchange_free,
+                                        .writable = on_writable,
+                                        .input = on_input,
+                                        .times_out = exchange->is_extension};
     exchange->io.write(context, exchange->dial, bytes_of_buf(head));
-    exchange->io.write(context, exchange->dial, bytes_of_buf(&connection->request.body));
+    exchange->io.write(context, exchange->dial, bytes_of_buf(&request->body));
 }
 
-void proxy_exchange(struct api_connection *connection, const struct proxy_target *target)
+void proxy_exchange(struct api_request *request, const struct proxy_target *target)
 {
-    const struct api_host *host = &connection->api->host;
-    const struct request *request = &connection->request;
+    const struct api_host *host = &request->api->host;
     struct api_dial_callbacks callbacks;
-    struct exchange *exchange = exchange_new(connection, &callbacks);
+    struct exchange *exchange = exchange_new(request, &callbacks);
     struct error error = ERROR_INIT;
     struct buf head = BUF_INIT;
     exchange->io = *host->dial;
@@ -350,12 +349,12 @@ void proxy_exchange(struct api_connection *connection, const struct proxy_target
     buf_fini(&head);
 }
 
-void proxy_exchange_extension(struct api_connection *connection,
-                              const struct api_https_target *target, const struct buf *head)
+void proxy_exchange_extension(struct api_request *request, const struct api_https_target *target,
+                              const struct buf *head)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct api_dial_callbacks callbacks;
-    struct exchange *exchange = exchange_new(connection, &callbacks);
+    struct exchange *exchange = exchange_new(request, &callbacks);
     struct error error = ERROR_INIT;
     exchange->is_extension = true;
     exchange->io = (struct api_host_dial){.write = host->https->write,

@@ -13,7 +13,7 @@
 #include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
-#include "server/peer_request.h"
+#include "peers/peer_request.h"
 #include "service/service.h"
 #include "streams/streams.h"
 
@@ -53,28 +53,27 @@ static uint16_t port_number(const char *text)
 }
 
 /* Redirects ".../proxy" to ".../proxy/", so that a page's relative links stay below it. */
-static bool redirects(struct api_connection *connection)
+static bool redirects(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     if (request->tail[0] == '/' || peer_request_upgrades(request) ||
         (request->method != HTTP1_GET && request->method != HTTP1_HEAD))
         return false;
     struct buf location = BUF_INIT;
     buf_printf(&location, "%s/%s", request->path, request->tail);
-    respond_header(connection, "Location", buf_text(&location));
+    respond_header(request, "Location", buf_text(&location));
     buf_fini(&location);
-    respond(connection, 301, "text/plain", (struct bytes){.data = NULL});
+    respond(request, 301, "text/plain", (struct bytes){.data = NULL});
     return true;
 }
 
 /* Sends an error response and returns false if the URL is invalid. */
-static bool parse_destination(struct api_connection *connection, const struct resource_path *path,
+static bool parse_destination(struct api_request *request, const struct resource_path *path,
                               struct destination *ret_destination)
 {
-    if (connection->request.tail != NULL && split(path->name, ret_destination) &&
+    if (request->tail != NULL && split(path->name, ret_destination) &&
         ret_destination->name[0] != '\0' && model_may_be_name(path->kind, ret_destination->name))
         return true;
-    respond_failure(connection, 400, "BadRequest", NULL,
+    respond_failure(request, 400, "BadRequest", NULL,
                     "invalid %s request \"%.100s\"; use NAME, NAME:PORT or https:NAME:PORT, "
                     "followed by /proxy/",
                     path->kind->singular, path->name);
@@ -113,11 +112,11 @@ static bool is_own_port(struct api *api, const json_t *spec, uint16_t port)
            port != self.record->api_port && port != self.record->address.port;
 }
 
-static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment,
+static void serve_local(struct api_request *request, const struct wire_assignment *assignment,
                         uint16_t port, bool tls)
 {
-    json_t *pod = pods_present(connection->api, assignment);
-    json_t *spec = pods_spec(connection->api, assignment);
+    json_t *pod = pods_present(request->api, assignment);
+    json_t *spec = pods_spec(request->api, assignment);
     struct proxy_target target = {.pod_uid = assignment->pod_uid,
                                   .ip = field_text(pod, "status.podIP"),
                                   .port = port != 0 ? port : declared_port(spec, 0),
@@ -125,51 +124,51 @@ static void serve_local(struct api_connection *connection, const struct wire_ass
     if (target.port == 0)
         target.port = tls ? 443 : 80;
     if (spec == NULL)
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "the pod's spec is not available on its node; try again");
-    else if (!is_own_port(connection->api, spec, target.port))
-        respond_failure(connection, 403, "Forbidden", NULL,
+    else if (!is_own_port(request->api, spec, target.port))
+        respond_failure(request, 403, "Forbidden", NULL,
                         "the pod uses the host network, and port %u is not one of its own",
                         target.port);
     else
-        proxy_exchange(connection, &target);
+        proxy_exchange(request, &target);
     json_decref(spec);
     json_decref(pod);
 }
 
 /* Serves the request from the pod `name`. A `port` of 0 selects the pod's default port. */
-static void serve_pod(struct api_connection *connection, const char *namespace_name,
-                      const char *name, uint16_t port, bool tls)
+static void serve_pod(struct api_request *request, const char *namespace_name, const char *name,
+                      uint16_t port, bool tls)
 {
-    const struct request *request = &connection->request;
     const struct resource_path path = {&model_kind_pod, namespace_name, name, NULL};
     struct wire_assignment assignment;
-    if (!pods_assignment(connection->api, namespace_name, name, &assignment)) {
-        pods_reject_unscheduled(connection, &path, "it has no address");
+    if (!pods_assignment(request->api, namespace_name, name, &assignment)) {
+        pods_reject_unscheduled(request, &path, "it has no address");
         return;
     }
-    if (redirects(connection))
+    if (redirects(request))
         return;
-    if (!connection->from_peer && (request->method != HTTP1_GET || peer_request_upgrades(request)))
-        access_log(connection, http1_method_str(request->method), request->path);
-    if (assignment.node == relay_self(connection->api))
-        serve_local(connection, &assignment, port, tls);
+    if (!request->client.from_peer &&
+        (request->method != HTTP1_GET || peer_request_upgrades(request)))
+        access_log(request, http1_method_str(request->method), request->path);
+    if (assignment.node == relay_self(request->api))
+        serve_local(request, &assignment, port, tls);
     else
-        relay(connection, assignment.node, "the pod's node");
+        relay(request, assignment.node, "the pod's node");
 }
 
-void proxy_pod_handle(struct api_connection *connection, const struct resource_path *path)
+void proxy_pod_handle(struct api_request *request, const struct resource_path *path)
 {
     struct destination destination;
-    if (!parse_destination(connection, path, &destination))
+    if (!parse_destination(request, path, &destination))
         return;
     uint16_t port = port_number(destination.port);
     if (port == 0 && destination.port[0] != '\0')
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the port of a pod must be a number from 1 to 65535, not \"%.40s\"",
                         destination.port);
     else
-        serve_pod(connection, path->namespace_name, destination.name, port, destination.tls);
+        serve_pod(request, path->namespace_name, destination.name, port, destination.tls);
 }
 
 /* ---- Services */
@@ -189,40 +188,39 @@ static size_t find_port(const struct model_service *spec, const char *text)
 
 /* Chooses a ready pod at random. Addresses that users wrote have no node, and are never chosen. A
  * request from a peer is not forwarded again, so it needs a pod on this node. */
-static const struct service_endpoint *choose_pod(struct api_connection *connection,
+static const struct service_endpoint *choose_pod(struct api_request *request,
                                                  const struct service *service, size_t port)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     const struct service_endpoint *chosen = NULL;
-    uint64_t self = relay_self(connection->api), random = 0, count = 0;
+    uint64_t self = relay_self(request->api), random = 0, count = 0;
     host->random(host->context, &random, sizeof(random));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
         if (endpoint->node != 0 && endpoint->ready && endpoint->ports[port] != 0 &&
-            (!connection->from_peer || endpoint->node == self) &&
+            (!request->client.from_peer || endpoint->node == self) &&
             hash64_pair(random, i) % ++count == 0)
             chosen = endpoint;
     }
     return chosen;
 }
 
-void proxy_service_handle(struct api_connection *connection, const struct resource_path *path)
+void proxy_service_handle(struct api_request *request, const struct resource_path *path)
 {
     struct destination destination;
-    if (!parse_destination(connection, path, &destination))
+    if (!parse_destination(request, path, &destination))
         return;
-    const struct service *service = services_find(core_services(connection->api->host.core),
+    const struct service *service = services_find(core_services(request->api->host.core),
                                                   path->namespace_name, destination.name);
     if (service == NULL && !model_service_is_api(path->namespace_name, destination.name)) {
-        respond_not_found(connection, path->kind, destination.name);
+        respond_not_found(request, path->kind, destination.name);
         return;
     }
     size_t port = service != NULL ? find_port(service->spec, destination.port) : 0;
     bool has_port = service != NULL && port < service->spec->ports_count;
-    const struct service_endpoint *endpoint =
-        has_port ? choose_pod(connection, service, port) : NULL;
+    const struct service_endpoint *endpoint = has_port ? choose_pod(request, service, port) : NULL;
     if (endpoint == NULL) {
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "no endpoints available for service \"%s\": %s", path->name,
                         has_port || service == NULL
                             ? "the proxy needs a ready pod that the Service selects"
@@ -231,14 +229,14 @@ void proxy_service_handle(struct api_connection *connection, const struct resour
     }
     char pod_name[MODEL_NAME_CHARS_MAX + 1];
     (void)snprintf(pod_name, sizeof(pod_name), "%s", endpoint->pod_name);
-    serve_pod(connection, path->namespace_name, pod_name, endpoint->ports[port], destination.tls);
+    serve_pod(request, path->namespace_name, pod_name, endpoint->ports[port], destination.tls);
 }
 
 /* ---- Nodes */
 
 static const struct {
     const char *path;
-    void (*handle)(struct api_connection *connection);
+    void (*handle)(struct api_request *request);
 } node_paths[] = {
     {"/metrics", metrics_agent_handle},
     {"/metrics/cadvisor", metrics_pods_handle},
@@ -246,28 +244,28 @@ static const struct {
 
 /* Serves a node's metrics. Unlike a kubelet, a node offers nothing else here, so the permission
  * gives no access to pods. */
-void proxy_node_handle(struct api_connection *connection, const struct resource_path *path)
+void proxy_node_handle(struct api_request *request, const struct resource_path *path)
 {
     struct destination destination;
     uint64_t node = 0;
-    if (!parse_destination(connection, path, &destination))
+    if (!parse_destination(request, path, &destination))
         return;
-    const char *tail = connection->request.tail;
+    const char *tail = request->tail;
     size_t index = 0, count = sizeof(node_paths) / sizeof(node_paths[0]);
     while (index < count &&
            !bytes_equal_string((struct bytes){(const uint8_t *)tail, strcspn(tail, "?")},
                                node_paths[index].path))
         index++;
-    if (nodes_count_named(connection->api, destination.name, false, &node) == 0)
-        respond_not_found(connection, path->kind, destination.name);
+    if (nodes_count_named(request->api, destination.name, false, &node) == 0)
+        respond_not_found(request, path->kind, destination.name);
     else if (index == count)
-        respond_failure(connection, 404, "NotFound", NULL,
+        respond_failure(request, 404, "NotFound", NULL,
                         "the proxy of a node serves only /metrics and /metrics/cadvisor");
-    else if (nodes_count_named(connection->api, destination.name, true, &node) == 0)
-        respond_failure(connection, 503, "ServiceUnavailable", NULL, "node %s is not ready",
+    else if (nodes_count_named(request->api, destination.name, true, &node) == 0)
+        respond_failure(request, 503, "ServiceUnavailable", NULL, "node %s is not ready",
                         destination.name);
-    else if (node == relay_self(connection->api))
-        node_paths[index].handle(connection);
+    else if (node == relay_self(request->api))
+        node_paths[index].handle(request);
     else
-        relay(connection, node, "the node");
+        relay(request, node, "the node");
 }

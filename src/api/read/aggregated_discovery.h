@@ -3,15 +3,15 @@
 #ifndef SHOAL_API_READ_AGGREGATED_DISCOVERY_H
 #define SHOAL_API_READ_AGGREGATED_DISCOVERY_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Returns true if the client prefers this format to legacy discovery. */
-bool aggregated_discovery_is_wanted(const struct request *request);
+bool aggregated_discovery_is_wanted(const struct api_request *request);
 
 /* Converts the `resources` of an APIResourceList. */
 json_t *aggregated_discovery_version(const char *version, json_t *entries);
 /* Builds a group from its versions, with the preferred version first. */
 json_t *aggregated_discovery_group(const char *name, json_t *versions);
-void aggregated_discovery_respond(struct api_connection *connection, json_t *groups);
+void aggregated_discovery_respond(struct api_request *request, json_t *groups);
 
 #endif

@@ -12,20 +12,20 @@
 #include "model/schema/unsupported_kinds.h"
 #include "server/route.h"
 
-void health_handle(struct api_connection *connection)
+void health_handle(struct api_request *request)
 {
-    respond(connection, 200, "text/plain", (struct bytes){(const uint8_t *)"ok", 2});
+    respond(request, 200, "text/plain", (struct bytes){(const uint8_t *)"ok", 2});
 }
 
 /* Serves /version with every field that Kubernetes returns, as the Python client requires. */
-void version_handle(struct api_connection *connection)
+void version_handle(struct api_request *request)
 {
-    const struct api *api = connection->api;
+    const struct api *api = request->api;
     struct buf git = BUF_INIT;
     buf_printf(&git, "v1.34.0+shoal%s", api->host.version);
     const char *commit = api->host.commit != NULL ? api->host.commit : "";
     size_t digits = strspn(commit, "0123456789abcdef");
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:s%, s:s, s:s, s:s, s:s, s:s, s:s}", "major", "1",
                            "minor", "34", "gitVersion", buf_text(&git), "gitCommit", commit, digits,
                            "gitTreeState", commit[digits] == '-' ? "dirty" : "clean", "buildDate",
@@ -171,21 +171,20 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
 }
 
 /* Serves /api/v1 and /apis/GROUP/VERSION. */
-void resources_handle(struct api_connection *connection)
+void resources_handle(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     bool core = request->parts_count == 2;
     const char *group = core ? "" : request->parts[1];
     const char *version = request->parts[request->parts_count - 1];
-    json_t *list = resources_of(connection->api, group, version);
+    json_t *list = resources_of(request->api, group, version);
     if (json_array_size(list) == 0) {
         json_decref(list);
-        respond_unserved(connection);
+        respond_unserved(request);
         return;
     }
     struct buf group_version = BUF_INIT;
     buf_printf(&group_version, "%s%s%s", group, core ? "" : "/", version);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:s, s:o}", "kind", "APIResourceList", "apiVersion", "v1",
                            "groupVersion", buf_text(&group_version), "resources", list));
     buf_fini(&group_version);
@@ -193,20 +192,17 @@ void resources_handle(struct api_connection *connection)
 
 /* ---- API groups */
 
-void core_versions_handle(struct api_connection *connection)
+void core_versions_handle(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     if (aggregated_discovery_is_wanted(request)) {
-        json_t *version =
-            aggregated_discovery_version("v1", resources_of(connection->api, "", "v1"));
+        json_t *version = aggregated_discovery_version("v1", resources_of(request->api, "", "v1"));
         aggregated_discovery_respond(
-            connection,
-            json_pack("[o]", aggregated_discovery_group("", json_pack("[o]", version))));
+            request, json_pack("[o]", aggregated_discovery_group("", json_pack("[o]", version))));
         return;
     }
     /* Every node serves the API, so the client should keep the address that it used. */
     json_t *address = present_text(bytes_of_string(buf_text(&request->host)));
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:[s], s:[{s:s, s:o}]}", "kind", "APIVersions", "versions", "v1",
                            "serverAddressByClientCIDRs", "clientCIDR", "0.0.0.0/0", "serverAddress",
                            address));
@@ -290,50 +286,48 @@ static json_t *aggregate(struct api *api, const char *name, const json_t *group)
     return aggregated_discovery_group(name, versions);
 }
 
-void respond_unserved(struct api_connection *connection)
+void respond_unserved(struct api_request *request)
 {
     static const char text[] = "404 page not found\n";
-    const struct request *request = &connection->request;
-    json_t *groups = groups_by_name(connection->api);
+    json_t *groups = groups_by_name(request->api);
     if (request->parts_count > 1 && strcmp(request->parts[0], "apis") == 0 &&
         json_object_get(groups, request->parts[1]) == NULL)
-        respond(connection, 404, "text/plain; charset=utf-8",
+        respond(request, 404, "text/plain; charset=utf-8",
                 (struct bytes){(const uint8_t *)text, sizeof(text) - 1});
     else
-        respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+        respond_failure(request, 404, "NotFound", NULL, "%s is not served", request->path);
     json_decref(groups);
 }
 
-void groups_handle(struct api_connection *connection)
+void groups_handle(struct api_request *request)
 {
-    bool aggregated = aggregated_discovery_is_wanted(&connection->request);
-    json_t *groups = groups_by_name(connection->api), *list = json_array(), *group = NULL;
+    bool aggregated = aggregated_discovery_is_wanted(request);
+    json_t *groups = groups_by_name(request->api), *list = json_array(), *group = NULL;
     const char *name = NULL;
     json_object_foreach(groups, name, group)
     {
-        (void)json_array_append_new(list, aggregated ? aggregate(connection->api, name, group)
+        (void)json_array_append_new(list, aggregated ? aggregate(request->api, name, group)
                                                      : json_incref(group));
     }
     json_decref(groups);
     if (aggregated)
-        aggregated_discovery_respond(connection, list);
+        aggregated_discovery_respond(request, list);
     else
-        respond_json(connection, 200,
+        respond_json(request, 200,
                      json_pack("{s:s, s:s, s:o}", "kind", "APIGroupList", "apiVersion", "v1",
                                "groups", list));
 }
 
-void group_handle(struct api_connection *connection)
+void group_handle(struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    json_t *groups = groups_by_name(connection->api);
+    json_t *groups = groups_by_name(request->api);
     json_t *group = json_incref(json_object_get(groups, request->name));
     json_decref(groups);
     if (group == NULL) {
-        respond_unserved(connection);
+        respond_unserved(request);
         return;
     }
     (void)json_object_set_new(group, "kind", json_string("APIGroup"));
     (void)json_object_set_new(group, "apiVersion", json_string("v1"));
-    respond_json(connection, 200, group);
+    respond_json(request, 200, group);
 }

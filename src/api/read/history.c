@@ -32,9 +32,9 @@ static bool add_earlier(void *context, const struct core_object *object, bool lo
     return add_version(context, object, lost ? "ConflictLost" : "Replaced");
 }
 
-void history_handle(struct api_connection *connection, const struct resource_path *path)
+void history_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const struct core *core = api->host.core;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -44,13 +44,13 @@ void history_handle(struct api_connection *connection, const struct resource_pat
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name) ||
         !core_object(core, model_key_format(&key, text), &object)) {
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
         return;
     }
     history.items = json_array();
     (void)add_version(&history, &object, "Current");
     core_each_version(core, text, add_earlier, &history);
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:s, s:o}", "kind", "VersionList", "node", api->host.node_name,
                            "items", history.items));
 }

@@ -90,7 +90,7 @@ bool list_each(struct api *api, const struct resource_path *path, struct list_cu
 
 struct list_response {
     struct work work;
-    struct api_connection *connection;
+    struct api_request *request;
     struct view view;
     struct resource_path path;
     char *namespace_name, *name;
@@ -110,7 +110,7 @@ struct list_response {
 static void list_response_free(void *state)
 {
     struct list_response *list_response = state;
-    work_cancel(list_response->connection->api, &list_response->work);
+    work_cancel(list_response->request->api, &list_response->work);
     conversion_queue_free(list_response->queue);
     json_decref(list_response->cursor_memo);
     view_fini(&list_response->view);
@@ -122,18 +122,16 @@ static void list_response_free(void *state)
 
 static bool is_full(const struct list_response *list_response)
 {
-    const struct api_transport *transport = &list_response->connection->transport;
-    return transport->queued_bytes(transport->context) + list_response->text.size_bytes >
-               WRITE_AHEAD_BYTES ||
+    return respond_is_full(list_response->request) ||
            conversion_queue_is_full(list_response->queue);
 }
 
 static void flush(struct list_response *list_response)
 {
-    if (!list_response->connection->chunked)
-        respond_begin(list_response->connection, 200, "application/json");
-    if (list_response->connection->request.method != HTTP1_HEAD)
-        respond_chunk(list_response->connection,
+    if (!list_response->request->response.is_chunked)
+        respond_begin(list_response->request, 200, "application/json");
+    if (list_response->request->method != HTTP1_HEAD)
+        respond_chunk(list_response->request,
                       (struct bytes){list_response->text.data, list_response->text.size_bytes});
     buf_clear(&list_response->text);
 }
@@ -149,9 +147,8 @@ static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
     if (list_response->has_items)
         buf_append_byte(&list_response->text, ',');
     list_response->has_items = true;
-    item = present_diagnostics(list_response->connection, list_response->view.kind, item);
-    view_list_item(&list_response->view, list_response->connection->api, item,
-                   &list_response->text);
+    item = present_diagnostics(list_response->request, list_response->view.kind, item);
+    view_list_item(&list_response->view, list_response->request->api, item, &list_response->text);
     if (list_response->text.size_bytes > CHUNK_BYTES)
         flush(list_response);
 }
@@ -159,7 +156,7 @@ static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
 static bool put_item(void *context, json_t *item)
 {
     struct list_response *list_response = context;
-    struct api *api = list_response->connection->api;
+    struct api *api = list_response->request->api;
     if (list_response->taken && (!work_has_budget(api) || is_full(list_response))) {
         json_decref(item);
         return false;
@@ -204,7 +201,7 @@ static void put_remaining_count(struct list_response *list_response)
         return;
     (void)model_key_prefix(path->kind,
                            path->namespace_name[0] != '\0' ? path->namespace_name : NULL, prefix);
-    core_each_raw_object_after(list_response->connection->api->host.core, prefix,
+    core_each_raw_object_after(list_response->request->api->host.core, prefix,
                                list_response->cursor.after, count_object, &count);
     buf_printf(&list_response->text, ",\"remainingItemCount\":%zu", count);
 }
@@ -212,7 +209,7 @@ static void put_remaining_count(struct list_response *list_response)
 /* Finishes the list with its metadata, which comes last because it holds the continue token. */
 static void end(struct list_response *list_response)
 {
-    struct api_connection *connection = list_response->connection;
+    struct api_request *request = list_response->request;
     buf_printf(&list_response->text, "],\"metadata\":{\"resourceVersion\":\"%" PRIu64 "\"",
                list_response->revision);
     if (list_response->more) {
@@ -224,8 +221,8 @@ static void end(struct list_response *list_response)
         buf_append_text(&list_response->text, ",\"continue\":\"\"");
     }
     buf_append_text(&list_response->text, "}}\n");
-    connection->pending = (struct pending){.state = NULL};
-    bool chunked = connection->chunked;
+    request->pending = (struct pending){.state = NULL};
+    bool chunked = request->response.is_chunked;
     struct buf text = list_response->text;
     if (chunked)
         flush(list_response);
@@ -233,10 +230,10 @@ static void end(struct list_response *list_response)
         list_response->text = BUF_INIT;
     list_response_free(list_response);
     if (chunked) {
-        respond_end(connection);
+        respond_end(request);
         return;
     }
-    respond(connection, 200, "application/json", (struct bytes){text.data, text.size_bytes});
+    respond(request, 200, "application/json", (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);
 }
 
@@ -247,11 +244,11 @@ static void pump(void *state)
     if (is_full(list_response))
         return; /* Wait for the client to read, or for the conversion. */
     if (!list_response->listed)
-        list_response->listed = list_each(list_response->connection->api, &list_response->path,
+        list_response->listed = list_each(list_response->request->api, &list_response->path,
                                           &list_response->cursor, put_item, list_response) ||
                                 list_response->more;
     if (!list_response->listed && !conversion_queue_is_full(list_response->queue))
-        work_later(list_response->connection->api, &list_response->work);
+        work_later(list_response->request->api, &list_response->work);
     else if (conversion_queue_flush(list_response->queue))
         end(list_response);
 }
@@ -261,39 +258,39 @@ static void pump(void *state)
 static void on_writable(void *state)
 {
     struct list_response *list_response = state;
-    if (work_has_budget(list_response->connection->api))
+    if (work_has_budget(list_response->request->api))
         pump(list_response);
     else
-        work_later(list_response->connection->api, &list_response->work);
+        work_later(list_response->request->api, &list_response->work);
 }
 
 /* A list that fails after its first chunk can only be cut off. */
 static void resume(void *state, const char *failure)
 {
     struct list_response *list_response = state;
-    struct api_connection *connection = list_response->connection;
+    struct api_request *request = list_response->request;
     if (failure == NULL) {
-        work_later(connection->api, &list_response->work);
+        work_later(request->api, &list_response->work);
         return;
     }
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     list_response_free(list_response);
-    if (connection->chunked)
-        respond_raw_end(connection);
+    if (request->response.is_chunked)
+        respond_raw_end(request);
     else
-        conversion_respond_failure(connection, failure);
+        conversion_respond_failure(request, failure);
 }
 
 /* Responds with 410 and returns true if the list cannot be served at the client's revision. After
  * an expired token, the response has another one that continues with the current state. */
-static bool reject_expired(struct api_connection *connection, const struct resource_path *path,
+static bool reject_expired(struct api_request *request, const struct resource_path *path,
                            const struct list_options *options)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct buf body = BUF_INIT;
     if (options->exact && revision_position(api, options->revision) <
                               change_log_newest(api->change_log, path->kind->kind)) {
-        respond_failure(connection, 410, "Expired", NULL,
+        respond_failure(request, 410, "Expired", NULL,
                         "too old resource version: past states of a list are not kept");
         return true;
     }
@@ -307,28 +304,28 @@ static bool reject_expired(struct api_connection *connection, const struct resou
                            "list again without it, or use the token in this response to read the "
                            "remaining objects in their current state\",\"reason\":\"Expired\","
                            "\"code\":410}\n");
-    respond(connection, 410, "application/json", (struct bytes){body.data, body.size_bytes});
+    respond(request, 410, "application/json", (struct bytes){body.data, body.size_bytes});
     buf_fini(&body);
     return true;
 }
 
-static void put_list(struct api_connection *connection, const struct resource_path *path,
+static void put_list(struct api_request *request, const struct resource_path *path,
                      const struct view *view, const struct list_options *options)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct list_response *list_response = MEM_NEW(struct list_response);
     bool has_revision = (options->continues || options->exact) && options->revision != 0;
     changes_follow(api, path->kind);
     *list_response =
         (struct list_response){.work = {.run = pump, .state = list_response},
-                               .connection = connection,
+                               .request = request,
                                .view = *view,
                                .path = *path,
                                .cursor = options->cursor,
                                .limit = options->limit,
                                .revision = has_revision ? options->revision : revision_now(api)};
     list_response->queue =
-        conversion_queue_new(connection, &list_response->view,
+        conversion_queue_new(request, &list_response->view,
                              (struct conversion_sink){put_converted, resume, list_response});
     list_response->position = revision_position(api, list_response->revision);
     list_response->cursor.position = list_response->position;
@@ -339,29 +336,29 @@ static void put_list(struct api_connection *connection, const struct resource_pa
         mem_strdup(path->namespace_name);
     list_response->path.name = list_response->name =
         path->name != NULL ? mem_strdup(path->name) : NULL;
-    connection->pending = (struct pending){
+    request->pending = (struct pending){
         .state = list_response, .cancel = list_response_free, .writable = on_writable};
     /* A user who lists one name may not be allowed to learn about others. */
     if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL &&
-        access_attrs_of(&connection->request).name[0] == '\0')
-        api_kind(path->kind)->warn(connection, path->namespace_name);
+        access_attrs_of(request).name[0] == '\0')
+        api_kind(path->kind)->warn(request, path->namespace_name);
     view_list_head(view, api, &list_response->text);
     pump(list_response);
 }
 
-void list_handle(struct api_connection *connection, const struct resource_path *path)
+void list_handle(struct api_request *request, const struct resource_path *path)
 {
     struct view view;
     struct list_options options;
     struct resource_path narrow = *path;
-    if (!list_options_parse(connection, &options) ||
-        (!options.watch && reject_expired(connection, path, &options)) ||
-        !view_parse(connection, path->kind, &view))
+    if (!list_options_parse(request, &options) ||
+        (!options.watch && reject_expired(request, path, &options)) ||
+        !view_parse(request, path->kind, &view))
         return;
     view_narrow(&view, &narrow);
     /* Both take ownership of the view. */
     if (options.watch)
-        watch_handle(connection, &narrow, &view, &options);
+        watch_handle(request, &narrow, &view, &options);
     else
-        put_list(connection, &narrow, &view, &options);
+        put_list(request, &narrow, &view, &options);
 }

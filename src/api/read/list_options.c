@@ -8,7 +8,7 @@
 #include "model/encoding/json_writer.h"
 #include "read.h"
 
-static const char *parameter(const struct request *request, const char *name)
+static const char *parameter(const struct api_request *request, const char *name)
 {
     const char *text = request_query(request, name);
     return text != NULL ? text : "";
@@ -23,17 +23,17 @@ static bool take_number(const char *text, char **ret_end, uint64_t *ret_number)
 }
 
 /* Parses an optional number. As in Kubernetes, a negative limit or timeout means none. */
-static bool parse_number(struct api_connection *connection, const char *name, bool is_signed,
+static bool parse_number(struct api_request *request, const char *name, bool is_signed,
                          uint64_t *ret_number)
 {
-    const char *text = parameter(&connection->request, name);
+    const char *text = parameter(request, name);
     bool negative = is_signed && text[0] == '-';
     char *end = NULL;
     if (text[0] == '\0' || (take_number(text + negative, &end, ret_number) && *end == '\0')) {
         *ret_number = negative ? 0 : *ret_number;
         return true;
     }
-    respond_failure(connection, 400, "BadRequest", NULL, "%s must be a number, not \"%.40s\"", name,
+    respond_failure(request, 400, "BadRequest", NULL, "%s must be a number, not \"%.40s\"", name,
                     text);
     return false;
 }
@@ -59,24 +59,25 @@ static bool take_token(const char *text, struct list_options *options)
     return true;
 }
 
-static bool parse_continue(struct api_connection *connection, struct list_options *options)
+static bool parse_continue(struct api_request *request, struct list_options *options)
 {
     const char *problem = NULL;
     if (!options->continues || options->watch)
         return true;
     if (options->revision != 0)
         problem = "specifying resource version is not allowed when using continue";
-    else if (!take_token(parameter(&connection->request, "continue"), options))
+    else if (!take_token(parameter(request, "continue"), options))
         problem = "invalid continue token: list again without it";
     if (problem != NULL)
-        respond_failure(connection, 400, "BadRequest", NULL, "%s", problem);
+        respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
     return problem == NULL;
 }
 
 /* ---- Combinations of parameters */
 
 /* Returns why the parameters contradict each other, or NULL. */
-static const char *contradiction(const struct request *request, const struct list_options *options)
+static const char *contradiction(const struct api_request *request,
+                                 const struct list_options *options)
 {
     const char *match = parameter(request, "resourceVersionMatch");
     bool chooses_initial = parameter(request, "sendInitialEvents")[0] != '\0';
@@ -97,9 +98,8 @@ static const char *contradiction(const struct request *request, const struct lis
     return NULL;
 }
 
-bool list_options_parse(struct api_connection *connection, struct list_options *ret_options)
+bool list_options_parse(struct api_request *request, struct list_options *ret_options)
 {
-    const struct request *request = &connection->request;
     struct list_options *options = ret_options;
     *options = (struct list_options){
         .watch = request_flag(request, "watch"),
@@ -108,9 +108,9 @@ bool list_options_parse(struct api_connection *connection, struct list_options *
         .bookmarks = request_flag(request, "allowWatchBookmarks"),
         .marks_initial_end = request_flag(request, "sendInitialEvents"),
     };
-    if (!parse_number(connection, "resourceVersion", false, &options->revision) ||
-        !parse_number(connection, "limit", true, &options->limit) ||
-        !parse_number(connection, "timeoutSeconds", true, &options->timeout_s))
+    if (!parse_number(request, "resourceVersion", false, &options->revision) ||
+        !parse_number(request, "limit", true, &options->limit) ||
+        !parse_number(request, "timeoutSeconds", true, &options->timeout_s))
         return false;
     if (options->timeout_s > UINT32_MAX)
         options->timeout_s = 0;
@@ -119,8 +119,8 @@ bool list_options_parse(struct api_connection *connection, struct list_options *
                                   : options->revision == 0;
     const char *problem = contradiction(request, options);
     if (problem == NULL)
-        return parse_continue(connection, options);
-    respond_failure(connection, 422, "Invalid", NULL, "ListOptions.meta.k8s.io \"\" is invalid: %s",
+        return parse_continue(request, options);
+    respond_failure(request, 422, "Invalid", NULL, "ListOptions.meta.k8s.io \"\" is invalid: %s",
                     problem);
     return false;
 }

@@ -8,8 +8,8 @@
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_slice.h"
-#include "server/media_types.h"
-#include "server/pending.h"
+#include "request/media_types.h"
+#include "request/pending.h"
 #include "write/delete.h"
 #include "write/quarantine.h"
 #include "write/write.h"
@@ -69,66 +69,66 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
                : NULL;
 }
 
-static void send_object(struct api_connection *connection, int status, json_t *object)
+static void send_object(struct api_request *request, int status, json_t *object)
 {
     struct view view;
-    if (!view_parse(connection, connection->request.subject.kind, &view)) {
+    if (!view_parse(request, request->subject.kind, &view)) {
         json_decref(object);
         return;
     }
-    respond_json(connection, status, view_standalone(&view, connection->api, object, true));
+    respond_json(request, status, view_standalone(&view, request->api, object, true));
     view_fini(&view);
 }
 
-static void get_object(struct api_connection *connection, const struct resource_path *path)
+static void get_object(struct api_request *request, const struct resource_path *path)
 {
     struct view view;
-    if (!view_parse(connection, path->kind, &view))
+    if (!view_parse(request, path->kind, &view))
         return;
-    json_t *json = object_find(connection->api, path);
-    quarantine_warn(connection, json);
-    json = present_diagnostics(connection, path->kind, json);
+    json_t *json = object_find(request->api, path);
+    quarantine_warn(request, json);
+    json = present_diagnostics(request, path->kind, json);
     if (json == NULL)
-        pending_fetch_missing(connection, path);
+        pending_fetch_missing(request, path);
     else if (!view.partial && conversion_is_needed(path->kind, json))
-        conversion_respond(connection, path->kind, 200, json, send_object);
+        conversion_respond(request, path->kind, 200, json, send_object);
     else
-        respond_json(connection, 200, view_standalone(&view, connection->api, json, true));
+        respond_json(request, 200, view_standalone(&view, request->api, json, true));
     view_fini(&view);
 }
 
-void objects_serve(struct api_connection *connection, const struct resource_path *path)
+void objects_serve(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = connection->request.method;
+    enum http1_method method = request->method;
     if ((method == HTTP1_GET || method == HTTP1_HEAD) && path->name == NULL)
-        list_handle(connection, path);
+        list_handle(request, path);
     else if (method == HTTP1_GET || method == HTTP1_HEAD)
-        get_object(connection, path);
+        get_object(request, path);
     else if (api_kind(path->kind)->write != NULL)
-        api_kind(path->kind)->write(connection, path);
+        api_kind(path->kind)->write(request, path);
     else if (method == HTTP1_POST && path->name == NULL)
-        write_object(connection, path, CORE_CREATE);
+        write_object(request, path, CORE_CREATE);
     else if (method == HTTP1_PUT && path->name != NULL)
-        write_object(connection, path, CORE_REPLACE);
+        write_object(request, path, CORE_REPLACE);
     else if (method == HTTP1_PATCH && path->name != NULL)
-        patch_object(connection, path);
+        patch_object(request, path);
     else if (method == HTTP1_DELETE && path->name != NULL)
-        delete_object(connection, path);
+        delete_object(request, path);
     else if (method == HTTP1_DELETE)
-        delete_collection(connection, path);
+        delete_collection(request, path);
     else if (path->kind->is_custom && (method == HTTP1_PUT || method == HTTP1_PATCH))
-        respond_failure(connection, 400, "BadRequest", NULL, "name must be provided");
+        respond_failure(request, 400, "BadRequest", NULL, "name must be provided");
     else
-        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+        respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(method));
 }
 
-void objects_handle(struct api_connection *connection, const struct resource_path *path)
+void objects_handle(struct api_request *request, const struct resource_path *path)
 {
-    if (!media_types_allow(connection))
+    if (!media_types_allow(request))
         return;
     if (path->kind->unreplicated)
-        backend_handle(connection, path);
+        backend_handle(request, path);
     else
-        objects_serve(connection, path);
+        objects_serve(request, path);
 }

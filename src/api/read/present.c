@@ -210,15 +210,15 @@ json_t *present_object(struct api *api, const struct core_object *object,
     return json;
 }
 
-json_t *present_diagnostics(struct api_connection *connection, const struct model_kind_info *kind,
+json_t *present_diagnostics(struct api_request *request, const struct model_kind_info *kind,
                             json_t *item)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
     if (api_kind(kind)->diagnose == NULL ||
-        strstr(buf_text(&connection->request.accept), ";shoal=diagnostics") == NULL ||
+        strstr(buf_text(&request->accept), ";shoal=diagnostics") == NULL ||
         !model_key_of(&key, kind, field_text(item, "metadata.namespace"),
                       field_text(item, "metadata.name")) ||
         !core_object(api->host.core, model_key_format(&key, text), &object) ||

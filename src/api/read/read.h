@@ -3,12 +3,12 @@
 #define SHOAL_API_READ_READ_H
 
 #include "model/object/selectors.h"
-#include "server/server.h"
+#include "request/request.h"
 
 /* ---- objects.c */
-void objects_handle(struct api_connection *connection, const struct resource_path *path);
+void objects_handle(struct api_request *request, const struct resource_path *path);
 /* Like `objects_handle`, once the cache of an unreplicated kind has the objects at `path`. */
-void objects_serve(struct api_connection *connection, const struct resource_path *path);
+void objects_serve(struct api_request *request, const struct resource_path *path);
 json_t *object_find(struct api *api, const struct resource_path *path); /* NULL if not found. */
 /* Returns a new reference to the object as stored, plus its resourceVersion, or NULL if not
  * found. */
@@ -38,11 +38,11 @@ struct view {
 };
 /* Parses the request's selectors and output format. Sends an error response and returns false if
  * they are invalid. */
-bool view_parse(struct api_connection *connection, const struct model_kind_info *kind,
+bool view_parse(struct api_request *request, const struct model_kind_info *kind,
                 struct view *ret_view);
 void view_fini(struct view *view);
 /* Returns the older API version in the URL, or NULL if the URL uses the current one. */
-const struct model_legacy_version *view_old_version(const struct request *request,
+const struct model_legacy_version *view_old_version(const struct api_request *request,
                                                     const struct model_kind_info *kind);
 /* Converts `item` to `old_version`. Consumes one reference to `item`, which may be shared. */
 json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item);
@@ -96,7 +96,7 @@ json_t *list_present(struct api *api, const struct list_cursor *cursor,
 bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
                   struct list_cursor *cursor, list_item add, void *context);
 /* Responds with the list, or starts a watch. */
-void list_handle(struct api_connection *connection, const struct resource_path *path);
+void list_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- list_options.c */
 struct list_options {
@@ -111,13 +111,13 @@ struct list_options {
     bool bookmarks;
 };
 /* Sends an error response and returns false if the parameters are invalid. */
-bool list_options_parse(struct api_connection *connection, struct list_options *ret_options);
+bool list_options_parse(struct api_request *request, struct list_options *ret_options);
 /* Appends a continue token as a JSON string. */
 void list_token_write(uint64_t revision, const struct list_cursor *cursor, struct buf *text);
 
 /* ---- watch/watch.c */
 /* Starts a watch. Takes ownership of the contents of `view`. */
-void watch_handle(struct api_connection *connection, const struct resource_path *path,
+void watch_handle(struct api_request *request, const struct resource_path *path,
                   const struct view *view, const struct list_options *options);
 void watches_tick(struct api *api);
 boot_ms_t watches_deadline(const struct api *api);
@@ -145,24 +145,24 @@ json_t *change_last_state(struct api *api, const struct resource_path *path, str
 void change_note(struct api *api, const char *key, enum effect_change change, struct bytes last);
 
 /* ---- history.c */
-void history_handle(struct api_connection *connection, const struct resource_path *path);
+void history_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- plan.c */
-void plan_handle(struct api_connection *connection, const struct resource_path *path);
+void plan_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- why.c */
-void why_handle(struct api_connection *connection, const struct resource_path *path);
+void why_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- discovery.c */
-void health_handle(struct api_connection *connection);
-void version_handle(struct api_connection *connection);
-void core_versions_handle(struct api_connection *connection);
+void health_handle(struct api_request *request);
+void version_handle(struct api_request *request);
+void core_versions_handle(struct api_request *request);
 /* Responds with 404. As in Kubernetes, the response for an unknown API group is plain text. */
-void respond_unserved(struct api_connection *connection);
-void groups_handle(struct api_connection *connection);
+void respond_unserved(struct api_request *request);
+void groups_handle(struct api_request *request);
 /* Returns a new map from name to APIGroup, without the core group and the extensions. */
 json_t *discovery_local_groups(struct api *api);
-void group_handle(struct api_connection *connection);
-void resources_handle(struct api_connection *connection);
+void group_handle(struct api_request *request);
+void resources_handle(struct api_request *request);
 
 #endif

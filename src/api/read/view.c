@@ -14,7 +14,7 @@
 #include "model/table/column.h"
 #include "model/validation/status.h"
 #include "read.h"
-#include "server/media_types.h"
+#include "request/media_types.h"
 #include "watch/changes.h"
 #include "write/quarantine.h"
 
@@ -37,10 +37,9 @@ static void choose_form(const char *accept, struct view *view)
     }
 }
 
-bool view_parse(struct api_connection *connection, const struct model_kind_info *kind,
+bool view_parse(struct api_request *request, const struct model_kind_info *kind,
                 struct view *ret_view)
 {
-    const struct request *request = &connection->request;
     const char *include = request_query(request, "includeObject");
     struct error error = ERROR_INIT;
     *ret_view = (struct view){
@@ -53,11 +52,11 @@ bool view_parse(struct api_connection *connection, const struct model_kind_info 
     if (model_query_parse(kind, request_query(request, "labelSelector"),
                           request_query(request, "fieldSelector"), &ret_view->query, &error) == 0)
         return true;
-    respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+    respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
     return false;
 }
 
-const struct model_legacy_version *view_old_version(const struct request *request,
+const struct model_legacy_version *view_old_version(const struct api_request *request,
                                                     const struct model_kind_info *kind)
 {
     const struct resource_url *url = &request->url;

@@ -3,32 +3,31 @@
 #include "kinds/kinds.h"
 #include "shoal/pod_objects.h"
 
-static void respond_placement(struct api_connection *connection,
-                              const uint8_t workload_uid[static 16],
+static void respond_placement(struct api_request *request, const uint8_t workload_uid[static 16],
                               const struct wire_assignment *pod)
 {
-    respond_json(connection, 200,
+    respond_json(request, 200,
                  json_pack("{s:s, s:o}", "kind", "Placement", "slots",
-                           core_explain(connection->api->host.core, workload_uid, pod)));
+                           core_explain(request->api->host.core, workload_uid, pod)));
 }
 
-void why_handle(struct api_connection *connection, const struct resource_path *path)
+void why_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
     struct wire_assignment assignment;
     if (path->kind->standalone &&
         pods_assignment(api, path->namespace_name, path->name, &assignment))
-        respond_placement(connection, assignment.slot.workload_uid, &assignment);
+        respond_placement(request, assignment.slot.workload_uid, &assignment);
     else if (model_key_of(&key, path->kind, path->namespace_name, path->name) &&
              core_object(api->host.core, model_key_format(&key, text), &object))
-        respond_placement(connection, object.uid, NULL);
+        respond_placement(request, object.uid, NULL);
     else if (path->kind->standalone &&
              model_key_of(&key, path->kind, path->namespace_name, path->name) &&
              core_find_waiting_pod(api->host.core, model_key_format(&key, text), &assignment))
-        respond_placement(connection, assignment.slot.workload_uid, NULL);
+        respond_placement(request, assignment.slot.workload_uid, NULL);
     else
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
 }

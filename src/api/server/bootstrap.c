@@ -24,11 +24,10 @@ static bool is_about_node(const struct route *route)
            route->rule == RULE_CLUSTER_VIEWER_OR_NODE;
 }
 
-bool bootstrap_excludes(struct api_connection *connection)
+bool bootstrap_excludes(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (core_has_synchronized(connection->api->host.core))
+    if (core_has_synchronized(request->api->host.core))
         return false;
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;
@@ -37,9 +36,9 @@ bool bootstrap_excludes(struct api_connection *connection)
     return route != NULL && route->rule != RULE_AUTHENTICATED && !is_about_node(route);
 }
 
-void bootstrap_reject(struct api_connection *connection)
+void bootstrap_reject(struct api_request *request)
 {
-    respond_header(connection, "Retry-After", "1");
-    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s",
-                    core_unsynchronized_message(connection->api->host.core));
+    respond_header(request, "Retry-After", "1");
+    respond_failure(request, 503, "ServiceUnavailable", NULL, "%s",
+                    core_unsynchronized_message(request->api->host.core));
 }

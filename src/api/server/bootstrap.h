@@ -3,11 +3,11 @@
 #ifndef SHOAL_API_SERVER_BOOTSTRAP_H
 #define SHOAL_API_SERVER_BOOTSTRAP_H
 
-#include "server.h"
+#include "request/request.h"
 
 /* Returns true if the resolved request has to wait for the node's first synchronization. */
-bool bootstrap_excludes(struct api_connection *connection);
+bool bootstrap_excludes(struct api_request *request);
 /* Responds with 503 and Retry-After. */
-void bootstrap_reject(struct api_connection *connection);
+void bootstrap_reject(struct api_request *request);
 
 #endif

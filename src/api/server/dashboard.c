@@ -21,17 +21,17 @@ static const struct {
     {"Content-Encoding", "gzip"},  /* Every browser accepts it. */
 };
 
-void dashboard_handle(struct api_connection *connection)
+void dashboard_handle(struct api_request *request)
 {
-    const char *name = connection->request.name != NULL ? connection->request.name : "index.html";
+    const char *name = request->name != NULL ? request->name : "index.html";
     const struct dashboard_file *file = dashboard_files;
     while (file->name != NULL && strcmp(file->name, name) != 0)
         file++;
     if (file->name == NULL) {
-        respond_unserved(connection);
+        respond_unserved(request);
         return;
     }
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
-        respond_header(connection, headers[i].name, headers[i].value);
-    respond(connection, 200, file->type, (struct bytes){file->data, file->size_bytes});
+        respond_header(request, headers[i].name, headers[i].value);
+    respond(request, 200, file->type, (struct bytes){file->data, file->size_bytes});
 }

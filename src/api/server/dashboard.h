@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_SERVER_DASHBOARD_H
 #define SHOAL_API_SERVER_DASHBOARD_H
 
-#include "server.h"
+#include "request/request.h"
 
 /* Responds with the file that the path names, or with the page if it names none. */
-void dashboard_handle(struct api_connection *connection);
+void dashboard_handle(struct api_request *request);
 
 #endif

@@ -13,7 +13,6 @@
 #include "custom/custom.h"
 #include "dashboard.h"
 #include "events/events.h"
-#include "failures.h"
 #include "floating/floating.h"
 #include "kinds/kinds.h"
 #include "kinds/namespace_lifecycle.h"
@@ -25,6 +24,7 @@
 #include "pods/pod_writes.h"
 #include "problems/problems.h"
 #include "proxy/proxy.h"
+#include "request/failures.h"
 #include "route.h"
 #include "status/status.h"
 #include "streams/streams.h"
@@ -361,44 +361,44 @@ static bool is_connection(const struct subresource *subresource)
     return subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
 }
 
-static void serve_subresource(struct api_connection *connection, const struct resource_path *path)
+static void serve_subresource(struct api_request *request, const struct resource_path *path)
 {
     const struct subresource *found = subresource_find(path->kind, path->subresource);
     if (found == NULL && path->kind->is_custom) {
-        respond_not_found(connection, path->kind, path->name);
+        respond_not_found(request, path->kind, path->name);
         return;
     }
     if (found == NULL) {
         struct buf message = BUF_INIT;
         buf_printf(&message, "%s/%s is not served", path->kind->plural, path->subresource);
-        respond_status(connection, 404, "NotFound", json_object(), buf_text(&message));
+        respond_status(request, 404, "NotFound", json_object(), buf_text(&message));
         buf_fini(&message);
         return;
     }
     for (size_t i = 0; i < found->methods_count; i++)
-        if (found->methods[i] == connection->request.method) {
-            if (!is_connection(found) || admit_connection(connection))
-                found->handle(connection, path);
+        if (found->methods[i] == request->method) {
+            if (!is_connection(found) || admit_connection(request))
+                found->handle(request, path);
             return;
         }
-    respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                    http1_method_str(connection->request.method));
+    respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+                    http1_method_str(request->method));
 }
 
 /* ---- Resources: /api/v1/... and /apis/GROUP/VERSION/... */
 
-static bool is(const struct request *request, size_t index, const char *text)
+static bool is(const struct api_request *request, size_t index, const char *text)
 {
     return index < request->parts_count && strcmp(request->parts[index], text) == 0;
 }
 
-static const char *part_at(const struct request *request, size_t index)
+static const char *part_at(const struct api_request *request, size_t index)
 {
     return index < request->parts_count ? request->parts[index] : "";
 }
 
 /* Parses [namespaces/{namespace}/]{resource}[/{name}[/{subresource}]] below the version. */
-static void parse_url(struct request *request)
+static void parse_url(struct api_request *request)
 {
     bool core = is(request, 0, "api");
     size_t at = core ? 2 : 3;
@@ -433,41 +433,40 @@ static const struct model_kind_info *kind_of(const struct resource_url *url)
     return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
 }
 
-static void serve_resource(struct api_connection *connection, const struct model_kind_info *kind)
+static void serve_resource(struct api_request *request, const struct model_kind_info *kind)
 {
-    const struct resource_url *url = &connection->request.url;
+    const struct resource_url *url = &request->url;
     const struct resource_path path = {
         .kind = kind,
         .namespace_name = url->namespace_name,
         .name = url->name[0] != '\0' ? url->name : NULL,
         .subresource = url->subresource[0] != '\0' ? url->subresource : NULL,
     };
-    const enum http1_method method = connection->request.method;
-    connection->request.subject = path;
+    const enum http1_method method = request->method;
+    request->subject = path;
     /* The checks of an update, such as webhooks, find the old object by the URL. */
     if (kind->namespaced && path.name != NULL && path.namespace_name[0] == '\0' &&
         (method == HTTP1_PUT || method == HTTP1_PATCH)) {
-        respond_not_found(connection, kind, path.name);
+        respond_not_found(request, kind, path.name);
         return;
     }
     if (kind->is_custom)
-        custom_begin(connection, kind);
-    changes_follow_writer(connection, &path);
+        custom_begin(request, kind);
+    changes_follow_writer(request, &path);
     if (api_kind(kind)->deprecation != NULL && path.subresource == NULL)
-        respond_warning(connection, api_kind(kind)->deprecation);
+        respond_warning(request, api_kind(kind)->deprecation);
     if (path.subresource == NULL)
-        quarantine_guard(connection, &path, objects_handle);
-    else if (connection->request.tail != NULL || model_may_be_name(kind, path.name))
-        quarantine_guard(connection, &path, serve_subresource);
+        quarantine_guard(request, &path, objects_handle);
+    else if (request->tail != NULL || model_may_be_name(kind, path.name))
+        quarantine_guard(request, &path, serve_subresource);
     else
-        respond_not_found(connection, kind, path.name);
+        respond_not_found(request, kind, path.name);
 }
 
 /* Responds with 404, and explains if the path is a Kubernetes resource that Shoal does not
  * support. */
-static void reject_path(struct api_connection *connection)
+static void reject_path(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     const struct resource_url *url = &request->url;
     const struct model_unsupported *absent =
         url->resource != NULL
@@ -475,19 +474,19 @@ static void reject_path(struct api_connection *connection)
             : NULL;
     const char *instead = absent != NULL ? model_unsupported_advice(absent->name) : NULL;
     if (instead != NULL)
-        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s: %s",
+        respond_failure(request, 404, "NotFound", NULL, "Shoal does not support %s: %s",
                         absent->plural, instead);
     else if (absent != NULL)
-        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s yet",
+        respond_failure(request, 404, "NotFound", NULL, "Shoal does not support %s yet",
                         absent->plural);
     else
-        respond_unserved(connection);
+        respond_unserved(request);
 }
 
 /* ---- Fixed paths */
 
 /* Matches a route pattern, and stores the "{name}" segment in `request->name`. */
-static bool matches(struct request *request, const char *path)
+static bool matches(struct api_request *request, const char *path)
 {
     const char *name = NULL;
     size_t index = 0;
@@ -509,7 +508,7 @@ static bool matches(struct request *request, const char *path)
     return index == request->parts_count;
 }
 
-static void find_route(struct request *request)
+static void find_route(struct api_request *request)
 {
     for (size_t i = 0; i < ROUTES_COUNT && request->route == NULL; i++) {
         if (!matches(request, routes[i].path))
@@ -521,7 +520,7 @@ static void find_route(struct request *request)
     }
 }
 
-static enum access_rule rule_of(const struct request *request)
+static enum access_rule rule_of(const struct api_request *request)
 {
     const struct model_kind_info *kind = kind_of(&request->url);
     const struct subresource *subresource =
@@ -538,7 +537,7 @@ static enum access_rule rule_of(const struct request *request)
 
 /* Sets the request's `url`, `route` and `rule`. A malformed URL has no route and results in a
  * 400. */
-static void resolve(struct request *request)
+static void resolve(struct api_request *request)
 {
     if (request->resolved)
         return;
@@ -558,7 +557,7 @@ enum access_rule route_rule_of(const char *verb, const char *path)
     } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
                  {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
     /* Treat unknown verbs as PATCH, which no non-resource route accepts. */
-    struct request request = {.method = HTTP1_PATCH};
+    struct api_request request = {.method = HTTP1_PATCH};
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
             request.method = verbs[i].method;
@@ -570,18 +569,18 @@ enum access_rule route_rule_of(const char *verb, const char *path)
     return rule;
 }
 
-void route_headers(struct api_connection *connection)
+void route_headers(struct api_request *request)
 {
-    resolve(&connection->request);
-    const struct route *found = connection->request.route;
-    if (found != NULL && found->begin != NULL && access_is_allowed(connection) &&
-        !safe_mode_excludes(connection) && !bootstrap_excludes(connection))
-        found->begin(connection);
+    resolve(request);
+    const struct route *found = request->route;
+    if (found != NULL && found->begin != NULL && access_is_allowed(request) &&
+        !safe_mode_excludes(request) && !bootstrap_excludes(request))
+        found->begin(request);
 }
 
 /* Returns true if the client accepts only a Table for a result that has no such form, such as an
  * access review. */
-static bool demands_table(const struct request *request)
+static bool demands_table(const struct api_request *request)
 {
     const char *accept = buf_text(&request->accept);
     if (request->route == NULL || request->route->handle == NULL || request->method != HTTP1_POST ||
@@ -597,40 +596,39 @@ static bool demands_table(const struct request *request)
     return true;
 }
 
-void route(struct api_connection *connection)
+void route(struct api_request *request)
 {
-    struct request *request = &connection->request;
     resolve(request);
     const struct model_kind_info *kind = kind_of(&request->url);
     const struct extension *extension = NULL;
     /* Check this first, because authorization needs the cluster's objects. */
-    if (bootstrap_excludes(connection)) {
-        bootstrap_reject(connection);
+    if (bootstrap_excludes(request)) {
+        bootstrap_reject(request);
         return;
     }
-    if (!access_allows(connection))
+    if (!access_allows(request))
         return;
     if (request->too_large)
-        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+        respond_failure(request, 413, "RequestEntityTooLarge", NULL,
                         "the request body exceeds the limit of %zu bytes", API_BODY_BYTES_MAX);
     else if (request->malformed != NULL)
-        respond_failure(connection, 400, "BadRequest", NULL, "the URL %s", request->malformed);
-    else if (safe_mode_excludes(connection))
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+        respond_failure(request, 400, "BadRequest", NULL, "the URL %s", request->malformed);
+    else if (safe_mode_excludes(request))
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "node %s is in safe mode and serves only objects; use another node",
-                        connection->api->host.node_name);
-    else if ((extension = extension_of_request(connection)) != NULL)
-        extension_serve(connection, extension);
+                        request->api->host.node_name);
+    else if ((extension = extension_of_request(request)) != NULL)
+        extension_serve(request, extension);
     else if (demands_table(request))
-        respond_failure(connection, 406, "NotAcceptable", NULL,
+        respond_failure(request, 406, "NotAcceptable", NULL,
                         "the result cannot be converted to a Table; accept application/json");
     else if (request->route != NULL && request->route->handle != NULL)
-        request->route->handle(connection);
+        request->route->handle(request);
     else if (request->other_method)
-        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+        respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(request->method));
-    else if (kind != NULL || (kind = definitions_resolve(connection)) != NULL)
-        serve_resource(connection, kind);
-    else if (!definitions_fetch(connection))
-        reject_path(connection);
+    else if (kind != NULL || (kind = definitions_resolve(request)) != NULL)
+        serve_resource(request, kind);
+    else if (!definitions_fetch(request))
+        reject_path(request);
 }

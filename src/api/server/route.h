@@ -6,19 +6,23 @@
 #ifndef SHOAL_API_SERVER_ROUTE_H
 #define SHOAL_API_SERVER_ROUTE_H
 
-#include "server.h"
+#include "request/request.h"
 
 struct route {
     enum http1_method method;
     /* A pattern such as "/shoal/v1/nodes/{name}/ban". "{name}" matches one segment, which is stored
      * in `request.name`. A trailing "..." matches one or more segments. The first match wins. */
     const char *path;
-    void (*handle)(struct api_connection *connection);
+    void (*handle)(struct api_request *request);
     /* If set, this is called after the headers to stream the body, and `handle` is NULL. */
-    void (*begin)(struct api_connection *connection);
+    void (*begin)(struct api_request *request);
     enum access_rule rule;
 };
 
+/* Resolves the route once the headers are complete, and calls its `begin` if it has one. */
+void route_headers(struct api_request *request);
+/* Authorizes a complete request, and calls its handler. */
+void route(struct api_request *request);
 /* Returns the row at `index`, or NULL past the end. */
 const struct route *route_at(size_t index);
 /* Returns the rule for a non-resource path and verb from an access review. */
@@ -31,7 +35,7 @@ struct subresource {
     /* The only kind that has this subresource, or NULL to let `supported` decide for each kind. */
     const struct model_kind_info *parent;
     bool (*supported)(const struct model_kind_info *kind);
-    void (*handle)(struct api_connection *connection, const struct resource_path *path);
+    void (*handle)(struct api_request *request, const struct resource_path *path);
     enum http1_method methods[ROUTE_METHODS_MAX];
     size_t methods_count;
     /* The request and response type that discovery reports. `kind` is NULL if discovery omits the

@@ -5,7 +5,7 @@
 #include "model/object/status_register.h"
 #include "status.h"
 
-bool capacity_check(struct api_connection *connection, const struct resource_path *path,
+bool capacity_check(struct api_request *request, const struct resource_path *path,
                     const json_t *object, json_t *status)
 {
     const char *name = NULL;
@@ -18,7 +18,7 @@ bool capacity_check(struct api_connection *connection, const struct resource_pat
         if (!model_is_extended_resource(name))
             continue;
         if (!model_extended_resource_count(quantity, &(uint32_t){0})) {
-            respond_failure(connection, 422, "Invalid", NULL,
+            respond_failure(request, 422, "Invalid", NULL,
                             "status.capacity[%s]: must be an integer below 2^32", name);
             return false;
         }
@@ -26,7 +26,7 @@ bool capacity_check(struct api_connection *connection, const struct resource_pat
         count++;
     }
     if (grows && count > MODEL_EXTENDED_RESOURCES_MAX)
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "status.capacity: must have at most %d extended resources",
                         MODEL_EXTENDED_RESOURCES_MAX);
     return !grows || count <= MODEL_EXTENDED_RESOURCES_MAX;

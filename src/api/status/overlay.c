@@ -186,10 +186,10 @@ json_t *status_owned_part(const struct model_kind_info *kind, json_t *shown, jso
     return kept;
 }
 
-void status_respond_conflict(struct api_connection *connection, const struct resource_path *path)
+void status_respond_conflict(struct api_request *request, const struct resource_path *path)
 {
     const struct model_kind_info *kind = path->kind;
-    respond_failure(connection, 409, "Conflict", NULL,
+    respond_failure(request, 409, "Conflict", NULL,
                     "Operation cannot be fulfilled on %s%s%s \"%s\": " CONFLICT_MESSAGE,
                     kind->plural, kind->group[0] != '\0' ? "." : "", kind->group, path->name);
 }
@@ -207,22 +207,22 @@ static bool may_have_status(struct api *api, const struct resource_path *path)
            status_is_stored(api, key.namespace_name, model_uid_format(object.uid, uid));
 }
 
-bool status_is_unchanged_since(struct api_connection *connection, const struct resource_path *path,
+bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,
                                uint64_t revision)
 {
     uint64_t changed_ms = 0;
-    if (revision == 0 || !may_have_status(connection->api, path))
+    if (revision == 0 || !may_have_status(request->api, path))
         return true;
-    json_t *object = object_find(connection->api, path);
-    json_decref(read_stored(connection->api, object, &changed_ms));
+    json_t *object = object_find(request->api, path);
+    json_decref(read_stored(request->api, object, &changed_ms));
     json_decref(object);
     if (revision >> REVISION_MS_SHIFT < changed_ms)
-        status_respond_conflict(connection, path);
+        status_respond_conflict(request, path);
     return revision >> REVISION_MS_SHIFT >= changed_ms;
 }
 
-bool status_is_unchanged(struct api_connection *connection, const struct resource_path *path,
+bool status_is_unchanged(struct api_request *request, const struct resource_path *path,
                          const json_t *document)
 {
-    return status_is_unchanged_since(connection, path, status_revision_of(document));
+    return status_is_unchanged_since(request, path, status_revision_of(document));
 }

@@ -19,13 +19,13 @@ static bool is_load_balancer(const json_t *service)
     return strcmp(field_text(service, "spec.type"), "LoadBalancer") == 0;
 }
 
-static bool check_service(struct api_connection *connection, const struct resource_path *path,
+static bool check_service(struct api_request *request, const struct resource_path *path,
                           const json_t *service, json_t *status)
 {
     const json_t *addresses = field_at(status, "loadBalancer.ingress");
     (void)path;
     if (json_array_size(addresses) > 0 && !is_load_balancer(service)) {
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "status.loadBalancer.ingress: requires spec.type LoadBalancer");
         return false;
     }

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_STATUS_STATUS_H
 #define SHOAL_API_STATUS_STATUS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* ---- rules.c */
 struct status_rules {
@@ -17,7 +17,7 @@ struct status_rules {
     bool has_addresses;
     /* Optional. Validates and completes the written `status` of `object`. Sends an error response
      * and returns false on failure. */
-    bool (*check)(struct api_connection *connection, const struct resource_path *path,
+    bool (*check)(struct api_request *request, const struct resource_path *path,
                   const json_t *object, json_t *status);
     /* Optional, for a field that clients and Shoal share. `keep` adds the clients' part of
      * `written` to `kept`, the next stored status. `show` adds it to the presented `object`. */
@@ -32,7 +32,7 @@ bool status_is_writable(const struct model_kind_info *kind);
 bool status_may_be_stored(const struct model_kind_info *kind);
 
 /* ---- node_capacity.c: hooks for `struct status_rules` */
-bool capacity_check(struct api_connection *connection, const struct resource_path *path,
+bool capacity_check(struct api_request *request, const struct resource_path *path,
                     const json_t *object, json_t *status);
 void capacity_keep(const json_t *shown, const json_t *stored, const json_t *written, json_t *kept);
 void capacity_show(const json_t *stored, json_t *object);
@@ -59,15 +59,15 @@ bool status_find_object(struct api *api, const char *key,
                         char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Checks that the status of the object at `path` has not changed since the resourceVersion in
  * `document`, if it has one. Responds with 409 and returns false otherwise. */
-bool status_is_unchanged(struct api_connection *connection, const struct resource_path *path,
+bool status_is_unchanged(struct api_request *request, const struct resource_path *path,
                          const json_t *document);
-bool status_is_unchanged_since(struct api_connection *connection, const struct resource_path *path,
+bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,
                                uint64_t revision);
-void status_respond_conflict(struct api_connection *connection, const struct resource_path *path);
+void status_respond_conflict(struct api_request *request, const struct resource_path *path);
 uint64_t status_revision_of(const json_t *object); /* 0 if it has no resourceVersion. */
 
 /* ---- write.c */
 /* Serves GET, PUT and PATCH. */
-void status_handle(struct api_connection *connection, const struct resource_path *path);
+void status_handle(struct api_request *request, const struct resource_path *path);
 
 #endif

@@ -13,8 +13,8 @@
 #include "model/object/status_register.h"
 #include "model/validation/canonical.h"
 #include "model/validation/status.h"
-#include "server/field_validation.h"
-#include "server/pending.h"
+#include "request/field_validation.h"
+#include "request/pending.h"
 #include "shoal/quarantine.h"
 #include "status.h"
 #include "watch/changes.h"
@@ -26,11 +26,11 @@ static const char *const writable_metadata[] = {"labels", "annotations"};
 
 /* One write. It owns its JSON values. */
 struct change {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct resource_path *path;
     const struct model_legacy_version *old_version; /* The version in the URL, or NULL. */
     struct model_kind_info kind;                    /* The kind, with the schema of /status. */
-    struct core_request request;
+    struct core_request core_request;
     char object_key[MODEL_KEY_TEXT_BYTES_MAX], status_key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *object;   /* The object as clients read it now. */
     json_t *shown;    /* Its status, without Shoal's extensions. */
@@ -72,17 +72,17 @@ static json_t *read_shown(const struct change *change)
 
 static bool read_current(struct change *change)
 {
-    struct api *api = change->connection->api;
+    struct api *api = change->request->api;
     const struct resource_path *path = change->path;
     struct model_key key;
     struct core_object stored;
     if (model_key_of(&key, path->kind, path->namespace_name, path->name))
         change->object = object_find(api, path);
     if (change->object == NULL) {
-        pending_fetch_missing(change->connection, path);
+        pending_fetch_missing(change->request, path);
         return false;
     }
-    if (!conversion_require(change->connection, path->kind, &change->object))
+    if (!conversion_require(change->request, path->kind, &change->object))
         return false;
     (void)model_key_format(&key, change->object_key);
     change->object = view_in_version(change->old_version, change->object);
@@ -99,7 +99,7 @@ static json_t *merge_config(struct change *change, json_t *base)
     struct author author;
     json_t *metadata = json_object_get(base, "metadata");
     json_t *managers = field_at(change->stored, "metadata.managedFields");
-    author_init(change->connection, change->path, &author);
+    author_init(change->request, change->path, &author);
     (void)json_object_set_new(metadata, "managedFields",
                               managers != NULL ? json_incref(managers) : json_array());
     json_t *merged = model_apply_merge(base, change->config, &change->kind, &author.writer);
@@ -111,19 +111,19 @@ static json_t *merge_config(struct change *change, json_t *base)
 
 static bool read_document(struct change *change)
 {
-    struct api_connection *connection = change->connection;
-    if (connection->request.method == HTTP1_PUT) {
-        change->document = body_document(connection);
+    struct api_request *request = change->request;
+    if (request->method == HTTP1_PUT) {
+        change->document = body_document(request);
         return change->document != NULL;
     }
     json_t *base = json_deep_copy(change->object);
     (void)json_object_set_new(base, "status", json_deep_copy(change->shown));
-    if (!write_is_apply(connection)) {
+    if (!write_is_apply(request)) {
         change->document = base;
-        return write_accepts_patch_type(connection) &&
-               write_patch(connection, &change->document, change->kind.schema);
+        return write_accepts_patch_type(request) &&
+               write_patch(request, &change->document, change->kind.schema);
     }
-    change->config = apply_read_config(connection, change->kind.schema);
+    change->config = apply_read_config(request, change->kind.schema);
     if (change->config != NULL)
         change->document = merge_config(change, base);
     json_decref(base);
@@ -151,7 +151,7 @@ static void restore_labels(const struct change *change)
 
 static bool check_identity(struct change *change)
 {
-    struct api_connection *connection = change->connection;
+    struct api_request *request = change->request;
     const char *name = field_text(change->document, "metadata.name");
     const char *namespace_name = field_text(change->document, "metadata.namespace");
     const char *uid = field_text(change->document, "metadata.uid");
@@ -159,29 +159,29 @@ static bool check_identity(struct change *change)
     if (strcmp(name, change->path->name) != 0 ||
         (change->kind.namespaced && namespace_name[0] != '\0' &&
          strcmp(namespace_name, change->path->namespace_name) != 0)) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the name or namespace in the body does not match the URL");
         return false;
     }
     json_t *version = json_pack("{s:s}", "resourceVersion",
                                 field_text(change->document, "metadata.resourceVersion"));
-    bool parsed = body_preconditions(connection, version, &preconditions);
+    bool parsed = body_preconditions(request, version, &preconditions);
     json_decref(version);
     if (!parsed)
         return false;
     /* The request's own update of the object has already met the preconditions. */
-    if (!connection->request.chain.has_written &&
+    if (!request->chain.has_written &&
         ((uid[0] != '\0' && strcmp(uid, field_text(change->object, "metadata.uid")) != 0) ||
          is_of_older_version(change, preconditions.hlc))) {
-        status_respond_conflict(connection, change->path);
+        status_respond_conflict(request, change->path);
         return false;
     }
-    return status_is_unchanged(connection, change->path, change->document);
+    return status_is_unchanged(request, change->path, change->document);
 }
 
 static bool check_status(struct change *change)
 {
-    struct api_connection *connection = change->connection;
+    struct api_request *request = change->request;
     const struct status_rules *rules = status_rules(change->path->kind);
     json_t *status = json_object_get(change->document, "status"), *value = NULL;
     const char *name = NULL;
@@ -189,7 +189,7 @@ static bool check_status(struct change *change)
     enum model_unknown unknown;
     if (status_rules(change->path->kind)->keeps_labels)
         restore_labels(change);
-    if (!field_validation_parse(connection, &unknown))
+    if (!field_validation_parse(request, &unknown))
         return false;
     /* Clients send back the fields that only Shoal has, such as status.shoal. */
     json_object_foreach(json_object_get(change->object, "status"), name, value)
@@ -198,19 +198,19 @@ static bool check_status(struct change *change)
             (void)json_object_del(status, name);
     }
     const struct model_custom_write custom = {change->kind.custom, change->document, change->object,
-                                              unknown, connection->request.skips_schema};
+                                              unknown, request->skips_schema};
     change->written = change->kind.is_custom ? model_custom_check_status(&custom, &issues)
                                              : check_types(change, status, unknown, &issues);
-    bool valid = field_validation_allows(connection, &issues);
+    bool valid = field_validation_allows(request, &issues);
     if (valid)
-        respond_warnings(connection, &issues);
+        respond_warnings(request, &issues);
     if (valid && issues.errors_count > 0) {
-        respond_issues(connection, 422, "Invalid", &issues);
+        respond_issues(request, 422, "Invalid", &issues);
         valid = false;
     }
     model_issues_fini(&issues);
     return valid && (rules->check == NULL ||
-                     rules->check(connection, change->path, change->object, change->written));
+                     rules->check(request, change->path, change->object, change->written));
 }
 
 /* Returns true if the request changes a field that Shoal computes. */
@@ -272,7 +272,7 @@ static bool record_managers(const struct change *change, json_t *status, json_t 
         .config = change->config != NULL ? json_pack("{s:s, s:O*}", "apiVersion", version, "status",
                                                      json_object_get(change->config, "status"))
                                          : NULL};
-    bool resolved = managers_compute(change->connection, change->path, &write, &managers);
+    bool resolved = managers_compute(change->request, change->path, &write, &managers);
     if (managers != NULL)
         (void)json_object_set_new(body, "metadata", json_pack("{s:o}", "managedFields", managers));
     json_decref(write.config);
@@ -283,15 +283,15 @@ static bool record_managers(const struct change *change, json_t *status, json_t 
 
 static bool mutate(struct change *change)
 {
-    if (!admit_is_needed(change->connection, ADMISSION_MUTATE, "UPDATE"))
+    if (!admit_is_needed(change->request, ADMISSION_MUTATE, "UPDATE"))
         return true;
     json_t *status = json_object_get(change->document, "status"), *body = json_object();
-    admit_complete(change->connection, change->document);
+    admit_complete(change->request, change->document);
     const bool resolved = !json_is_object(status) || record_managers(change, status, body);
     status_add_managers(change->document, body);
     json_decref(body);
     return resolved &&
-           admit_objects(change->connection, ADMISSION_MUTATE, &change->document, change->object);
+           admit_objects(change->request, ADMISSION_MUTATE, &change->document, change->object);
 }
 
 /* The status of a custom object is stored in the storage version, and says which that was. */
@@ -301,7 +301,7 @@ static bool convert_next(struct change *change)
         return true;
     const struct model_kind_info *storage = &change->kind.custom->definition->storage->info;
     json_t *object = managed_form(change, NULL, change->written);
-    const bool is_converted = conversion_require(change->connection, storage, &object);
+    const bool is_converted = conversion_require(change->request, storage, &object);
     json_t *status = json_object_get(object, "status");
     (void)json_object_set_new(change->next, "apiVersion", json_string(storage->api_version));
     (void)json_object_set_new(change->next, "status",
@@ -326,8 +326,8 @@ static bool build_next(struct change *change)
         keep_written(change);
     bool valid = record_managers(change, change->written, change->next) && convert_next(change);
     if (valid && json_dumpb(change->next, NULL, 0, JSON_COMPACT) > MODEL_STATUS_BYTES_MAX) {
-        respond_failure(change->connection, 422, "Invalid", NULL,
-                        "status: must be at most %zu bytes", MODEL_STATUS_BYTES_MAX);
+        respond_failure(change->request, 422, "Invalid", NULL, "status: must be at most %zu bytes",
+                        MODEL_STATUS_BYTES_MAX);
         valid = false;
     }
     return valid;
@@ -354,8 +354,8 @@ static void copy_metadata(const json_t *from, json_t *to)
  * and set Pod Security levels, so the right to write the status is not enough. */
 static bool changes_metadata(const struct change *change)
 {
-    struct api_connection *connection = change->connection;
-    struct access_attrs attrs = access_attrs_of(&connection->request);
+    struct api_request *request = change->request;
+    struct access_attrs attrs = access_attrs_of(request);
     bool differs = false;
     if (change->kind.is_custom) /* Kubernetes takes only the status from such a write. */
         return false;
@@ -365,11 +365,10 @@ static bool changes_metadata(const struct change *change)
         differs = differs || (json_object_size(a) + json_object_size(b) > 0 && !json_equal(a, b));
     }
     attrs.subresource = "";
-    if (!differs ||
-        (change->kind.writable && access_may(connection->api, &connection->user, &attrs)))
+    if (!differs || (change->kind.writable && access_may(request->api, &request->user, &attrs)))
         return differs;
-    respond_warning(connection, "labels and annotations were not changed: change them on the "
-                                "object itself, which requires its own permission");
+    respond_warning(request, "labels and annotations were not changed: change them on the "
+                             "object itself, which requires its own permission");
     return false;
 }
 
@@ -377,18 +376,18 @@ static bool is_stored(const struct change *change)
 {
     struct core_object object;
     return !change->kind.writable ||
-           core_raw_object(change->connection->api->host.core, change->object_key, &object);
+           core_raw_object(change->request->api->host.core, change->object_key, &object);
 }
 
-static void run_again(struct api_connection *connection)
+static void run_again(struct api_request *request)
 {
-    connection->request.chain.has_written = true;
-    pending_restart(connection);
+    request->chain.has_written = true;
+    request_restart(request);
 }
 
 static void write_object_first(struct change *change, bool with_metadata)
 {
-    struct api_connection *connection = change->connection;
+    struct api_request *request = change->request;
     struct resource_path path = *change->path;
     json_t *object = json_deep_copy(change->object);
     path.subresource = NULL;
@@ -396,10 +395,10 @@ static void write_object_first(struct change *change, bool with_metadata)
         copy_metadata(change->document, object);
     /* If the object changes meanwhile, the request runs again and checks its own preconditions. */
     (void)json_object_del(json_object_get(object, "metadata"), "resourceVersion");
-    computed_fields_remove(connection->api, &path, object);
-    change->request.verb = CORE_REPLACE;
-    connection->request.chain.then = run_again;
-    write_document(connection, &path, object, &change->request, NULL);
+    computed_fields_remove(request->api, &path, object);
+    change->core_request.verb = CORE_REPLACE;
+    request->chain.then = run_again;
+    write_document(request, &path, object, &change->core_request, NULL);
     json_decref(object);
 }
 
@@ -417,25 +416,24 @@ static void warn_of_computed_fields(const struct change *change)
     }
     if (text.size_bytes > 0) {
         buf_append_text(&text, ": computed by Shoal, which replaces the written value");
-        respond_warning(change->connection, buf_text(&text));
+        respond_warning(change->request, buf_text(&text));
     }
     buf_fini(&text);
 }
 
 /* As in Kubernetes, the response has the status as it was written, and later reads show the fields
  * that a controller has replaced. */
-static void respond_written(struct api_connection *connection)
+static void respond_written(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     json_t *response = json_incref(request->chain.response);
-    json_t *object = object_find(connection->api, &request->subject);
+    json_t *object = object_find(request->api, &request->subject);
     if (request->subject.kind->is_custom) /* Its labels and annotations may have been converted. */
         copy_metadata(response, object);
     if (strcmp(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")) == 0)
         (void)json_object_set(response, "metadata", json_object_get(object, "metadata"));
     json_decref(object);
-    changes_acknowledged(connection->api, request->subject.kind, response);
-    respond_json(connection, 200, response);
+    changes_acknowledged(request->api, request->subject.kind, response);
+    respond_json(request, 200, response);
 }
 
 static bool changes_status(const struct change *change)
@@ -467,44 +465,44 @@ static json_t *result_of(const struct change *change, bool with_metadata)
 
 static bool admit_result(const struct change *change, bool with_metadata)
 {
-    json_t *result = admit_is_needed(change->connection, ADMISSION_VALIDATE, "UPDATE")
+    json_t *result = admit_is_needed(change->request, ADMISSION_VALIDATE, "UPDATE")
                          ? result_of(change, with_metadata)
                          : json_incref(change->object);
     if (result != change->object && changes_status(change))
         status_add_managers(result, change->next);
     const bool admitted =
-        admit_objects(change->connection, ADMISSION_VALIDATE, &result, change->object);
+        admit_objects(change->request, ADMISSION_VALIDATE, &result, change->object);
     json_decref(result);
     return admitted;
 }
 
 static void write_status(struct change *change, bool with_metadata)
 {
-    struct api_connection *connection = change->connection;
-    struct core_request *request = &change->request;
+    struct api_request *request = change->request;
+    struct core_request *core_request = &change->core_request;
     json_t *response = result_of(change, with_metadata);
-    json_decref(connection->request.chain.response);
-    connection->request.chain.response = response;
-    connection->request.chain.then = respond_written;
+    json_decref(request->chain.response);
+    request->chain.response = response;
+    request->chain.then = respond_written;
     if (!deletes_object(change))
         warn_of_computed_fields(change);
-    if (request->dry_run && changes_status(change))
+    if (core_request->dry_run && changes_status(change))
         status_add_managers(response, change->next);
-    if (request->dry_run || !changes_status(change)) {
-        respond_json(connection, 200, json_incref(response));
+    if (core_request->dry_run || !changes_status(change)) {
+        respond_json(request, 200, json_incref(response));
         return;
     }
     if (deletes_object(change)) {
-        request->verb = CORE_DELETE;
-        request->key = change->object_key;
-        write_submit(connection, change->path->kind, request, NULL);
+        core_request->verb = CORE_DELETE;
+        core_request->key = change->object_key;
+        write_submit(request, change->path->kind, core_request, NULL);
         return;
     }
-    char *body = model_dump_generated(change->next, &request->body.size_bytes);
-    request->verb = CORE_APPLY;
-    request->key = change->status_key;
-    request->body.data = (const uint8_t *)body;
-    write_submit(connection, change->path->kind, request, NULL);
+    char *body = model_dump_generated(change->next, &core_request->body.size_bytes);
+    core_request->verb = CORE_APPLY;
+    core_request->key = change->status_key;
+    core_request->body.data = (const uint8_t *)body;
+    write_submit(request, change->path->kind, core_request, NULL);
     mem_free(body);
 }
 
@@ -513,28 +511,28 @@ static void submit(struct change *change)
     const bool with_metadata = changes_metadata(change);
     if (!admit_result(change, with_metadata))
         return;
-    if (!change->connection->request.chain.has_written && !deletes_object(change) &&
+    if (!change->request->chain.has_written && !deletes_object(change) &&
         (with_metadata || !is_stored(change)))
         write_object_first(change, with_metadata);
     else
         write_status(change, with_metadata);
 }
 
-void status_handle(struct api_connection *connection, const struct resource_path *path)
+void status_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct change change = {.connection = connection,
+    struct change change = {.request = request,
                             .path = path,
-                            .old_version = view_old_version(&connection->request, path->kind),
+                            .old_version = view_old_version(request, path->kind),
                             .kind = *path->kind};
-    if (connection->request.method == HTTP1_GET) {
+    if (request->method == HTTP1_GET) {
         struct resource_path whole = *path;
         whole.subresource = NULL;
-        objects_handle(connection, &whole);
+        objects_handle(request, &whole);
         return;
     }
     change.kind.schema = path->kind->custom != NULL ? path->kind->custom->status_schema
                                                     : &model_schema_status_document;
-    if (write_parse_options(connection, &change.request) && read_current(&change) &&
+    if (write_parse_options(request, &change.core_request) && read_current(&change) &&
         read_document(&change) && check_identity(&change) && mutate(&change) &&
         check_status(&change) && build_next(&change))
         submit(&change);

@@ -11,26 +11,26 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "pods/pod_defaults.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "streams.h"
 #include "upgrade.h"
 #include "write/write.h"
 
 struct addition {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-    json_t *pod;                       /* The pod to return, with the new container. */
+    struct api_request *request; /* NULL if the client has disconnected. */
+    json_t *pod;                 /* The pod to return, with the new container. */
 };
 
 static void on_added(void *user, const struct error *error)
 {
     struct addition *addition = user;
-    struct api_connection *connection = addition->connection;
-    if (connection != NULL) {
-        connection->pending = (struct pending){.state = NULL};
+    struct api_request *request = addition->request;
+    if (request != NULL) {
+        request->pending = (struct pending){.state = NULL};
         if (error != NULL)
-            respond_error(connection, error->code, error->message);
+            respond_error(request, error->code, error->message);
         else
-            respond_json(connection, 200, json_incref(addition->pod));
+            respond_json(request, 200, json_incref(addition->pod));
     }
     json_decref(addition->pod);
     mem_free(addition);
@@ -38,7 +38,7 @@ static void on_added(void *user, const struct error *error)
 
 /* Returns the container that the request adds to the pod. Sends an error response and returns NULL
  * unless there is exactly one. */
-static json_t *find_new(struct api_connection *connection, const json_t *pod, const json_t *wanted)
+static json_t *find_new(struct api_request *request, const json_t *pod, const json_t *wanted)
 {
     const json_t *there = field_at(pod, "spec.ephemeralContainers");
     const json_t *list = field_at(wanted, "spec.ephemeralContainers");
@@ -49,7 +49,7 @@ static json_t *find_new(struct api_connection *connection, const json_t *pod, co
         if (field_find(there, "name", name) != NULL)
             continue;
         if (found != NULL || name[0] == '\0') {
-            respond_failure(connection, 422, "Invalid", NULL, "spec.ephemeralContainers: %s",
+            respond_failure(request, 422, "Invalid", NULL, "spec.ephemeralContainers: %s",
                             found != NULL ? "add one container at a time"
                                           : "each container requires a name");
             return NULL;
@@ -57,13 +57,13 @@ static json_t *find_new(struct api_connection *connection, const json_t *pod, co
         found = container;
     }
     if (found == NULL)
-        respond_json(connection, 200, json_incref((json_t *)(uintptr_t)pod));
+        respond_json(request, 200, json_incref((json_t *)(uintptr_t)pod));
     return found;
 }
 
 /* Rejects the fields that Kubernetes forbids in ephemeral containers. Returns false after
  * responding. */
-static bool has_allowed_fields(struct api_connection *connection, const json_t *container)
+static bool has_allowed_fields(struct api_request *request, const json_t *container)
 {
     static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
                                            "startupProbe", "lifecycle",     "restartPolicy"};
@@ -74,7 +74,7 @@ static bool has_allowed_fields(struct api_connection *connection, const json_t *
     if (json_object_size(json_object_get(container, "resources")) > 0)
         field = "resources";
     if (field != NULL)
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "spec.ephemeralContainers[].%s: cannot be set for Ephemeral Containers",
                         field);
     return field == NULL;
@@ -109,22 +109,22 @@ static void append_container(json_t *pod, json_t *container)
 }
 
 /* Responds with the pod and its new container. `object` is the result of `wrap_in_pod`. */
-static void start(struct api_connection *connection, const struct wire_assignment *assignment,
+static void start(struct api_request *request, const struct wire_assignment *assignment,
                   json_t *pod, json_t *container, const struct model_object *object,
                   const char *text)
 {
-    const struct api_host *host = &connection->api->host;
-    const char *dry_run = request_query(&connection->request, "dryRun");
+    const struct api_host *host = &request->api->host;
+    const char *dry_run = request_query(request, "dryRun");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     append_container(pod, container);
     if (dry_run != NULL && dry_run[0] != '\0') {
-        respond_json(connection, 200, json_incref(pod));
+        respond_json(request, 200, json_incref(pod));
         return;
     }
     struct addition *addition = MEM_NEW(struct addition);
-    addition->connection = connection;
+    addition->request = request;
     addition->pod = json_incref(pod);
-    pending_wait(connection, &addition->connection, false);
+    pending_wait(request, &addition->request, false);
     (void)snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
     host->exec->add_container(
         host->context, assignment->pod_uid, key,
@@ -132,23 +132,23 @@ static void start(struct api_connection *connection, const struct wire_assignmen
         field_text(container, "targetContainerName"), text, on_added, addition);
 }
 
-static void add(struct api_connection *connection, const struct wire_assignment *assignment,
-                json_t *pod, json_t *container)
+static void add(struct api_request *request, const struct wire_assignment *assignment, json_t *pod,
+                json_t *container)
 {
     struct model_object object;
     struct model_issues issues;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *around = wrap_in_pod(connection->api, pod, container);
+    json_t *around = wrap_in_pod(request->api, pod, container);
     char *text = json_dumps(container, JSON_COMPACT);
     int result = model_load_json_as(around, NULL, MODEL_UNKNOWN_REJECTED, &object, &issues);
     if (result < 0)
-        respond_issues(connection, 422, "Invalid", &issues);
+        respond_issues(request, 422, "Invalid", &issues);
     else if (strlen(text) > WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX)
-        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+        respond_failure(request, 413, "RequestEntityTooLarge", NULL,
                         "an ephemeral container's spec must be at most %d bytes",
                         WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
-    else if (admission_allows(connection, model_key_format(&object.key, key), &object))
-        start(connection, assignment, pod, container, &object, text);
+    else if (admission_allows(request, model_key_format(&object.key, key), &object))
+        start(request, assignment, pod, container, &object, text);
     if (result == 0)
         model_object_fini(&object);
     model_issues_fini(&issues);
@@ -157,29 +157,29 @@ static void add(struct api_connection *connection, const struct wire_assignment 
 }
 
 /* Returns the pod with the container after admission, or NULL if the request cannot continue. */
-static json_t *admit(struct api_connection *connection, json_t *pod, json_t *container)
+static json_t *admit(struct api_request *request, json_t *pod, json_t *container)
 {
     json_t *wanted = json_deep_copy(pod);
     append_container(wanted, container);
-    if (admit_subresource(connection, &wanted, pod))
+    if (admit_subresource(request, &wanted, pod))
         return wanted;
     json_decref(wanted);
     return NULL;
 }
 
-static void serve(struct api_connection *connection, const struct wire_assignment *assignment)
+static void serve(struct api_request *request, const struct wire_assignment *assignment)
 {
-    json_t *body = body_json(connection, &ERROR_INIT);
-    json_t *pod = pods_present(connection->api, assignment);
+    json_t *body = body_json(request, &ERROR_INIT);
+    json_t *pod = pods_present(request->api, assignment);
     if (!json_is_object(body) || pod == NULL)
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the body must be a Pod or a merge patch for a Pod, in JSON");
     else {
-        json_t *container = find_new(connection, pod, body);
-        json_t *wanted = container != NULL ? admit(connection, pod, container) : NULL;
-        container = wanted != NULL ? find_new(connection, pod, wanted) : NULL;
-        if (container != NULL && has_allowed_fields(connection, container))
-            add(connection, assignment, pod, container);
+        json_t *container = find_new(request, pod, body);
+        json_t *wanted = container != NULL ? admit(request, pod, container) : NULL;
+        container = wanted != NULL ? find_new(request, pod, wanted) : NULL;
+        if (container != NULL && has_allowed_fields(request, container))
+            add(request, assignment, pod, container);
         json_decref(wanted);
     }
     json_decref(body);
@@ -187,28 +187,28 @@ static void serve(struct api_connection *connection, const struct wire_assignmen
 }
 
 /* Responds with the pod if it has no node and the request adds no container. */
-static bool serve_unscheduled(struct api_connection *connection, const struct resource_path *path)
+static bool serve_unscheduled(struct api_request *request, const struct resource_path *path)
 {
-    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
-    json_t *body = body_json(connection, &ERROR_INIT);
+    json_t *pod = pods_find(request->api, path->namespace_name, path->name);
+    json_t *body = body_json(request, &ERROR_INIT);
     bool is_unchanged = pod != NULL && field_at(pod, "spec.nodeName") == NULL &&
                         json_is_object(body) &&
                         json_array_size(field_at(body, "spec.ephemeralContainers")) == 0;
     if (is_unchanged)
-        respond_json(connection, 200, json_incref(pod));
+        respond_json(request, 200, json_incref(pod));
     json_decref(body);
     json_decref(pod);
     return is_unchanged;
 }
 
-void ephemeral_handle(struct api_connection *connection, const struct resource_path *path)
+void ephemeral_handle(struct api_request *request, const struct resource_path *path)
 {
-    if (connection->request.method == HTTP1_GET)
-        objects_handle(connection, &(struct resource_path){.kind = path->kind,
-                                                           .namespace_name = path->namespace_name,
-                                                           .name = path->name});
-    else if (!serve_unscheduled(connection, path))
-        upgrade_route(connection, path, "debug", "no container can be added to it", serve);
+    if (request->method == HTTP1_GET)
+        objects_handle(request, &(struct resource_path){.kind = path->kind,
+                                                        .namespace_name = path->namespace_name,
+                                                        .name = path->name});
+    else if (!serve_unscheduled(request, path))
+        upgrade_route(request, path, "debug", "no container can be added to it", serve);
 }
 
 void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)

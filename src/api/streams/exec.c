@@ -17,7 +17,7 @@
 
 static const struct api_host *host_of(const struct exec_session *session)
 {
-    return &session->connection->api->host;
+    return &session->request->api->host;
 }
 
 static const struct api_host_exec *operations_of(const struct exec_session *session)
@@ -31,9 +31,8 @@ static const struct api_host_exec *operations_of(const struct exec_session *sess
 static void on_output(void *user, bool is_error, struct bytes data)
 {
     struct exec_session *session = user;
-    const struct api_transport *transport = &session->connection->transport;
     session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
-    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+    if (respond_is_full(session->request))
         operations_of(session)->pause(host_of(session)->context, session->exec, true);
 }
 
@@ -83,13 +82,13 @@ static void send_status(struct exec_session *session, const json_t *status)
 static void on_ended(void *user, int exit_code, const struct error *error)
 {
     struct exec_session *session = user;
-    struct api_connection *connection = session->connection;
+    struct api_request *request = session->request;
     json_t *status = status_of(exit_code, error);
     send_status(session, status);
     session->wire->end(session->wire_state);
     json_decref(status);
     free_session(session);
-    respond_raw_end(connection);
+    respond_raw_end(request);
 }
 
 static void session_cancel(void *state)
@@ -102,11 +101,11 @@ static void session_cancel(void *state)
 
 void exec_abort(struct exec_session *session)
 {
-    struct api_connection *connection = session->connection;
+    struct api_request *request = session->request;
     session->wire->end(session->wire_state);
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     session_cancel(session);
-    respond_raw_end(connection);
+    respond_raw_end(request);
 }
 
 /* ---- Input from the client */
@@ -114,7 +113,7 @@ void exec_abort(struct exec_session *session)
 static void on_input_sent(void *user)
 {
     struct exec_session *session = user;
-    connection_pause_input(session->connection, &session->paused, false);
+    request_pause_input(session->request, false);
 }
 
 static void resize(struct exec_session *session)
@@ -139,7 +138,7 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
         if (last)
             operations_of(session)->end_input(host->context, session->exec);
         if (operations_of(session)->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
-            connection_pause_input(session->connection, &session->paused, true);
+            request_pause_input(session->request, true);
     } else if (channel == EXEC_SIZE) {
         buf_append(&session->size, data.data, data.size_bytes);
         if (last)
@@ -152,7 +151,7 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
 bool exec_begin(struct exec_session *session)
 {
     const struct api_host *host = host_of(session);
-    const struct request *request = &session->connection->request;
+    const struct api_request *request = session->request;
     struct error error = ERROR_INIT;
     const char **argv = MEM_NEW_ARRAY(const char *, request->queries_count + 1);
     const struct api_exec_callbacks callbacks = {
@@ -177,7 +176,7 @@ bool exec_begin(struct exec_session *session)
                                               &session->exec, &error) == 0;
     mem_free(argv);
     if (!begun) {
-        session->connection->pending = (struct pending){.state = NULL};
+        session->request->pending = (struct pending){.state = NULL};
         on_ended(session, -1, &error);
     } else if (!request_flag(request, "stdin")) {
         operations_of(session)->end_input(host->context, session->exec);
@@ -185,39 +184,38 @@ bool exec_begin(struct exec_session *session)
     return begun;
 }
 
-static void serve(struct api_connection *connection, const struct wire_assignment *assignment,
+static void serve(struct api_request *request, const struct wire_assignment *assignment,
                   enum api_exec_kind kind)
 {
     /* SPDY has only the first two. */
     static const char *const protocols[] = {"v5.channel.k8s.io",        "v4.channel.k8s.io",
                                             "v4.base64.channel.k8s.io", "channel.k8s.io",
                                             "base64.channel.k8s.io",    ""};
-    const struct request *request = &connection->request;
     const char *protocol = upgrade_choose(
         request, protocols,
         upgrade_kind(request) == UPGRADE_SPDY ? 2 : sizeof(protocols) / sizeof(protocols[0]));
     if (protocol == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "this request requires WebSocket or SPDY/3.1 with v4 or v5.channel.k8s.io, "
                         "as used by shoal and kubectl");
         return;
     }
     if (kind != API_EXEC_ATTACH && kind != API_EXEC_BUILD &&
         request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         kind == API_EXEC_RUN ? "a command is required"
                                              : "a path to copy is required");
         return;
     }
     struct exec_session *session = MEM_NEW(struct exec_session);
-    session->connection = connection;
+    session->request = request;
     session->protocol = protocol;
     session->kind = kind;
     memcpy(session->pod_uid, assignment->pod_uid, sizeof(session->pod_uid));
     buf_init(&session->size, SIZE_BYTES_MAX);
-    connection->pending =
+    request->pending =
         (struct pending){.state = session, .cancel = session_cancel, .writable = session_writable};
-    upgrade_accept(connection, protocol);
+    upgrade_accept(request, protocol);
     if (upgrade_kind(request) == UPGRADE_SPDY)
         exec_spdy(session);
     else
@@ -225,40 +223,39 @@ static void serve(struct api_connection *connection, const struct wire_assignmen
 }
 
 /* Also serves `shoal cp` ("copy=out&path=/etc/hosts"), which needs the same permission as exec. */
-static void serve_exec(struct api_connection *connection, const struct wire_assignment *assignment)
+static void serve_exec(struct api_request *request, const struct wire_assignment *assignment)
 {
-    const char *copy = request_query(&connection->request, "copy");
+    const char *copy = request_query(request, "copy");
     if (copy == NULL)
-        serve(connection, assignment, API_EXEC_RUN);
+        serve(request, assignment, API_EXEC_RUN);
     else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
-        serve(connection, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
+        serve(request, assignment, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
-        respond_failure(connection, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
+        respond_failure(request, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
 }
 
-void exec_handle(struct api_connection *connection, const struct resource_path *path)
+void exec_handle(struct api_request *request, const struct resource_path *path)
 {
-    upgrade_route(connection, path, "exec", "no command can run in it", serve_exec);
+    upgrade_route(request, path, "exec", "no command can run in it", serve_exec);
 }
 
-static void serve_attach(struct api_connection *connection,
-                         const struct wire_assignment *assignment)
+static void serve_attach(struct api_request *request, const struct wire_assignment *assignment)
 {
-    serve(connection, assignment, API_EXEC_ATTACH);
+    serve(request, assignment, API_EXEC_ATTACH);
 }
 
-void attach_handle(struct api_connection *connection, const struct resource_path *path)
+void attach_handle(struct api_request *request, const struct resource_path *path)
 {
-    upgrade_route(connection, path, "attach", "there is nothing to attach to", serve_attach);
+    upgrade_route(request, path, "attach", "there is nothing to attach to", serve_attach);
 }
 
-static void serve_build(struct api_connection *connection, const struct wire_assignment *assignment)
+static void serve_build(struct api_request *request, const struct wire_assignment *assignment)
 {
-    serve(connection, assignment, API_EXEC_BUILD);
+    serve(request, assignment, API_EXEC_BUILD);
 }
 
 /* A build also needs the permission to load its result. */
-void build_handle(struct api_connection *connection, const struct resource_path *path)
+void build_handle(struct api_request *request, const struct resource_path *path)
 {
     struct access_attrs load = {.verb = "create",
                                 .group = "shoal.dev",
@@ -266,10 +263,10 @@ void build_handle(struct api_connection *connection, const struct resource_path 
                                 .subresource = "",
                                 .namespace_name = path->namespace_name,
                                 .name = ""};
-    if (request_flag(&connection->request, "clusterWide")) {
+    if (request_flag(request, "clusterWide")) {
         load.path = "/shoal/v1/images";
         load.rule = RULE_OWNER;
     }
-    if (access_requires(connection, &load))
-        upgrade_route(connection, path, "build", "no build can run in it", serve_build);
+    if (access_requires(request, &load))
+        upgrade_route(request, path, "build", "no build can run in it", serve_build);
 }

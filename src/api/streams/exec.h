@@ -4,7 +4,7 @@
 #define SHOAL_API_STREAMS_EXEC_H
 
 #include "api/host/exec.h"
-#include "server/server.h"
+#include "request/request.h"
 
 /* Channel numbers of the WebSocket subprotocols *channel.k8s.io (KEP 4006). */
 enum exec_channel {
@@ -23,7 +23,7 @@ struct exec_framing {
 };
 
 struct exec_session {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct exec_framing *wire;
     void *wire_state;
     const char *protocol; /* The subprotocol; "" if the client named none. */
@@ -31,7 +31,6 @@ struct exec_session {
     enum api_exec_kind kind;
     void *exec;      /* The agent's handle; NULL until the process starts. */
     struct buf size; /* A partial EXEC_SIZE message. */
-    bool paused;     /* Client input is paused until the process reads. */
 };
 
 /* Starts the requested operation. On failure, reports the error to the client, frees the session

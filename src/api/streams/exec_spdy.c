@@ -19,7 +19,7 @@ static const char *const names[CHANNELS_COUNT] = {
     [EXEC_STATUS] = "error", [EXEC_SIZE] = "resize",
 };
 
-static bool is_wanted(const struct request *request, enum exec_channel channel)
+static bool is_wanted(const struct api_request *request, enum exec_channel channel)
 {
     if (channel == EXEC_STATUS)
         return true;
@@ -58,7 +58,7 @@ static const struct exec_framing wire = {
 static bool open_stream(struct streams *streams, const struct spdy_event *event)
 {
     const char *type = spdy_header(event, "streamtype");
-    const struct request *request = &streams->session->connection->request;
+    const struct api_request *request = streams->session->request;
     bool complete = true;
     spdy_link_accept(&streams->link, event->stream);
     for (int i = 0; i < CHANNELS_COUNT; i++) {
@@ -103,8 +103,8 @@ void exec_spdy(struct exec_session *session)
 {
     struct streams *streams = MEM_NEW(struct streams);
     streams->session = session;
-    spdy_link_init(&streams->link, session->connection, false);
+    spdy_link_init(&streams->link, session->request, false);
     session->wire = &wire;
     session->wire_state = streams;
-    session->connection->pending.input = on_input;
+    session->request->pending.input = on_input;
 }

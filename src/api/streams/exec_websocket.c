@@ -26,15 +26,15 @@ static void socket_send(void *state, enum exec_channel channel, struct bytes dat
     const uint8_t number = (uint8_t)(socket->is_base64 ? '0' + channel : channel);
     const struct bytes head = {&number, 1};
     if (socket->is_base64)
-        upgrade_send_base64(socket->session->connection, head, data);
+        upgrade_send_base64(socket->session->request, head, data);
     else
-        upgrade_send_frame(socket->session->connection, WEBSOCKET_BINARY, head, data);
+        upgrade_send_frame(socket->session->request, WEBSOCKET_BINARY, head, data);
 }
 
 static void socket_end(void *state)
 {
     const struct socket *socket = state;
-    upgrade_send_close(socket->session->connection);
+    upgrade_send_close(socket->session->request);
 }
 
 static const struct exec_framing wire = {.send = socket_send, .end = socket_end, .free = mem_free};
@@ -93,7 +93,7 @@ static void on_input(void *state, struct bytes data)
     int result = 0;
     while ((result = websocket_read(&socket->reader, &data, &part)) > 0) {
         if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(socket->session->connection, WEBSOCKET_PONG, part.data,
+            upgrade_send_frame(socket->session->request, WEBSOCKET_PONG, part.data,
                                (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_CLOSE ||
                  (part.opcode != WEBSOCKET_PONG && !on_message(socket, &part)))
@@ -111,6 +111,6 @@ void exec_websocket(struct exec_session *session)
     socket->is_base64 = upgrade_is_base64(session->protocol);
     session->wire = &wire;
     session->wire_state = socket;
-    session->connection->pending.input = on_input;
+    session->request->pending.input = on_input;
     (void)exec_begin(session);
 }

@@ -9,7 +9,7 @@
 #include "log_origin.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
-#include "server/gather.h"
+#include "peers/gather.h"
 #include "streams.h"
 
 /* Archives that a node examines for one response, which takes a few milliseconds. */
@@ -64,53 +64,52 @@ static bool add_source(void *context, const struct log_source *source)
 }
 
 /* Parses the query. Sends an error response and returns false if it is invalid. */
-static bool read_query(struct api_connection *connection, struct listing *listing)
+static bool read_query(struct api_request *request, struct listing *listing)
 {
-    const struct request *request = &connection->request;
     const char *selector = request_query(request, "labelSelector");
     struct error error = ERROR_INIT;
     listing->namespace_name = request_query(request, "namespace");
     if (listing->namespace_name == NULL || !model_is_namespace_name(listing->namespace_name)) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the namespace parameter must name a namespace");
         return false;
     }
     listing->filter =
-        (struct log_filter){.scope = log_scope_of_query(connection, listing->namespace_name),
+        (struct log_filter){.scope = log_scope_of_query(request, listing->namespace_name),
                             .pod_name = request_query(request, "pod"),
                             .owner_key = request_query(request, "owner"),
                             .labels = selector != NULL ? &listing->labels : NULL};
-    if (!logs_read_since(connection, &listing->since_wall_ms))
+    if (!logs_read_since(request, &listing->since_wall_ms))
         return false;
     if (model_query_parse(&model_kind_pod, selector, NULL, &listing->labels, &error) == 0)
         return true;
-    respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+    respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
     return false;
 }
 
 /* Returns this node's page, {"node": ID, "items": [...], "continue": TOKEN}, or NULL after an error
  * response. "items" is missing while the node is still loading its archives. */
-static json_t *local_page(struct api_connection *connection)
+static json_t *local_page(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct listing listing = {.page = NULL};
     char node[NODE_TEXT_BYTES];
-    if (!read_query(connection, &listing))
+    if (!read_query(request, &listing))
         return NULL;
     listing.page =
-        json_pack("{s:s, s:[]}", "node", format_node(relay_self(connection->api), node), "items");
-    if (!host->logs->each(host->context, listing.namespace_name,
-                          request_query(&connection->request, "continue"), add_source, &listing))
+        json_pack("{s:s, s:[]}", "node", format_node(relay_self(request->api), node), "items");
+    if (!host->logs->each(host->context, listing.namespace_name, request_query(request, "continue"),
+                          add_source, &listing))
         (void)json_object_del(listing.page, "items");
     model_query_fini(&listing.labels);
     return listing.page;
 }
 
-void logs_history_local(struct api_connection *connection)
+void logs_history_local(struct api_request *request)
 {
-    json_t *page = local_page(connection);
+    json_t *page = local_page(request);
     if (page != NULL)
-        respond_json(connection, 200, page);
+        respond_json(request, 200, page);
 }
 
 /* ---- All nodes' logs: {"scope": ID, "pages": [...], "unavailable": [node name, ...]} */
@@ -133,10 +132,10 @@ static bool note_unavailable(void *context, const struct core_member *member)
     return true;
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
-    core_each_member(connection->api->host.core, note_unavailable, state);
-    respond_json(connection, 200, json_incref(state));
+    core_each_member(request->api->host.core, note_unavailable, state);
+    respond_json(request, 200, json_incref(state));
 }
 
 static void free_result(void *state)
@@ -146,29 +145,29 @@ static void free_result(void *state)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = free_result};
 
-static void list_all(struct api_connection *connection, const char *namespace_name)
+static void list_all(struct api_request *request, const char *namespace_name)
 {
     static const char *const passed[] = {"namespace",     "pod",          "owner",
                                          "labelSelector", "sinceSeconds", "sinceTime"};
-    json_t *own = local_page(connection);
+    json_t *own = local_page(request);
     if (own == NULL)
         return;
-    const struct log_scope scope = log_scope_of(connection->api, namespace_name);
+    const struct log_scope scope = log_scope_of(request->api, namespace_name);
     struct peer_target target = PEER_TARGET("/shoal/v1/logs/here");
     peer_target_query(&target, "scope", scope.id);
     for (size_t i = 0; i < sizeof(passed) / sizeof(passed[0]); i++)
-        if (request_query(&connection->request, passed[i]) != NULL)
-            peer_target_query(&target, passed[i], request_query(&connection->request, passed[i]));
-    gather(connection, target, own, &handler,
+        if (request_query(request, passed[i]) != NULL)
+            peer_target_query(&target, passed[i], request_query(request, passed[i]));
+    gather(request, target, own, &handler,
            json_pack("{s:s, s:[], s:[]}", "scope", scope.id, "pages", "unavailable"));
 }
 
 /* With the parameters `node`, `scope` and `continue`, responds with the next page of that node
  * alone. */
-void logs_history_handle(struct api_connection *connection)
+void logs_history_handle(struct api_request *request)
 {
-    const char *namespace_name = request_query(&connection->request, "namespace");
-    const char *pod_name = request_query(&connection->request, "pod");
+    const char *namespace_name = request_query(request, "namespace");
+    const char *pod_name = request_query(request, "pod");
     const struct access_attrs attrs = {.verb = "get",
                                        .group = "",
                                        .resource = model_kind_pod.plural,
@@ -176,10 +175,10 @@ void logs_history_handle(struct api_connection *connection)
                                        .namespace_name =
                                            namespace_name != NULL ? namespace_name : "",
                                        .name = pod_name != NULL ? pod_name : ""};
-    if (!access_requires(connection, &attrs))
+    if (!access_requires(request, &attrs))
         return;
-    if (request_query(&connection->request, "node") == NULL)
-        list_all(connection, attrs.namespace_name);
-    else if (!logs_relay_to_node(connection, attrs.namespace_name))
-        logs_history_local(connection);
+    if (request_query(request, "node") == NULL)
+        list_all(request, attrs.namespace_name);
+    else if (!logs_relay_to_node(request, attrs.namespace_name))
+        logs_history_local(request);
 }

@@ -28,10 +28,10 @@ struct log_scope log_scope_of(struct api *api, const char *namespace_name)
     return scope;
 }
 
-struct log_scope log_scope_of_query(struct api_connection *connection, const char *namespace_name)
+struct log_scope log_scope_of_query(struct api_request *request, const char *namespace_name)
 {
-    struct log_scope scope = log_scope_of(connection->api, namespace_name);
-    const char *wanted = request_query(&connection->request, "scope");
+    struct log_scope scope = log_scope_of(request->api, namespace_name);
+    const char *wanted = request_query(request, "scope");
     if (wanted != NULL && strcmp(wanted, scope.id) != 0)
         scope.id[0] = '\0';
     return scope;

@@ -6,7 +6,7 @@
 #include "base/log_source.h"
 #include "model/object/owner.h"
 #include "model/object/selectors.h"
-#include "server/server.h"
+#include "request/request.h"
 
 /* Distinguishes a namespace from earlier ones with the same name. */
 struct log_scope {
@@ -23,7 +23,7 @@ struct log_filter {
 
 struct log_scope log_scope_of(struct api *api, const char *namespace_name);
 /* Returns the scope of a peer's query: that of the node that authorized it, if it names one. */
-struct log_scope log_scope_of_query(struct api_connection *connection, const char *namespace_name);
+struct log_scope log_scope_of_query(struct api_request *request, const char *namespace_name);
 bool log_filter_matches(const struct log_filter *filter, const struct log_source *source);
 
 #endif

@@ -15,7 +15,7 @@
 /* ---- Local logs */
 
 struct local_log {
-    struct api_connection *connection;
+    struct api_request *request;
     void *log;
     struct work work;
     struct buf why_none;             /* The error to return if the log is empty. May be empty. */
@@ -26,7 +26,7 @@ struct local_log {
 static void local_cancel(void *state)
 {
     struct local_log *local = state;
-    struct api *api = local->connection->api;
+    struct api *api = local->request->api;
     work_cancel(api, &local->work);
     api->host.logs->close(api->host.context, local->log);
     buf_fini(&local->why_none);
@@ -36,21 +36,21 @@ static void local_cancel(void *state)
 
 static void end(struct local_log *local)
 {
-    struct api_connection *connection = local->connection;
+    struct api_request *request = local->request;
     struct buf why_none = local->why_none;
     bool is_upgraded = local->reader != NULL;
     local->why_none = BUF_INIT;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     local_cancel(local);
     if (is_upgraded) {
-        upgrade_send_close(connection);
-        respond_raw_end(connection);
-    } else if (connection->chunked) {
-        respond_end(connection);
+        upgrade_send_close(request);
+        respond_raw_end(request);
+    } else if (request->response.is_chunked) {
+        respond_end(request);
     } else if (why_none.size_bytes > 0) {
-        respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&why_none));
+        respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&why_none));
     } else {
-        respond(connection, 200, "text/plain", (struct bytes){.data = NULL});
+        respond(request, 200, "text/plain", (struct bytes){.data = NULL});
     }
     buf_fini(&why_none);
 }
@@ -64,7 +64,7 @@ static void local_input(void *state, struct bytes data)
     while ((result = websocket_read(local->reader, &data, &part)) > 0 &&
            part.opcode != WEBSOCKET_CLOSE)
         if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(local->connection, WEBSOCKET_PONG, part.data,
+            upgrade_send_frame(local->request, WEBSOCKET_PONG, part.data,
                                (struct bytes){.data = NULL});
     if (result != 0)
         end(local);
@@ -72,20 +72,20 @@ static void local_input(void *state, struct bytes data)
 
 static void put_frame(struct local_log *local, struct bytes text)
 {
-    struct api_connection *connection = local->connection;
+    struct api_request *request = local->request;
     const struct bytes none = {.data = NULL};
     if (local->reader == NULL) {
         local->reader = MEM_NEW(struct websocket_reader);
         local->reader->from_client = true;
-        connection->pending.input = local_input;
-        upgrade_accept(connection, local->protocol);
+        request->pending.input = local_input;
+        upgrade_accept(request, local->protocol);
     }
     if (text.size_bytes == 0)
         return;
     if (upgrade_is_base64(local->protocol))
-        upgrade_send_base64(connection, none, text);
+        upgrade_send_base64(request, none, text);
     else
-        upgrade_send_frame(connection, WEBSOCKET_BINARY, none, text);
+        upgrade_send_frame(request, WEBSOCKET_BINARY, none, text);
 }
 
 static void put(struct local_log *local, const struct buf *text)
@@ -95,21 +95,20 @@ static void put(struct local_log *local, const struct buf *text)
         put_frame(local, bytes);
         return;
     }
-    if (!local->connection->chunked)
-        respond_begin(local->connection, 200, "text/plain");
-    respond_chunk(local->connection, bytes);
+    if (!local->request->response.is_chunked)
+        respond_begin(local->request, 200, "text/plain");
+    respond_chunk(local->request, bytes);
 }
 
 static void pump(struct local_log *local)
 {
-    struct api_connection *connection = local->connection;
-    struct api *api = connection->api;
+    struct api_request *request = local->request;
+    struct api *api = request->api;
     enum api_log_state state = API_LOG_MORE;
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
     bool has_read = false;
-    while (state == API_LOG_MORE &&
-           connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
+    while (state == API_LOG_MORE && !respond_is_full(request)) {
         if (has_read && !work_has_budget(api)) {
             work_later(api, &local->work);
             break;
@@ -141,7 +140,7 @@ static void local_writable(void *state)
     pump(state);
 }
 
-static int64_t number(const struct request *request, const char *name, int64_t otherwise)
+static int64_t number(const struct api_request *request, const char *name, int64_t otherwise)
 {
     const char *text = request_query(request, name);
     return text != NULL ? strtoll(text, NULL, 10) : otherwise;
@@ -201,7 +200,7 @@ static void explain_none(const struct wire_assignment *assignment, const char *c
 /* ---- Log options */
 
 /* Returns the WebSocket subprotocol, or NULL if the client requests none that is supported. */
-static const char *protocol_of(const struct request *request)
+static const char *protocol_of(const struct api_request *request)
 {
     static const char *const protocols[] = {"binary.k8s.io", "base64.binary.k8s.io", ""};
     return upgrade_kind(request) == UPGRADE_WEBSOCKET
@@ -209,15 +208,15 @@ static const char *protocol_of(const struct request *request)
                : NULL;
 }
 
-bool logs_read_since(struct api_connection *connection, wall_ms_t *ret_wall_ms)
+bool logs_read_since(struct api_request *request, wall_ms_t *ret_wall_ms)
 {
-    const struct api_host *host = &connection->api->host;
-    const char *since = request_query(&connection->request, "sinceTime");
-    int64_t since_s = number(&connection->request, "sinceSeconds", 0);
+    const struct api_host *host = &request->api->host;
+    const char *since = request_query(request, "sinceTime");
+    int64_t since_s = number(request, "sinceSeconds", 0);
     wall_ms_t now_ms = host->now(host->context).wall_ms;
     *ret_wall_ms = 0;
     if (since != NULL && !timestamp_parse(since, ret_wall_ms)) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "sinceTime must be a time such as 2026-01-31T12:00:00Z, not %s", since);
         return false;
     }
@@ -228,14 +227,13 @@ bool logs_read_since(struct api_connection *connection, wall_ms_t *ret_wall_ms)
 }
 
 /* Parses the log options. Sends an error response and returns false if they are invalid. */
-static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
+static bool read_options(struct api_request *request, struct api_log_options *ret_options)
 {
-    const struct request *request = &connection->request;
     wall_ms_t since_wall_ms = 0;
-    if (!logs_read_since(connection, &since_wall_ms))
+    if (!logs_read_since(request, &since_wall_ms))
         return false;
     if (upgrade_kind(request) == UPGRADE_WEBSOCKET && protocol_of(request) == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the WebSocket subprotocol must be binary.k8s.io or base64.binary.k8s.io");
         return false;
     }
@@ -256,29 +254,29 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
 static void begin(struct local_log *local)
 {
     local->work = (struct work){.run = local_more, .state = local};
-    local->protocol = protocol_of(&local->connection->request);
-    local->connection->pending =
+    local->protocol = protocol_of(local->request);
+    local->request->pending =
         (struct pending){.state = local, .cancel = local_cancel, .writable = local_writable};
     pump(local);
 }
 
-static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
+static void serve_local(struct api_request *request, const struct wire_assignment *assignment)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct error error = ERROR_INIT;
     struct api_log_options options;
-    if (!read_options(connection, &options))
+    if (!read_options(request, &options))
         return;
     struct local_log *local = MEM_NEW(struct local_log);
-    local->connection = connection;
+    local->request = request;
     if (!options.previous)
         explain_none(assignment, options.container, &local->why_none);
     if (api->host.logs->open(api->host.context, assignment->pod_uid, &options, local_more, local,
                              &local->log, &error) < 0) {
         if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
-            respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
+            respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
         else
-            respond_error(connection, error.code, error.message);
+            respond_error(request, error.code, error.message);
         buf_fini(&local->why_none);
         mem_free(local);
         return;
@@ -286,22 +284,22 @@ static void serve_local(struct api_connection *connection, const struct wire_ass
     begin(local);
 }
 
-void logs_serve_archive(struct api_connection *connection, const char *namespace_name,
+void logs_serve_archive(struct api_request *request, const char *namespace_name,
                         const char *archive)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct error error = ERROR_INIT;
     struct api_log_options options;
     void *log = NULL;
-    if (!read_options(connection, &options))
+    if (!read_options(request, &options))
         return;
     if (api->host.logs->open_archive(api->host.context, namespace_name, archive, &options, &log,
                                      &error) < 0) {
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
         return;
     }
     struct local_log *local = MEM_NEW(struct local_log);
-    local->connection = connection;
+    local->request = request;
     local->log = log;
     begin(local);
 }
@@ -309,32 +307,32 @@ void logs_serve_archive(struct api_connection *connection, const char *namespace
 /* ---- Finding the pod's node */
 
 /* Responds with 404 for a missing pod, or with 400 for a Pod that is not scheduled yet. */
-void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
+void pods_reject_unscheduled(struct api_request *request, const struct resource_path *path,
                              const char *consequence)
 {
-    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    json_t *pod = pods_find(request->api, path->namespace_name, path->name);
     const char *why = json_string_value(json_object_get(json_object_get(pod, "status"), "message"));
     if (pod == NULL)
-        respond_not_found(connection, &model_kind_pod, path->name);
+        respond_not_found(request, &model_kind_pod, path->name);
     else
-        respond_failure(connection, 400, "BadRequest", NULL,
-                        "pod %s is not scheduled yet, so %s%s%s", path->name, consequence,
-                        why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
+        respond_failure(request, 400, "BadRequest", NULL, "pod %s is not scheduled yet, so %s%s%s",
+                        path->name, consequence, why != NULL && why[0] != '\0' ? ": " : "",
+                        why != NULL ? why : "");
     json_decref(pod);
 }
 
-void logs_handle(struct api_connection *connection, const struct resource_path *path)
+void logs_handle(struct api_request *request, const struct resource_path *path)
 {
     struct wire_assignment assignment;
-    if (request_query(&connection->request, "archive") != NULL)
-        logs_find_archive(connection, path);
-    else if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment))
-        logs_find_terminated(connection, path);
-    else if (assignment.node == relay_self(connection->api))
-        serve_local(connection, &assignment);
-    else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+    if (request_query(request, "archive") != NULL)
+        logs_find_archive(request, path);
+    else if (!pods_assignment(request->api, path->namespace_name, path->name, &assignment))
+        logs_find_terminated(request, path);
+    else if (assignment.node == relay_self(request->api))
+        serve_local(request, &assignment);
+    else if (request->client.from_peer)
+        respond_failure(request, 404, "NotFound", NULL, "pod %s is no longer on this node",
                         path->name);
     else
-        relay(connection, assignment.node, "the pod's node");
+        relay(request, assignment.node, "the pod's node");
 }

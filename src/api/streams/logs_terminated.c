@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "log_origin.h"
-#include "server/gather.h"
+#include "peers/gather.h"
 #include "streams.h"
 
 /* ---- This node's archives */
@@ -36,51 +36,51 @@ static bool consider(void *context, const struct log_source *source)
     return false;
 }
 
-static struct lookup look_up(struct api_connection *connection, const char *namespace_name,
+static struct lookup look_up(struct api_request *request, const char *namespace_name,
                              const char *name)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct lookup lookup = {
-        .filter = {.scope = log_scope_of_query(connection, namespace_name), .pod_name = name},
-        .wanted = request_query(&connection->request, "archive")};
+        .filter = {.scope = log_scope_of_query(request, namespace_name), .pod_name = name},
+        .wanted = request_query(request, "archive")};
     (void)host->logs->each(host->context, namespace_name, NULL, consider, &lookup);
     return lookup;
 }
 
-static void serve_here(struct api_connection *connection, const struct resource_path *path)
+static void serve_here(struct api_request *request, const struct resource_path *path)
 {
-    const struct lookup lookup = look_up(connection, path->namespace_name, path->name);
+    const struct lookup lookup = look_up(request, path->namespace_name, path->name);
     if (lookup.archived_wall_ms != 0)
-        logs_serve_archive(connection, path->namespace_name, lookup.archive);
+        logs_serve_archive(request, path->namespace_name, lookup.archive);
     else if (lookup.wanted != NULL)
-        respond_failure(connection, 404, "NotFound", NULL,
-                        "this log of pod %s is no longer retained", path->name);
+        respond_failure(request, 404, "NotFound", NULL, "this log of pod %s is no longer retained",
+                        path->name);
     else
-        respond_not_found(connection, &model_kind_pod, path->name);
+        respond_not_found(request, &model_kind_pod, path->name);
 }
 
-bool logs_relay_to_node(struct api_connection *connection, const char *namespace_name)
+bool logs_relay_to_node(struct api_request *request, const char *namespace_name)
 {
-    const char *text = request_query(&connection->request, "node");
-    const char *scope = request_query(&connection->request, "scope");
+    const char *text = request_query(request, "node");
+    const char *scope = request_query(request, "scope");
     uint64_t node = text != NULL ? strtoull(text, NULL, 16) : 0;
-    if (text == NULL || node == relay_self(connection->api))
+    if (text == NULL || node == relay_self(request->api))
         return false;
     /* The other node may still know only an earlier namespace with this name. */
-    const struct log_scope own = log_scope_of(connection->api, namespace_name);
+    const struct log_scope own = log_scope_of(request->api, namespace_name);
     if (scope == NULL || strcmp(scope, own.id) != 0)
-        respond_failure(connection, 404, "NotFound", NULL,
+        respond_failure(request, 404, "NotFound", NULL,
                         "the scope parameter does not match namespace %s; list its logs again",
                         namespace_name);
     else
-        relay(connection, node, "the node with the log");
+        relay(request, node, "the node with the log");
     return true;
 }
 
-void logs_find_archive(struct api_connection *connection, const struct resource_path *path)
+void logs_find_archive(struct api_request *request, const struct resource_path *path)
 {
-    if (!logs_relay_to_node(connection, path->namespace_name))
-        serve_here(connection, path);
+    if (!logs_relay_to_node(request, path->namespace_name))
+        serve_here(request, path);
 }
 
 /* ---- Deleted pods */
@@ -92,24 +92,24 @@ struct search {
 
 /* Returns {"node": "0123456789abcdef", "ended": MILLISECONDS}. The time is 0 if the logs are not
  * here. */
-static json_t *local_result(struct api_connection *connection, const char *namespace_name,
+static json_t *local_result(struct api_request *request, const char *namespace_name,
                             const char *name)
 {
     char node[20];
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(connection->api));
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(request->api));
     return json_pack("{s:s, s:I}", "node", node, "ended",
-                     (json_int_t)look_up(connection, namespace_name, name).archived_wall_ms);
+                     (json_int_t)look_up(request, namespace_name, name).archived_wall_ms);
 }
 
-void logs_terminated_handle(struct api_connection *connection)
+void logs_terminated_handle(struct api_request *request)
 {
-    const char *namespace_name = request_query(&connection->request, "namespace");
-    const char *name = request_query(&connection->request, "name");
+    const char *namespace_name = request_query(request, "namespace");
+    const char *name = request_query(request, "name");
     if (namespace_name == NULL || name == NULL)
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "the name and namespace parameters are required");
     else
-        respond_json(connection, 200, local_result(connection, namespace_name, name));
+        respond_json(request, 200, local_result(request, namespace_name, name));
 }
 
 static void take(void *state, const json_t *local_result)
@@ -123,37 +123,37 @@ static void take(void *state, const json_t *local_result)
     search->node = strtoull(node, NULL, 16);
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
     const struct search *search = state;
-    const struct resource_path *path = &connection->request.subject;
+    const struct resource_path *path = &request->subject;
     if (search->ended == 0)
-        pods_reject_unscheduled(connection, path, "it has no logs");
-    else if (search->node == relay_self(connection->api))
-        serve_here(connection, path);
+        pods_reject_unscheduled(request, path, "it has no logs");
+    else if (search->node == relay_self(request->api))
+        serve_here(request, path);
     else
-        relay(connection, search->node, "the pod's node");
+        relay(request, search->node, "the pod's node");
 }
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = mem_free};
 
-void logs_find_terminated(struct api_connection *connection, const struct resource_path *path)
+void logs_find_terminated(struct api_request *request, const struct resource_path *path)
 {
-    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    json_t *pod = pods_find(request->api, path->namespace_name, path->name);
     json_decref(pod);
     if (pod != NULL) {
-        pods_reject_unscheduled(connection, path, "it has no logs");
+        pods_reject_unscheduled(request, path, "it has no logs");
         return;
     }
-    if (connection->from_peer) {
-        serve_here(connection, path);
+    if (request->client.from_peer) {
+        serve_here(request, path);
         return;
     }
-    const struct log_scope scope = log_scope_of(connection->api, path->namespace_name);
+    const struct log_scope scope = log_scope_of(request->api, path->namespace_name);
     struct peer_target target = PEER_TARGET("/shoal/v1/ended");
     peer_target_query(&target, "namespace", path->namespace_name);
     peer_target_query(&target, "name", path->name);
     peer_target_query(&target, "scope", scope.id);
-    gather(connection, target, local_result(connection, path->namespace_name, path->name), &handler,
+    gather(request, target, local_result(request, path->namespace_name, path->name), &handler,
            MEM_NEW(struct search));
 }

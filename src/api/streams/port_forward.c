@@ -25,17 +25,16 @@ struct forwarded {
 };
 
 struct forwarding {
-    struct api_connection *connection;
+    struct api_request *request;
     struct spdy_link spdy;
     uint8_t pod_uid[16];
     struct forwarded_list all;
     size_t count;
-    bool paused; /* Client input is paused until a pod reads. */
 };
 
 static const struct api_host *host_of(const struct forwarding *forwarding)
 {
-    return &forwarding->connection->api->host;
+    return &forwarding->request->api->host;
 }
 
 static void free_forwarded(struct forwarded *one)
@@ -72,9 +71,8 @@ static void on_data(void *user, struct bytes data)
 {
     const struct forwarded *one = user;
     struct forwarding *forwarding = one->forwarding;
-    const struct api_transport *transport = &forwarding->connection->transport;
     spdy_link_send(&forwarding->spdy, one->data_stream, data, false);
-    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+    if (respond_is_full(forwarding->request))
         pause_pods(forwarding, true);
 }
 
@@ -86,7 +84,7 @@ static void writable(void *state)
 static void on_sent(void *user)
 {
     struct forwarding *forwarding = ((struct forwarded *)user)->forwarding;
-    connection_pause_input(forwarding->connection, &forwarding->paused, false);
+    request_pause_input(forwarding->request, false);
 }
 
 static void on_ended(void *user, const struct error *error)
@@ -95,7 +93,7 @@ static void on_ended(void *user, const struct error *error)
     struct spdy_link *spdy = &one->forwarding->spdy;
     const char *text = error != NULL ? error->message : "";
     one->dial = NULL;
-    connection_pause_input(one->forwarding->connection, &one->forwarding->paused, false);
+    request_pause_input(one->forwarding->request, false);
     spdy_link_send(spdy, one->error_stream, bytes_of_string(text), true);
     spdy_link_send(spdy, one->data_stream, (struct bytes){.data = NULL}, true);
     free_forwarded(one);
@@ -178,7 +176,7 @@ static void on_stream_data(struct forwarding *forwarding, const struct spdy_even
     if (event->last)
         host->dial->shutdown(host->context, one->dial);
     if (host->dial->queued_bytes(host->context, one->dial) >= WRITE_AHEAD_BYTES)
-        connection_pause_input(forwarding->connection, &forwarding->paused, true);
+        request_pause_input(forwarding->request, true);
 }
 
 static bool on_event(void *context, const struct spdy_event *event)
@@ -193,43 +191,42 @@ static bool on_event(void *context, const struct spdy_event *event)
 static void on_input(void *state, struct bytes data)
 {
     struct forwarding *forwarding = state;
-    struct api_connection *connection = forwarding->connection;
+    struct api_request *request = forwarding->request;
     if (spdy_link_receive(&forwarding->spdy, data, on_event, forwarding))
         return;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     cancel(forwarding);
-    respond_raw_end(connection);
+    respond_raw_end(request);
 }
 
 /* ---- Starting a session */
 
-static void serve_local(struct api_connection *connection, const struct wire_assignment *assignment)
+static void serve_local(struct api_request *request, const struct wire_assignment *assignment)
 {
     static const char *const protocols[] = {"SPDY/3.1+portforward.k8s.io", "portforward.k8s.io",
                                             "v4.channel.k8s.io"};
-    const char *protocol = upgrade_choose(&connection->request, protocols, 3);
+    const char *protocol = upgrade_choose(request, protocols, 3);
     if (protocol == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "this request requires SPDY/3.1 with portforward.k8s.io, as used by "
                         "`kubectl port-forward`");
         return;
     }
     if (protocol == protocols[2]) {
-        portforward_ports(connection, assignment, protocol);
+        portforward_ports(request, assignment, protocol);
         return;
     }
     struct forwarding *forwarding = MEM_NEW(struct forwarding);
-    forwarding->connection = connection;
+    forwarding->request = request;
     memcpy(forwarding->pod_uid, assignment->pod_uid, sizeof(forwarding->pod_uid));
     LIST_INIT(&forwarding->all);
-    spdy_link_init(&forwarding->spdy, connection,
-                   upgrade_kind(&connection->request) == UPGRADE_WEBSOCKET);
-    connection->pending = (struct pending){
+    spdy_link_init(&forwarding->spdy, request, upgrade_kind(request) == UPGRADE_WEBSOCKET);
+    request->pending = (struct pending){
         .state = forwarding, .cancel = cancel, .writable = writable, .input = on_input};
-    upgrade_accept(connection, protocol);
+    upgrade_accept(request, protocol);
 }
 
-void portforward_handle(struct api_connection *connection, const struct resource_path *path)
+void portforward_handle(struct api_request *request, const struct resource_path *path)
 {
-    upgrade_route(connection, path, "portforward", "its ports cannot be forwarded", serve_local);
+    upgrade_route(request, path, "portforward", "its ports cannot be forwarded", serve_local);
 }

@@ -1,12 +1,12 @@
 #ifndef SHOAL_API_STREAMS_PORT_FORWARD_H
 #define SHOAL_API_STREAMS_PORT_FORWARD_H
 
-#include "server/server.h"
+#include "request/request.h"
 #include "upgrade.h"
 
 /* Forwards connections to the ports in the URL (port_forward_websocket.c), and sends the response.
  */
-void portforward_ports(struct api_connection *connection, const struct wire_assignment *assignment,
+void portforward_ports(struct api_request *request, const struct wire_assignment *assignment,
                        const char *protocol);
 
 #endif

@@ -26,24 +26,22 @@ struct port {
 };
 
 struct ports {
-    struct api_connection *connection;
+    struct api_request *request;
     struct websocket_reader reader;
     uint8_t channel; /* Channel of the message being received. */
-    bool paused;     /* Client input is paused until a pod reads. */
     struct port items[PORTS_MAX];
     size_t count, open_count;
 };
 
 static const struct api_host *host_of(const struct ports *ports)
 {
-    return &ports->connection->api->host;
+    return &ports->request->api->host;
 }
 
 static void send_channel(const struct port *port, bool is_error, struct bytes data)
 {
     const uint8_t channel = (uint8_t)(2 * (port - port->ports->items) + (is_error ? 1 : 0));
-    upgrade_send_frame(port->ports->connection, WEBSOCKET_BINARY, (struct bytes){&channel, 1},
-                       data);
+    upgrade_send_frame(port->ports->request, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data);
 }
 
 /* ---- Closing */
@@ -60,13 +58,13 @@ static void cancel(void *state)
 
 static void finish(struct ports *ports)
 {
-    struct api_connection *connection = ports->connection;
-    upgrade_send_frame(ports->connection, WEBSOCKET_CLOSE,
+    struct api_request *request = ports->request;
+    upgrade_send_frame(ports->request, WEBSOCKET_CLOSE,
                        (struct bytes){close_normal, sizeof(close_normal)},
                        (struct bytes){.data = NULL});
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     cancel(ports);
-    respond_raw_end(connection);
+    respond_raw_end(request);
 }
 
 /* ---- Data from the pod */
@@ -82,9 +80,8 @@ static void pause_pods(struct ports *ports, bool paused)
 static void on_data(void *user, struct bytes data)
 {
     struct port *port = user;
-    const struct api_transport *transport = &port->ports->connection->transport;
     send_channel(port, false, data);
-    if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
+    if (respond_is_full(port->ports->request))
         pause_pods(port->ports, true);
 }
 
@@ -96,14 +93,14 @@ static void writable(void *state)
 static void on_sent(void *user)
 {
     struct ports *ports = ((struct port *)user)->ports;
-    connection_pause_input(ports->connection, &ports->paused, false);
+    request_pause_input(ports->request, false);
 }
 
 static void on_ended(void *user, const struct error *error)
 {
     struct port *port = user;
     port->dial = NULL;
-    connection_pause_input(port->ports->connection, &port->ports->paused, false);
+    request_pause_input(port->ports->request, false);
     if (error != NULL)
         send_channel(port, true, bytes_of_string(error->message));
     if (--port->ports->open_count == 0)
@@ -133,7 +130,7 @@ static void on_message(struct ports *ports, const struct websocket_part *part)
     }
     host->dial->write(host->context, dial, data);
     if (host->dial->queued_bytes(host->context, dial) >= WRITE_AHEAD_BYTES)
-        connection_pause_input(ports->connection, &ports->paused, true);
+        request_pause_input(ports->request, true);
 }
 
 static void on_input(void *state, struct bytes data)
@@ -145,7 +142,7 @@ static void on_input(void *state, struct bytes data)
         if (part.opcode == WEBSOCKET_CLOSE)
             break;
         if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(ports->connection, WEBSOCKET_PONG, part.data,
+            upgrade_send_frame(ports->request, WEBSOCKET_PONG, part.data,
                                (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_BINARY)
             on_message(ports, &part);
@@ -158,7 +155,7 @@ static void on_input(void *state, struct bytes data)
 
 /* Parses "ports=80,443" or repeated parameters. Returns -1 for an invalid port, or too few or too
  * many. */
-static int parse(const struct request *request, struct ports *ports)
+static int parse(const struct api_request *request, struct ports *ports)
 {
     for (size_t i = 0; i < request->queries_count; i++) {
         char *end = request->queries[i].value;
@@ -202,20 +199,20 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
     }
 }
 
-void portforward_ports(struct api_connection *connection, const struct wire_assignment *assignment,
+void portforward_ports(struct api_request *request, const struct wire_assignment *assignment,
                        const char *protocol)
 {
     struct ports *ports = MEM_NEW(struct ports);
-    ports->connection = connection;
+    ports->request = request;
     ports->reader.from_client = true;
-    if (parse(&connection->request, ports) < 0) {
+    if (parse(request, ports) < 0) {
         mem_free(ports);
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "specify ports from 1 to 65535, for example ?ports=80,443");
         return;
     }
-    connection->pending =
+    request->pending =
         (struct pending){.state = ports, .cancel = cancel, .writable = writable, .input = on_input};
-    upgrade_accept(connection, protocol);
+    upgrade_accept(request, protocol);
     begin(ports, assignment->pod_uid);
 }

@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 
-void spdy_link_init(struct spdy_link *link, struct api_connection *connection, bool in_websocket)
+void spdy_link_init(struct spdy_link *link, struct api_request *request, bool in_websocket)
 {
-    *link = (struct spdy_link){.connection = connection, .spdy = spdy_new()};
+    *link = (struct spdy_link){.request = request, .spdy = spdy_new()};
     if (in_websocket) {
         link->websocket = MEM_NEW(struct websocket_reader);
         link->websocket->from_client = true;
@@ -23,8 +23,8 @@ static void send_bytes(struct spdy_link *link, struct buf *bytes)
     const struct bytes data = {bytes->data, bytes->size_bytes};
     if (link->websocket != NULL)
         websocket_write(&frame, WEBSOCKET_BINARY, data, (struct bytes){.data = NULL}, NULL);
-    connection_send(link->connection,
-                    link->websocket != NULL ? (struct bytes){frame.data, frame.size_bytes} : data);
+    respond_raw(link->request,
+                link->websocket != NULL ? (struct bytes){frame.data, frame.size_bytes} : data);
     buf_fini(&frame);
     buf_fini(bytes);
 }
@@ -33,7 +33,7 @@ static void send_pong(struct spdy_link *link, struct bytes data)
 {
     struct buf frame = BUF_INIT;
     websocket_write(&frame, WEBSOCKET_PONG, data, (struct bytes){.data = NULL}, NULL);
-    connection_send(link->connection, (struct bytes){frame.data, frame.size_bytes});
+    respond_raw(link->request, (struct bytes){frame.data, frame.size_bytes});
     buf_fini(&frame);
 }
 

@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "streams.h"
 
-enum upgrade_kind upgrade_kind(const struct request *request)
+enum upgrade_kind upgrade_kind(const struct api_request *request)
 {
     const char *upgrade = buf_text(&request->upgrade);
     if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP1_GET &&
@@ -30,7 +30,7 @@ static bool is_listed(const char *list, const char *protocol)
     return false;
 }
 
-const char *upgrade_choose(const struct request *request, const char *const *protocols,
+const char *upgrade_choose(const struct api_request *request, const char *const *protocols,
                            size_t count)
 {
     const char *offered = buf_text(&request->subprotocols);
@@ -40,30 +40,30 @@ const char *upgrade_choose(const struct request *request, const char *const *pro
     return NULL;
 }
 
-void upgrade_accept(struct api_connection *connection, const char *protocol)
+void upgrade_accept(struct api_request *request, const char *protocol)
 {
     char accept[WEBSOCKET_ACCEPT_CHARS + 1];
     struct buf head = BUF_INIT;
     buf_append_text(&head, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n");
-    if (upgrade_kind(&connection->request) == UPGRADE_SPDY) {
+    if (upgrade_kind(request) == UPGRADE_SPDY) {
         buf_printf(&head, "Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: %s\r\n\r\n", protocol);
     } else {
-        websocket_accept(buf_text(&connection->request.websocket_key), accept);
+        websocket_accept(buf_text(&request->websocket_key), accept);
         buf_printf(&head, "Upgrade: websocket\r\nSec-WebSocket-Accept: %s\r\n", accept);
         if (protocol[0] != '\0')
             buf_printf(&head, "Sec-WebSocket-Protocol: %s\r\n", protocol);
         buf_append_text(&head, "\r\n");
     }
-    connection_send(connection, (struct bytes){head.data, head.size_bytes});
+    respond_raw(request, (struct bytes){head.data, head.size_bytes});
     buf_fini(&head);
 }
 
-void upgrade_send_frame(struct api_connection *connection, enum websocket_opcode opcode,
+void upgrade_send_frame(struct api_request *request, enum websocket_opcode opcode,
                         struct bytes head, struct bytes body)
 {
     struct buf frame = BUF_INIT;
     websocket_write(&frame, opcode, head, body, NULL);
-    connection_send(connection, (struct bytes){frame.data, frame.size_bytes});
+    respond_raw(request, (struct bytes){frame.data, frame.size_bytes});
     buf_fini(&frame);
 }
 
@@ -72,43 +72,42 @@ bool upgrade_is_base64(const char *protocol)
     return strstr(protocol, "base64.") != NULL;
 }
 
-void upgrade_send_base64(struct api_connection *connection, struct bytes head, struct bytes body)
+void upgrade_send_base64(struct api_request *request, struct bytes head, struct bytes body)
 {
     struct buf text = BUF_INIT;
     base64_encode(body, &text);
-    upgrade_send_frame(connection, WEBSOCKET_TEXT, head,
-                       (struct bytes){text.data, text.size_bytes});
+    upgrade_send_frame(request, WEBSOCKET_TEXT, head, (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);
 }
 
-void upgrade_send_close(struct api_connection *connection)
+void upgrade_send_close(struct api_request *request)
 {
     /* Status 1000, normal closure (RFC 6455 7.4.1). */
     static const uint8_t normal[2] = {1000 >> 8, 1000 & 0xff};
-    upgrade_send_frame(connection, WEBSOCKET_CLOSE, (struct bytes){normal, sizeof(normal)},
+    upgrade_send_frame(request, WEBSOCKET_CLOSE, (struct bytes){normal, sizeof(normal)},
                        (struct bytes){.data = NULL});
 }
 
-void upgrade_route(struct api_connection *connection, const struct resource_path *path,
-                   const char *verb, const char *consequence,
-                   void (*serve)(struct api_connection *connection,
+void upgrade_route(struct api_request *request, const struct resource_path *path, const char *verb,
+                   const char *consequence,
+                   void (*serve)(struct api_request *request,
                                  const struct wire_assignment *assignment))
 {
     struct wire_assignment assignment;
-    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment)) {
-        pods_reject_unscheduled(connection, path, consequence);
+    if (!pods_assignment(request->api, path->namespace_name, path->name, &assignment)) {
+        pods_reject_unscheduled(request, path, consequence);
         return;
     }
-    if (!escalation_allows_entering(connection, &assignment,
+    if (!escalation_allows_entering(request, &assignment,
                                     strcmp(path->subresource, "portforward") != 0))
         return;
-    if (!connection->from_peer)
-        access_log(connection, verb, connection->request.path);
-    if (assignment.node == relay_self(connection->api))
-        serve(connection, &assignment);
-    else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+    if (!request->client.from_peer)
+        access_log(request, verb, request->path);
+    if (assignment.node == relay_self(request->api))
+        serve(request, &assignment);
+    else if (request->client.from_peer)
+        respond_failure(request, 404, "NotFound", NULL, "pod %s is no longer on this node",
                         path->name);
     else
-        relay(connection, assignment.node, "the pod's node");
+        relay(request, assignment.node, "the pod's node");
 }

@@ -2,32 +2,32 @@
 #ifndef SHOAL_API_STREAMS_UPGRADE_H
 #define SHOAL_API_STREAMS_UPGRADE_H
 
-#include "server/server.h"
+#include "request/request.h"
 #include "websocket/websocket.h"
 
 enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
 
-enum upgrade_kind upgrade_kind(const struct request *request);
+enum upgrade_kind upgrade_kind(const struct api_request *request);
 /* Returns the first subprotocol in `protocols` that the client offers, or NULL. "" matches a client
  * that offers none. */
-const char *upgrade_choose(const struct request *request, const char *const *protocols,
+const char *upgrade_choose(const struct api_request *request, const char *const *protocols,
                            size_t count);
-/* Sends the 101 response. All further input goes to `connection->pending.input`. */
-void upgrade_accept(struct api_connection *connection, const char *protocol);
+/* Sends the 101 response. All further input goes to `request->pending.input`. */
+void upgrade_accept(struct api_request *request, const char *protocol);
 /* Sends one WebSocket frame whose payload is `head` followed by `body`. */
-void upgrade_send_frame(struct api_connection *connection, enum websocket_opcode opcode,
+void upgrade_send_frame(struct api_request *request, enum websocket_opcode opcode,
                         struct bytes head, struct bytes body);
 /* Returns true for a subprotocol that sends its data in base64, in text frames. */
 bool upgrade_is_base64(const char *protocol);
 /* Sends one text frame whose payload is `head` followed by `body` in base64. */
-void upgrade_send_base64(struct api_connection *connection, struct bytes head, struct bytes body);
-void upgrade_send_close(struct api_connection *connection);
+void upgrade_send_base64(struct api_request *request, struct bytes head, struct bytes body);
+void upgrade_send_close(struct api_request *request);
 
 /* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. `verb`
  * is for the audit log. `consequence` completes the error message for an unscheduled pod. */
-void upgrade_route(struct api_connection *connection, const struct resource_path *path,
-                   const char *verb, const char *consequence,
-                   void (*serve)(struct api_connection *connection,
+void upgrade_route(struct api_request *request, const struct resource_path *path, const char *verb,
+                   const char *consequence,
+                   void (*serve)(struct api_request *request,
                                  const struct wire_assignment *assignment));
 
 #endif

@@ -14,11 +14,11 @@
 #include "bindings.h"
 #include "kinds/kinds.h"
 #include "model/object/owner.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 struct adoption {
-    struct binding_change change;      /* Must be first, because callbacks cast it. */
-    struct api_connection *connection; /* NULL if there is no client or it disconnected. */
+    struct binding_change change; /* Must be first, because callbacks cast it. */
+    struct api_request *request;  /* NULL if there is no client or it disconnected. */
     struct api_volume_assignment assignment;
     bool is_bound; /* The PVC was bound before the adoption. */
     bool is_reserved;
@@ -41,19 +41,19 @@ static void set_local_node(struct binding_change *change)
 static void finish(struct binding_change *change, enum error_code code, const char *message)
 {
     struct adoption *adoption = (struct adoption *)change;
-    struct api_connection *connection = adoption->connection;
+    struct api_request *request = adoption->request;
     const struct api_host *host = &change->api->host;
     struct error error = ERROR_INIT;
     if (code != ERROR_NONE)
         (void)error_set(&error, code, "%s", message);
     if (adoption->done != NULL)
         adoption->done(adoption->user, change->pvc, code != ERROR_NONE ? &error : NULL);
-    if (connection != NULL)
-        connection->pending = (struct pending){.state = NULL};
-    if (connection != NULL && code != ERROR_NONE)
-        respond_error(connection, code, error.message);
-    else if (connection != NULL)
-        respond_json(connection, 200,
+    if (request != NULL)
+        request->pending = (struct pending){.state = NULL};
+    if (request != NULL && code != ERROR_NONE)
+        respond_error(request, code, error.message);
+    else if (request != NULL)
+        respond_json(request, 200,
                      json_pack("{s:s, s:I}", "volume", adoption->assignment.name, "epoch",
                                (json_int_t)change->binding.epoch));
     if (adoption->is_reserved)
@@ -177,7 +177,7 @@ static void on_reserved(void *user, const struct error *error)
     adoption->is_reserved = error == NULL;
     if (error != NULL) {
         finish(change, error->code, error->message);
-    } else if (adoption->connection == NULL) { /* The client gave up while the pods stopped. */
+    } else if (adoption->request == NULL) { /* The client gave up while the pods stopped. */
         finish(change, ERROR_UNAVAILABLE, "the request was canceled");
     } else if (change->binding.promoting) {
         assign(adoption);
@@ -197,8 +197,8 @@ static void begin_assignment(struct adoption *adoption)
         return;
     }
     /* The pods may take their whole grace period, which limits the wait instead. */
-    if (adoption->connection != NULL)
-        pending_wait(adoption->connection, &adoption->connection, false);
+    if (adoption->request != NULL)
+        pending_wait(adoption->request, &adoption->request, false);
     host->volumes->reserve(host->context, assignment, on_reserved, adoption);
 }
 
@@ -263,33 +263,32 @@ static void adopt_unbound(struct adoption *adoption, const struct core_object *o
         binding_read_unbound(change, on_read_unbound);
 }
 
-static const char *query(const struct api_connection *connection, const char *name)
+static const char *query(const struct api_request *request, const char *name)
 {
-    const char *value = request_query(&connection->request, name);
+    const char *value = request_query(request, name);
     return value != NULL ? value : "";
 }
 
-static void adopt_local(struct api_connection *connection)
+static void adopt_local(struct api_request *request)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct api_volume_assignment wanted = {
-        .replace = strcmp(query(connection, "replace"), "true") == 0,
-        .exchange = strcmp(query(connection, "exchange"), "true") == 0,
-        .discard = strcmp(query(connection, "discard"), "true") == 0};
+        .replace = strcmp(query(request, "replace"), "true") == 0,
+        .exchange = strcmp(query(request, "exchange"), "true") == 0,
+        .discard = strcmp(query(request, "discard"), "true") == 0};
     struct model_key key;
     struct core_object pvc;
-    (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(connection, "volume"));
-    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
-                       query(connection, "claim")) ||
+    (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(request, "volume"));
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
+                       query(request, "claim")) ||
         !core_object(api->host.core, model_key_format(&key, wanted.pvc), &pvc)) {
-        respond_not_found(connection, &model_kind_persistentvolumeclaim,
-                          query(connection, "claim"));
+        respond_not_found(request, &model_kind_persistentvolumeclaim, query(request, "claim"));
         return;
     }
     memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
     struct adoption *adoption = MEM_NEW(struct adoption);
-    *adoption = (struct adoption){.connection = connection, .assignment = wanted};
-    pending_wait(connection, &adoption->connection, true);
+    *adoption = (struct adoption){.request = request, .assignment = wanted};
+    pending_wait(request, &adoption->request, true);
     adoption->is_bound = binding_find(api, &pvc, &adoption->change);
     if (adoption->is_bound)
         binding_read(&adoption->change, on_read);
@@ -297,20 +296,20 @@ static void adopt_local(struct api_connection *connection)
         adopt_unbound(adoption, &pvc);
 }
 
-void volumes_adopt(struct api_connection *connection)
+void volumes_adopt(struct api_request *request)
 {
-    const char *name = query(connection, "node");
+    const char *name = query(request, "node");
     uint64_t node;
-    size_t count = nodes_count_named(connection->api, name, true, &node);
+    size_t count = nodes_count_named(request->api, name, true, &node);
     if (count == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+        respond_failure(request, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         name);
     else if (count > 1)
-        respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
-    else if (node == relay_self(connection->api))
-        adopt_local(connection);
-    else if (connection->from_peer)
-        respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
+        respond_error(request, ERROR_CONFLICT, "several nodes have that name; rename one first");
+    else if (node == relay_self(request->api))
+        adopt_local(request);
+    else if (request->client.from_peer)
+        respond_error(request, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else
-        relay(connection, node, "the volume's node");
+        relay(request, node, "the volume's node");
 }

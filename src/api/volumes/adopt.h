@@ -1,10 +1,10 @@
 #ifndef SHOAL_API_VOLUMES_ADOPT_H
 #define SHOAL_API_VOLUMES_ADOPT_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* POST /shoal/v1/volumes/adopt?node=N&volume=V&namespace=NS&claim=C[&replace=true][&discard=true]
  * binds the PVC to the orphaned or released volume V on node N. */
-void volumes_adopt(struct api_connection *connection);
+void volumes_adopt(struct api_request *request);
 
 #endif

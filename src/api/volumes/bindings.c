@@ -8,7 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "server/pending.h"
+#include "request/pending.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
 #define DELETED         "the PVC was deleted during the operation"

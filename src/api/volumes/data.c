@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
-#include "server/outflow.h"
+#include "request/outflow.h"
 
 const char *api_volume_source_name(enum api_volume_source source)
 {
@@ -21,26 +21,26 @@ const char *api_volume_source_name(enum api_volume_source source)
     return names[source];
 }
 
-static const char *text_of(const struct api_connection *connection, const char *name)
+static const char *text_of(const struct api_request *request, const char *name)
 {
-    const char *text = request_query(&connection->request, name);
+    const char *text = request_query(request, name);
     return text != NULL ? text : "";
 }
 
-static uint64_t number_of(const struct api_connection *connection, const char *name, int base)
+static uint64_t number_of(const struct api_request *request, const char *name, int base)
 {
-    return strtoull(text_of(connection, name), NULL, base);
+    return strtoull(text_of(request, name), NULL, base);
 }
 
-static struct outflow *new_outflow(struct api_connection *connection)
+static struct outflow *new_outflow(struct api_request *request)
 {
-    const struct api_host_volumes *volumes = connection->api->host.volumes;
-    return outflow_new(connection,
+    const struct api_host_volumes *volumes = request->api->host.volumes;
+    return outflow_new(request,
                        &(struct outflow_source){.read = volumes->read, .close = volumes->close});
 }
 
 /* Streams `handle`, unless opening it has failed. */
-static void begin_response(struct api_connection *connection, struct outflow *outflow, void *handle,
+static void begin_response(struct api_request *request, struct outflow *outflow, void *handle,
                            const struct error *error)
 {
     if (error->code == ERROR_NONE) {
@@ -48,61 +48,61 @@ static void begin_response(struct api_connection *connection, struct outflow *ou
         return;
     }
     outflow_free(outflow);
-    respond_error(connection, error->code, error->message);
+    respond_error(request, error->code, error->message);
 }
 
-void volumes_data(struct api_connection *connection)
+void volumes_data(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
-    uint64_t to = number_of(connection, "to", 16);
+    const struct api_host *host = &request->api->host;
+    uint64_t to = number_of(request, "to", 16);
     struct error error = ERROR_INIT;
     void *handle = NULL;
     if (to == 0) {
-        respond_error(connection, ERROR_INVALID, "the request does not name the receiving node");
+        respond_error(request, ERROR_INVALID, "the request does not name the receiving node");
         return;
     }
-    struct outflow *outflow = new_outflow(connection);
-    (void)host->volumes->open(host->context, text_of(connection, "claim"), to, outflow_on_more,
+    struct outflow *outflow = new_outflow(request);
+    (void)host->volumes->open(host->context, text_of(request, "claim"), to, outflow_on_more,
                               outflow, &handle, &error);
-    begin_response(connection, outflow, handle, &error);
+    begin_response(request, outflow, handle, &error);
 }
 
-void volumes_delta(struct api_connection *connection)
+void volumes_delta(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
-    struct api_volume_delta wanted = {.pvc = text_of(connection, "claim"),
-                                      .to = number_of(connection, "to", 16),
-                                      .base_digest = number_of(connection, "base", 16),
-                                      .is_indexed = number_of(connection, "indexed", 10) != 0,
-                                      .age_ms_max = number_of(connection, "maxAgeMs", 10),
-                                      .keep_ms = number_of(connection, "keepMs", 10)};
+    const struct api_host *host = &request->api->host;
+    struct api_volume_delta wanted = {.pvc = text_of(request, "claim"),
+                                      .to = number_of(request, "to", 16),
+                                      .base_digest = number_of(request, "base", 16),
+                                      .is_indexed = number_of(request, "indexed", 10) != 0,
+                                      .age_ms_max = number_of(request, "maxAgeMs", 10),
+                                      .keep_ms = number_of(request, "keepMs", 10)};
     struct error error = ERROR_INIT;
     void *handle = NULL;
     while (wanted.source < API_VOLUME_SOURCES_COUNT &&
-           strcmp(text_of(connection, "source"), api_volume_source_name(wanted.source)) != 0)
+           strcmp(text_of(request, "source"), api_volume_source_name(wanted.source)) != 0)
         wanted.source++;
     if (wanted.source == API_VOLUME_SOURCES_COUNT || wanted.to == 0) {
-        respond_error(connection, ERROR_INVALID, "the request needs a valid source and node");
+        respond_error(request, ERROR_INVALID, "the request needs a valid source and node");
         return;
     }
-    struct outflow *outflow = new_outflow(connection);
+    struct outflow *outflow = new_outflow(request);
     (void)host->volumes->open_delta(host->context, &wanted, outflow_on_more, outflow, &handle,
                                     &error);
-    begin_response(connection, outflow, handle, &error);
+    begin_response(request, outflow, handle, &error);
 }
 
-void volumes_index(struct api_connection *connection)
+void volumes_index(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
-    const char *volume = request_query(&connection->request, "volume");
+    const struct api_host *host = &request->api->host;
+    const char *volume = request_query(request, "volume");
     struct error error = ERROR_INIT;
     void *handle = NULL;
     if (volume == NULL) {
-        respond_error(connection, ERROR_INVALID, "the request needs a volume");
+        respond_error(request, ERROR_INVALID, "the request needs a volume");
         return;
     }
-    struct outflow *outflow = new_outflow(connection);
+    struct outflow *outflow = new_outflow(request);
     (void)host->volumes->open_index(host->context, volume, outflow_on_more, outflow, &handle,
                                     &error);
-    begin_response(connection, outflow, handle, &error);
+    begin_response(request, outflow, handle, &error);
 }

@@ -2,10 +2,10 @@
 #ifndef SHOAL_API_VOLUMES_DATA_H
 #define SHOAL_API_VOLUMES_DATA_H
 
-#include "server/server.h"
+#include "request/request.h"
 
-void volumes_data(struct api_connection *connection);
-void volumes_delta(struct api_connection *connection);
-void volumes_index(struct api_connection *connection);
+void volumes_data(struct api_request *request);
+void volumes_delta(struct api_request *request);
+void volumes_index(struct api_request *request);
 
 #endif

@@ -3,11 +3,11 @@
 #include "disk_usage.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
-#include "server/gather.h"
-#include "server/pending.h"
+#include "peers/gather.h"
+#include "request/pending.h"
 
 struct listing {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     bool only_here;
 };
 
@@ -18,10 +18,9 @@ static void take(void *state, const json_t *response)
     (void)json_array_append_new(state, json_deep_copy(response));
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
-    respond_json(connection, 200,
-                 json_pack("{s:s, s:O}", "kind", "VolumeUsageList", "items", state));
+    respond_json(request, 200, json_pack("{s:s, s:O}", "kind", "VolumeUsageList", "items", state));
 }
 
 static void release(void *state)
@@ -36,33 +35,33 @@ static const struct gather_handler handler = {.take = take, .finish = finish, .f
 static void on_measured(void *user, json_t *volumes)
 {
     struct listing *listing = user;
-    struct api_connection *connection = listing->connection;
-    if (connection != NULL)
-        connection->pending = (struct pending){.state = NULL};
-    if (connection == NULL)
+    struct api_request *request = listing->request;
+    if (request != NULL)
+        request->pending = (struct pending){.state = NULL};
+    if (request == NULL)
         json_decref(volumes);
     else if (listing->only_here)
-        respond_json(connection, 200, volumes);
+        respond_json(request, 200, volumes);
     else
-        gather(connection, PEER_TARGET("/shoal/v1/volumes/here"), volumes, &handler, json_array());
+        gather(request, PEER_TARGET("/shoal/v1/volumes/here"), volumes, &handler, json_array());
     mem_free(listing);
 }
 
-static void begin(struct api_connection *connection, bool only_here)
+static void begin(struct api_request *request, bool only_here)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct listing *listing = MEM_NEW(struct listing);
     listing->only_here = only_here;
-    pending_wait(connection, &listing->connection, true);
+    pending_wait(request, &listing->request, true);
     host->volumes->measure(host->context, on_measured, listing);
 }
 
-void volumes_list(struct api_connection *connection)
+void volumes_list(struct api_request *request)
 {
-    begin(connection, false);
+    begin(request, false);
 }
 
-void volumes_local(struct api_connection *connection)
+void volumes_local(struct api_request *request)
 {
-    begin(connection, true);
+    begin(request, true);
 }

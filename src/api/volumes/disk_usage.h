@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_VOLUMES_DISK_USAGE_H
 #define SHOAL_API_VOLUMES_DISK_USAGE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
-void volumes_list(struct api_connection *connection);
-void volumes_local(struct api_connection *connection);
+void volumes_list(struct api_request *request);
+void volumes_local(struct api_request *request);
 
 #endif

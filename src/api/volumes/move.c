@@ -24,8 +24,8 @@
 #define CANCELED    "this move was canceled or replaced by another move"
 
 struct move {
-    struct binding_change change;      /* Must be first, because callbacks cast it. */
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct binding_change change; /* Must be first, because callbacks cast it. */
+    struct api_request *request;  /* NULL if the client has disconnected. */
     uint64_t to;
     char to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     void *copy;    /* Set while the data is being copied. */
@@ -48,16 +48,16 @@ static struct core *core_of(const struct move *move)
 /* Sends the final response and frees the move. Takes ownership of `json`. */
 static void finish(struct move *move, enum error_code code, const char *message, json_t *json)
 {
-    struct api_connection *connection = move->connection;
-    if (connection != NULL)
-        connection->pending = (struct pending){.state = NULL};
-    if (connection != NULL && move->streams) {
-        respond_line(connection, json_incref(json));
-        respond_end(connection);
-    } else if (connection != NULL && code != ERROR_NONE) {
-        respond_error(connection, code, message);
-    } else if (connection != NULL) {
-        respond_json(connection, 200, json_incref(json));
+    struct api_request *request = move->request;
+    if (request != NULL)
+        request->pending = (struct pending){.state = NULL};
+    if (request != NULL && move->streams) {
+        respond_line(request, json_incref(json));
+        respond_end(request);
+    } else if (request != NULL && code != ERROR_NONE) {
+        respond_error(request, code, message);
+    } else if (request != NULL) {
+        respond_json(request, 200, json_incref(json));
     }
     json_decref(json);
     mem_free(move);
@@ -75,7 +75,7 @@ static void end(struct binding_change *change, enum error_code code, const char 
 static void cancel(void *state)
 {
     struct move *move = state;
-    move->connection = NULL;
+    move->request = NULL;
     if (move->copy == NULL)
         return; /* The callback for the core's pending reply will free the move. */
     host_of(move)->volumes->copy_cancel(host_of(move)->context, move->copy);
@@ -84,7 +84,7 @@ static void cancel(void *state)
 
 static void wait_for_core(struct move *move)
 {
-    move->connection->pending =
+    move->request->pending =
         (struct pending){.state = move, .cancel = cancel, .times_out = !move->streams};
 }
 
@@ -92,7 +92,7 @@ static void wait_for_core(struct move *move)
  * false. */
 static bool proceeds(struct binding_change *change, enum error_code code, const char *message)
 {
-    if (code == ERROR_NONE && ((struct move *)change)->connection != NULL)
+    if (code == ERROR_NONE && ((struct move *)change)->request != NULL)
         return true;
     end(change, code, message);
     return false;
@@ -121,11 +121,11 @@ static bool is_managed(const struct move *move)
 
 /* Looks up the PVC in the request. Sends an error response and returns NULL if it cannot be
  * moved. */
-static struct move *begin(struct api_connection *connection)
+static struct move *begin(struct api_request *request)
 {
-    const struct api_host *host = &connection->api->host;
-    const char *namespace_name = request_query(&connection->request, "namespace");
-    const char *name = request_query(&connection->request, "claim");
+    const struct api_host *host = &request->api->host;
+    const char *namespace_name = request_query(request, "namespace");
+    const char *name = request_query(request, "claim");
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object pvc;
@@ -133,12 +133,12 @@ static struct move *begin(struct api_connection *connection)
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                        namespace_name != NULL ? namespace_name : "default", name) ||
         !core_object(host->core, model_key_format(&key, text), &pvc)) {
-        respond_not_found(connection, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
+        respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
         return NULL;
     }
     struct move *move = MEM_NEW(struct move);
-    move->connection = connection;
-    if (!binding_find(connection->api, &pvc, &move->change))
+    move->request = request;
+    if (!binding_find(request->api, &pvc, &move->change))
         end(&move->change, ERROR_CONFLICT,
             "the PVC has no data yet: it is placed when a pod first uses it");
     else if (move->change.binding.anywhere)
@@ -160,15 +160,14 @@ static void read_binding(struct move *move, binding_done done)
 }
 
 /* Returns the live node named in the request, or 0 after sending an error response. */
-static uint64_t find_target(struct api_connection *connection)
+static uint64_t find_target(struct api_request *request)
 {
-    const char *node_name = request_query(&connection->request, "node");
+    const char *node_name = request_query(request, "node");
     const char *name = node_name != NULL ? node_name : "";
     uint64_t node;
-    if (nodes_count_named(connection->api, name, true, &node) > 0)
+    if (nodes_count_named(request->api, name, true, &node) > 0)
         return node;
-    respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
-                    name);
+    respond_failure(request, 404, "NotFound", NULL, "node \"%s\" is down or does not exist", name);
     return 0;
 }
 
@@ -242,30 +241,29 @@ static void on_start_read(struct binding_change *change, enum error_code code, c
                            end);
 }
 
-static void begin_with_target(struct api_connection *connection, binding_done done)
+static void begin_with_target(struct api_request *request, binding_done done)
 {
     struct error error = ERROR_INIT;
-    uint64_t to = find_target(connection);
-    struct move *move = to != 0 ? begin(connection) : NULL;
+    uint64_t to = find_target(request);
+    struct move *move = to != 0 ? begin(request) : NULL;
     if (move == NULL)
         return;
     move->to = to;
-    (void)snprintf(move->to_name, sizeof(move->to_name), "%s",
-                   request_query(&connection->request, "node"));
+    (void)snprintf(move->to_name, sizeof(move->to_name), "%s", request_query(request, "node"));
     if (check_nodes(move, &error) < 0)
         end(&move->change, error.code, error.message);
     else
         read_binding(move, done);
 }
 
-void volumes_move_check(struct api_connection *connection)
+void volumes_move_check(struct api_request *request)
 {
-    begin_with_target(connection, on_checked);
+    begin_with_target(request, on_checked);
 }
 
-void volumes_move(struct api_connection *connection)
+void volumes_move(struct api_request *request)
 {
-    begin_with_target(connection, on_start_read);
+    begin_with_target(request, on_start_read);
 }
 
 static void on_cancel_read(struct binding_change *change, enum error_code code, const char *message)
@@ -276,21 +274,21 @@ static void on_cancel_read(struct binding_change *change, enum error_code code, 
         binding_set_target(change, 0, NULL, end);
 }
 
-void volumes_move_cancel(struct api_connection *connection)
+void volumes_move_cancel(struct api_request *request)
 {
-    struct move *move = begin(connection);
+    struct move *move = begin(request);
     if (move != NULL)
         read_binding(move, on_cancel_read);
 }
 
-void volumes_move_renew(struct api_connection *connection)
+void volumes_move_renew(struct api_request *request)
 {
-    uint64_t to = find_target(connection);
-    if (to == relay_self(connection->api)) {
-        volumes_review_renew(connection->api->volumes_review);
-        respond_json(connection, 200, json_object());
+    uint64_t to = find_target(request);
+    if (to == relay_self(request->api)) {
+        volumes_review_renew(request->api->volumes_review);
+        respond_json(request, 200, json_object());
     } else if (to != 0) {
-        relay(connection, to, "the destination node");
+        relay(request, to, "the destination node");
     }
 }
 
@@ -311,7 +309,7 @@ static void end_copy(struct move *move, const struct error *error)
 static void report_progress(const struct move *move)
 {
     const struct api_host *host = host_of(move);
-    respond_line(move->connection,
+    respond_line(move->request,
                  json_pack("{s:I}", "copiedBytes",
                            (json_int_t)host->volumes->copied_bytes(host->context, move->copy)));
 }
@@ -353,7 +351,7 @@ static void on_progress(void *state)
         return;
     }
     renew(move);
-    move->connection->pending.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
+    move->request->pending.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
     report_progress(move);
 }
 
@@ -368,14 +366,14 @@ static void copy(struct move *move)
         return;
     }
     renew(move);
-    move->connection->pending =
+    move->request->pending =
         (struct pending){.state = move,
                          .cancel = cancel,
                          .due = on_progress,
                          .due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS};
     host->wake(host->context);
     move->streams = true;
-    respond_begin(move->connection, 200, "application/json");
+    respond_begin(move->request, 200, "application/json");
 }
 
 static void on_copy_read(struct binding_change *change, enum error_code code, const char *message)
@@ -395,22 +393,22 @@ static void on_copy_read(struct binding_change *change, enum error_code code, co
         copy(move);
 }
 
-void volumes_copy(struct api_connection *connection)
+void volumes_copy(struct api_request *request)
 {
-    struct move *move = begin(connection);
+    struct move *move = begin(request);
     if (move == NULL)
         return;
     const struct model_binding *binding = &move->change.binding;
     uint64_t to = move->to = binding->moving_to != 0 ? binding->moving_to : binding->node;
     memcpy(move->to_name, binding->moving_to_name, sizeof(move->to_name));
-    if (to == relay_self(connection->api)) {
+    if (to == relay_self(request->api)) {
         read_binding(move, on_copy_read);
-    } else if (connection->from_peer) {
+    } else if (request->client.from_peer) {
         end(&move->change, ERROR_UNAVAILABLE,
             "the destination node does not know about the move yet: try again");
     } else {
         mem_free(move);
-        relay(connection, to, "the destination node");
+        relay(request, to, "the destination node");
     }
 }
 
@@ -427,11 +425,11 @@ static void on_precopy_read(struct binding_change *change, enum error_code code,
         copy(move);
 }
 
-void volumes_precopy(struct api_connection *connection)
+void volumes_precopy(struct api_request *request)
 {
-    uint64_t to = find_target(connection);
-    if (to == relay_self(connection->api))
-        begin_with_target(connection, on_precopy_read);
+    uint64_t to = find_target(request);
+    if (to == relay_self(request->api))
+        begin_with_target(request, on_precopy_read);
     else if (to != 0)
-        relay(connection, to, "the destination node");
+        relay(request, to, "the destination node");
 }

@@ -176,74 +176,71 @@ void replicas_put_metrics(struct api *api, struct buf *out)
 /* ---- Failover */
 
 /* Builds the key of the PVC in the request. Returns false after sending an error response. */
-static bool find_claim(struct api_connection *connection,
-                       char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+static bool find_claim(struct api_request *request, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    const char *namespace_name = request_query(&connection->request, "namespace");
-    const char *name = request_query(&connection->request, "claim");
+    const char *namespace_name = request_query(request, "namespace");
+    const char *name = request_query(request, "claim");
     struct model_key key;
     struct core_object pvc;
     if (name != NULL &&
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                       namespace_name != NULL ? namespace_name : "default", name) &&
-        core_object(connection->api->host.core, model_key_format(&key, ret_key), &pvc))
+        core_object(request->api->host.core, model_key_format(&key, ret_key), &pvc))
         return true;
-    respond_not_found(connection, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
+    respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
     return false;
 }
 
-static void respond_result(struct api_connection *connection, json_t *json,
-                           const struct error *error)
+static void respond_result(struct api_request *request, json_t *json, const struct error *error)
 {
     if (json != NULL)
-        respond_json(connection, 200, json);
+        respond_json(request, 200, json);
     else
-        respond_error(connection, error->code, error->message);
+        respond_error(request, error->code, error->message);
 }
 
-void volumes_failover_plan(struct api_connection *connection)
+void volumes_failover_plan(struct api_request *request)
 {
-    const char *name = request_query(&connection->request, "node");
+    const char *name = request_query(request, "node");
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     uint64_t node = 0;
-    if (name != NULL && nodes_count_named(connection->api, name, true, &node) == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+    if (name != NULL && nodes_count_named(request->api, name, true, &node) == 0)
+        respond_failure(request, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         name);
-    else if (find_claim(connection, key))
-        respond_result(connection,
-                       core_failover_plan(connection->api->host.core, key, node, &error), &error);
+    else if (find_claim(request, key))
+        respond_result(request, core_failover_plan(request->api->host.core, key, node, &error),
+                       &error);
 }
 
-static void request_failover(struct api_connection *connection, const char *key, const json_t *plan)
+static void request_failover(struct api_request *request, const char *key, const json_t *plan)
 {
-    const struct api_host *host = &connection->api->host;
-    const struct volume_event request = {.kind = VOLUME_FAILOVER_REQUESTED,
-                                         .claim_key = key,
-                                         .plan = plan,
-                                         .node_is_off =
-                                             request_flag(&connection->request, "nodeIsOff")};
+    const struct api_host *host = &request->api->host;
+    const struct volume_event volume_event = {.kind = VOLUME_FAILOVER_REQUESTED,
+                                              .claim_key = key,
+                                              .plan = plan,
+                                              .node_is_off = request_flag(request, "nodeIsOff")};
     struct error error = ERROR_INIT;
-    json_t *progress = core_failover_progress(host->core, &request, &error);
+    json_t *progress = core_failover_progress(host->core, &volume_event, &error);
     if (progress != NULL)
-        host->report(host->context, &(struct event){.kind = EVENT_VOLUME, .volume = &request});
-    respond_result(connection, progress, &error);
+        host->report(host->context, &(struct event){.kind = EVENT_VOLUME, .volume = &volume_event});
+    respond_result(request, progress, &error);
 }
 
-void volumes_failover(struct api_connection *connection)
+void volumes_failover(struct api_request *request)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     uint64_t node = 0;
-    json_t *plan = body_json(connection, &error);
+    json_t *plan = body_json(request, &error);
     (void)model_node_id_parse(field_text(plan, "node"), SIZE_MAX, &node);
     if (node == 0)
-        respond_error(connection, ERROR_INVALID, "the body must be the plan of a failover");
-    else if (node != relay_self(connection->api) && connection->from_peer)
-        respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
-    else if (node != relay_self(connection->api))
-        relay(connection, node, "the replica's node");
-    else if (find_claim(connection, key))
-        request_failover(connection, key, plan);
+        respond_error(request, ERROR_INVALID, "the body must be the plan of a failover");
+    else if (node != relay_self(request->api) && request->client.from_peer)
+        respond_error(request, ERROR_UNAVAILABLE, "the membership is changing; try again");
+    else if (node != relay_self(request->api))
+        relay(request, node, "the replica's node");
+    else if (find_claim(request, key))
+        request_failover(request, key, plan);
     json_decref(plan);
 }

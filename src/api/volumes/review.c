@@ -8,7 +8,7 @@
 
 #include "base/memory.h"
 #include "bindings.h"
-#include "server/server.h"
+#include "request/request.h"
 #include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "shoal/volume_moves.h"

@@ -4,17 +4,17 @@
 
 #include "api/host/volumes.h"
 #include "auth/authorize.h"
-#include "server/gather.h"
+#include "peers/gather.h"
 
 /* Sends an error response and returns false unless the query names a PVC. */
-static bool read_key(struct api_connection *connection, struct model_key *ret_key)
+static bool read_key(struct api_request *request, struct model_key *ret_key)
 {
-    const char *namespace_name = request_query(&connection->request, "namespace");
-    const char *name = request_query(&connection->request, "name");
+    const char *namespace_name = request_query(request, "namespace");
+    const char *name = request_query(request, "name");
     if (namespace_name != NULL && name != NULL &&
         model_key_set(ret_key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name))
         return true;
-    respond_failure(connection, 400, "BadRequest", NULL,
+    respond_failure(request, 400, "BadRequest", NULL,
                     "the name and namespace parameters must identify a PVC");
     return false;
 }
@@ -27,11 +27,11 @@ static json_t *local_result(const struct api_host *host, const struct model_key 
                      host->volumes->snapshots(host->context, model_key_format(key, text)));
 }
 
-void volumes_snapshots_local(struct api_connection *connection)
+void volumes_snapshots_local(struct api_request *request)
 {
     struct model_key key;
-    if (read_key(connection, &key))
-        respond_json(connection, 200, local_result(&connection->api->host, &key));
+    if (read_key(request, &key))
+        respond_json(request, 200, local_result(&request->api->host, &key));
 }
 
 static void take(void *state, const json_t *response)
@@ -41,12 +41,12 @@ static void take(void *state, const json_t *response)
         (void)json_object_set_new(state, "items", json_deep_copy(items));
 }
 
-static void finish(void *state, struct api_connection *connection)
+static void finish(void *state, struct api_request *request)
 {
     if (json_object_size(state) > 0)
-        respond_json(connection, 200, json_incref(state));
+        respond_json(request, 200, json_incref(state));
     else
-        respond_failure(connection, 404, "NotFound", NULL,
+        respond_failure(request, 404, "NotFound", NULL,
                         "the PVC has no volume, or the node with its volume is not responding");
 }
 
@@ -57,11 +57,11 @@ static void release(void *state)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
 
-void volumes_snapshots(struct api_connection *connection)
+void volumes_snapshots(struct api_request *request)
 {
     struct model_key key;
-    if (!read_key(connection, &key) ||
-        !access_requires(connection,
+    if (!read_key(request, &key) ||
+        !access_requires(request,
                          &(struct access_attrs){.verb = "get",
                                                 .group = "",
                                                 .resource = model_kind_persistentvolumeclaim.plural,
@@ -72,5 +72,5 @@ void volumes_snapshots(struct api_connection *connection)
     struct peer_target target = PEER_TARGET("/shoal/v1/volumes/snapshots/here");
     peer_target_query(&target, "namespace", key.namespace_name);
     peer_target_query(&target, "name", key.name);
-    gather(connection, target, local_result(&connection->api->host, &key), &handler, json_object());
+    gather(request, target, local_result(&request->api->host, &key), &handler, json_object());
 }

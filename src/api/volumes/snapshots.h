@@ -2,9 +2,9 @@
 #ifndef SHOAL_API_VOLUMES_SNAPSHOTS_H
 #define SHOAL_API_VOLUMES_SNAPSHOTS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
-void volumes_snapshots(struct api_connection *connection);
-void volumes_snapshots_local(struct api_connection *connection);
+void volumes_snapshots(struct api_request *request);
+void volumes_snapshots_local(struct api_request *request);
 
 #endif

@@ -43,10 +43,9 @@ void volume_enrich(struct api *api, const struct core_object *object, json_t *js
     add_protection(json, VOLUME_PROTECTION);
 }
 
-bool volume_choose(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json)
+bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    (void)connection, (void)path;
+    (void)request, (void)path;
     remove_protection(json, VOLUME_PROTECTION);
     return true;
 }
@@ -73,7 +72,7 @@ void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 }
 
 /* Removes the values that `pvc_enrich` added, if the client only sent them back. */
-bool pvc_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
+bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
@@ -82,13 +81,13 @@ bool pvc_choose(struct api_connection *connection, const struct resource_path *p
     bool exists =
         path->name != NULL &&
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) &&
-        core_object(connection->api->host.core, model_key_format(&key, text), &pvc);
+        core_object(request->api->host.core, model_key_format(&key, text), &pvc);
     if (!exists || !model_deletion_of(pvc.body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (!exists || !find_binding(connection->api, &pvc, &binding) ||
+    if (!exists || !find_binding(request->api, &pvc, &binding) ||
         strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
         return true;
-    json_t *stored = present_body(connection->api, &pvc);
+    json_t *stored = present_body(request->api, &pvc);
     json_t *written = field_at(stored, "spec.volumeName");
     if (written != NULL)
         (void)json_object_set(json_object_get(json, "spec"), "volumeName", written);

@@ -300,12 +300,12 @@ void changes_follow(struct api *api, const struct model_kind_info *kind)
     (void)changes_flush(api);
 }
 
-void changes_follow_writer(struct api_connection *connection, const struct resource_path *path)
+void changes_follow_writer(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = connection->request.method;
+    enum http1_method method = request->method;
     if (method == HTTP1_PUT || method == HTTP1_PATCH || method == HTTP1_DELETE ||
         (method == HTTP1_POST && path->subresource == NULL))
-        changes_follow(connection->api, path->kind);
+        changes_follow(request->api, path->kind);
 }
 
 void changes_watch_opened(struct api *api, const struct model_kind_info *kind)

@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_WATCH_CHANGES_H
 #define SHOAL_API_WATCH_CHANGES_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 struct changes *changes_new(struct instant now);
 void changes_free(struct changes *changes);
@@ -32,7 +32,7 @@ boot_ms_t changes_deadline(const struct api *api);
 /* Starts or continues logging a kind, because its client may watch it next. */
 void changes_follow(struct api *api, const struct model_kind_info *kind);
 /* Calls `changes_follow` if the request writes an object. */
-void changes_follow_writer(struct api_connection *connection, const struct resource_path *path);
+void changes_follow_writer(struct api_request *request, const struct resource_path *path);
 void changes_watch_opened(struct api *api, const struct model_kind_info *kind);
 void changes_watch_closed(struct api *api, const struct model_kind_info *kind);
 /* Records that `item` is the response to a write, so that a watch can start from its version. */

@@ -26,7 +26,7 @@ static void send_event(struct watch *watch, const char *type, struct bytes text,
     else
         buf_append(&line, text.data, text.size_bytes);
     buf_append_text(&line, "}\n");
-    respond_chunk(watch->connection, (struct bytes){line.data, line.size_bytes});
+    respond_chunk(watch->request, (struct bytes){line.data, line.size_bytes});
     buf_fini(&line);
     json_decref(json);
 }
@@ -42,7 +42,7 @@ enum { TAG_TYPE = 3, TAG_IS_SILENT = 4, TAG_MAY_HAVE_MATCHED = 8 };
 static void send_item(struct watch *watch, enum change_type type, json_t *item)
 {
     send_json(watch, type_names[type],
-              view_standalone(&watch->view, watch->connection->api, item, !watch->sent_any));
+              view_standalone(&watch->view, watch->request->api, item, !watch->sent_any));
     watch->sent_any = true;
 }
 
@@ -93,7 +93,7 @@ void watch_send_bookmark(struct watch *watch, bool ends_initial_events)
     /* The initial events show the state at the watch's position, which may no longer be the end of
      * the log. */
     uint64_t revision =
-        ends_initial_events ? watch->start_revision : revision_now(watch->connection->api);
+        ends_initial_events ? watch->start_revision : revision_now(watch->request->api);
     send_json(watch, "BOOKMARK", view_bookmark(&watch->view, revision, ends_initial_events));
 }
 
@@ -117,7 +117,7 @@ static bool is_in_other_version(const struct model_kind_info *kind, struct bytes
 
 static void send_logged(struct watch *watch, enum change_type type, struct change *change)
 {
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     const struct model_kind_info *kind = watch->path.kind;
     change->receivers |= watch->client;
     if (type == CHANGE_DELETED && change->type != CHANGE_DELETED)

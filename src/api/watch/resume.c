@@ -19,7 +19,7 @@ static const struct change *find_change(const struct watch *watch, uint64_t revi
 {
     const struct change *found = NULL;
     for (const struct change *change =
-             change_log_after(watch->connection->api->change_log, watch->path.kind->kind, 0);
+             change_log_after(watch->request->api->change_log, watch->path.kind->kind, 0);
          change != NULL; change = change_log_next(change)) {
         bool has_revision = change->revision == revision ||
                             (change->written_here && change->own_revision == revision);
@@ -49,7 +49,7 @@ static bool has_peers(const struct api *api)
  * node that saw the changes in another order. */
 static bool resume_after_change(struct watch *watch, uint64_t revision)
 {
-    const struct api *api = watch->connection->api;
+    const struct api *api = watch->request->api;
     /* All built-in objects have revision 1, so it names no particular change. */
     const struct change *change = revision > 1 ? find_change(watch, revision) : NULL;
     if (change == NULL)
@@ -74,20 +74,20 @@ static uint64_t mark_tag(const struct watch *watch, uint64_t revision)
 void watch_mark_initial_end(const struct watch *watch)
 {
     if (watch->last_initial_revision != 0)
-        change_log_mark(watch->connection->api->change_log,
+        change_log_mark(watch->request->api->change_log,
                         mark_tag(watch, watch->last_initial_revision), watch->position);
 }
 
 static bool resume_after_initial_events(struct watch *watch, uint64_t revision)
 {
-    watch->position = change_log_marked(watch->connection->api->change_log, watch->path.kind->kind,
+    watch->position = change_log_marked(watch->request->api->change_log, watch->path.kind->kind,
                                         mark_tag(watch, revision));
     return watch->position != 0;
 }
 
 static bool resume_with_overlap(struct watch *watch, uint64_t revision)
 {
-    const struct api *api = watch->connection->api;
+    const struct api *api = watch->request->api;
     struct instant now = api->host.now(api->host.context);
     watch->position = change_log_overlap(api->change_log, now, watch->path.kind->kind, revision);
     if (watch->position == 0)
@@ -101,7 +101,7 @@ static bool resume_with_overlap(struct watch *watch, uint64_t revision)
 /* A watch of one object needs no log to catch up: it starts with the object's current version. */
 static bool resume_with_current(struct watch *watch, uint64_t revision)
 {
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     json_t *item = watch->name != NULL ? object_find(api, &watch->path) : NULL;
     uint64_t current = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
     bool selected = item != NULL && model_query_matches(&watch->view.query, item);
@@ -113,7 +113,7 @@ static bool resume_with_current(struct watch *watch, uint64_t revision)
 
 bool watch_find_position(struct watch *watch, uint64_t revision)
 {
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     watch->position = change_log_position(api->change_log, revision, revision_peer(api));
     if (watch->position != 0)
         return watch->position >= change_log_lost(api->change_log, watch->path.kind->kind);

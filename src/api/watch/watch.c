@@ -27,7 +27,7 @@ static boot_ms_t now_boot_ms(const struct api *api)
 static void watch_free(void *state)
 {
     struct watch *watch = state;
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     TAILQ_REMOVE(&api->watches, watch, link);
     api->watches_count--;
     changes_watch_closed(api, watch->path.kind);
@@ -44,29 +44,27 @@ static void watch_free(void *state)
 
 static void finish(struct watch *watch)
 {
-    struct api_connection *connection = watch->connection;
-    connection->pending = (struct pending){.state = NULL};
+    struct api_request *request = watch->request;
+    request->pending = (struct pending){.state = NULL};
     watch_free(watch);
-    respond_end(connection);
+    respond_end(request);
 }
 
 static bool is_full(const struct watch *watch)
 {
-    const struct api_transport *transport = &watch->connection->transport;
-    return transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES ||
-           conversion_queue_is_full(watch->queue);
+    return respond_is_full(watch->request) || conversion_queue_is_full(watch->queue);
 }
 
 static bool is_behind(const struct watch *watch)
 {
     return watch->position <
-           change_log_newest(watch->connection->api->change_log, watch->path.kind->kind);
+           change_log_newest(watch->request->api->change_log, watch->path.kind->kind);
 }
 
 static bool is_expired(const struct watch *watch)
 {
     return watch->position <
-           change_log_lost(watch->connection->api->change_log, watch->path.kind->kind);
+           change_log_lost(watch->request->api->change_log, watch->path.kind->kind);
 }
 
 static bool is_following(const struct watch *watch)
@@ -79,7 +77,7 @@ static bool is_following(const struct watch *watch)
 static bool visit_existing(void *context, json_t *item)
 {
     struct watch *watch = context;
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     if (watch->taken && (is_full(watch) || !work_has_budget(api))) {
         json_decref(item);
         return false;
@@ -100,7 +98,7 @@ static bool visit_existing(void *context, json_t *item)
 static void begin(void *state)
 {
     struct watch *watch = state;
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     bool visits = watch->start != WATCH_SENDS_NOTHING ||
                   model_query_can_change(&watch->view.query) ||
                   conversion_queue_selects(watch->queue);
@@ -126,7 +124,7 @@ static void begin(void *state)
 static void on_writable(void *state)
 {
     struct watch *watch = state;
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     if (watch->begun && is_behind(watch))
         api->host.wake(api->host.context);
     if (watch->begun)
@@ -149,27 +147,27 @@ static void on_converted(void *state, const char *failure)
 /* ---- Starting a watch */
 
 /* Returns two bits that stand for the client: its user and its program. */
-static uint64_t client_of(const struct api_connection *connection)
+static uint64_t client_of(const struct api_request *request)
 {
-    const struct buf *program = &connection->request.user_agent;
-    uint64_t hash = hash64(connection->user.name, strlen(connection->user.name),
+    const struct buf *program = &request->user_agent;
+    uint64_t hash = hash64(request->user.name, strlen(request->user.name),
                            hash64(buf_text(program), program->size_bytes, 0));
     return UINT64_C(1) << hash % 32 | UINT64_C(1) << (32 + hash / 32 % 32);
 }
 
-static struct watch *watch_new(struct api_connection *connection, const struct resource_path *path,
+static struct watch *watch_new(struct api_request *request, const struct resource_path *path,
                                const struct view *view)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct watch *watch = MEM_NEW(struct watch);
     struct model_key key;
     watch->work = (struct work){.run = begin, .state = watch};
-    watch->connection = connection;
-    watch->client = client_of(connection);
+    watch->request = request;
+    watch->client = client_of(request);
     watch->path = *path;
     watch->view = *view;
     watch->queue = conversion_queue_new(
-        connection, &watch->view, (struct conversion_sink){watch_take_item, on_converted, watch});
+        request, &watch->view, (struct conversion_sink){watch_take_item, on_converted, watch});
     watch->path.namespace_name = watch->namespace_name = mem_strdup(path->namespace_name);
     (void)model_key_prefix(
         path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL, watch->prefix);
@@ -184,21 +182,21 @@ static struct watch *watch_new(struct api_connection *connection, const struct r
     return watch;
 }
 
-void watch_handle(struct api_connection *connection, const struct resource_path *path,
+void watch_handle(struct api_request *request, const struct resource_path *path,
                   const struct view *view, const struct list_options *options)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     boot_ms_t boot_ms = now_boot_ms(api);
-    struct watch *watch = watch_new(connection, path, view);
+    struct watch *watch = watch_new(request, path, view);
     watch->start = options->initial_events ? WATCH_SENDS_ADDED : WATCH_SENDS_NOTHING;
     watch->marks_initial_end = options->marks_initial_end;
     watch->bookmarks = options->bookmarks;
     watch->bookmark_boot_ms = boot_ms + BOOKMARK_MS;
     watch->end_boot_ms =
         options->timeout_s > 0 ? boot_ms + options->timeout_s * 1000 : BOOT_MS_NEVER;
-    connection->pending =
+    request->pending =
         (struct pending){.state = watch, .cancel = watch_free, .writable = on_writable};
-    respond_begin(connection, 200, "application/json");
+    respond_begin(request, 200, "application/json");
     if (options->initial_events || options->revision == 0) {
         watch->start_revision = revision_now(api);
         watch->position = revision_position(api, watch->start_revision);
@@ -214,7 +212,7 @@ void watch_handle(struct api_connection *connection, const struct resource_path 
 
 static void follow(struct watch *watch)
 {
-    struct api *api = watch->connection->api;
+    struct api *api = watch->request->api;
     if (!is_following(watch) || !is_behind(watch) || is_expired(watch) || is_full(watch))
         return;
     struct change *change =
@@ -263,7 +261,7 @@ static bool is_current(const struct watch *watch)
 /* As in Kubernetes, a watch ends when its definition changes. The client then resumes it. */
 static bool has_outlived_definition(const struct watch *watch)
 {
-    const struct definition *definition = watch->connection->request.definition;
+    const struct definition *definition = watch->request->definition;
     return definition != NULL && definition->is_retired && is_current(watch);
 }
 
@@ -299,8 +297,7 @@ static void run_timers(struct watch *watch, boot_ms_t boot_ms)
          expired = is_expired(watch);
     if (overlap->hold_boot_ms != 0 && overlap->hold_boot_ms <= boot_ms) {
         overlap->hold_boot_ms = 0;
-        overlap->end =
-            change_log_newest(watch->connection->api->change_log, watch->path.kind->kind);
+        overlap->end = change_log_newest(watch->request->api->change_log, watch->path.kind->kind);
     }
     /* A final bookmark lets the client resume exactly, even if the watch was quiet. */
     if (watch->bookmarks && (ends || watch->bookmark_boot_ms <= boot_ms) && is_current(watch)) {

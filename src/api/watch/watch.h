@@ -24,7 +24,7 @@ struct watch_overlap {
 
 struct watch {
     TAILQ_ENTRY(watch) link; /* In `api->watches`, least recently served first. */
-    struct api_connection *connection;
+    struct api_request *request;
     struct resource_path path;
     struct view view;
     char *namespace_name, *name;

@@ -9,17 +9,17 @@
  * client's next request can go to any node. */
 #define SHOWN_MS 100
 
-bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms)
+bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *ret_timeout_ms)
 {
     static const char *const levels[] = {
         [CORE_ACK_LOCAL] = "local", [CORE_ACK_MAJORITY] = "majority", [CORE_ACK_ALL] = "all"};
-    const char *level = request_query(&connection->request, "ack");
-    const char *timeout = request_query(&connection->request, "ackTimeout");
+    const char *level = request_query(request, "ack");
+    const char *timeout = request_query(request, "ackTimeout");
     char *end = NULL;
     unsigned long timeout_s = timeout != NULL ? strtoul(timeout, &end, 10) : 0;
     if (timeout != NULL &&
         (timeout[0] < '1' || timeout[0] > '9' || *end != '\0' || timeout_s > ACK_TIMEOUT_S_MAX)) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "ackTimeout must be a number of seconds from 1 to %d", ACK_TIMEOUT_S_MAX);
         return false;
     }
@@ -34,7 +34,7 @@ bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32
             *ret_ack = (enum core_ack)i;
             return true;
         }
-    respond_failure(connection, 400, "BadRequest", NULL,
+    respond_failure(request, 400, "BadRequest", NULL,
                     "ack must be local, majority or all, not '%.40s'", level);
     return false;
 }

@@ -89,10 +89,10 @@ static bool same_hash_input(const struct model_kind_info *info, struct bytes bef
 /* Rejects a template whose hash collides with a running pod's template hash. Nodes look up a pod's
  * spec by this hash, so a collision could let a privileged pod pass the exec checks, or give a pod
  * labels that no webhook has seen. Sends an error response and returns false on a collision. */
-static bool hash_is_unique(struct api_connection *connection, const struct model_kind_info *info,
+static bool hash_is_unique(struct api_request *request, const struct model_kind_info *info,
                            const char *key, struct bytes after)
 {
-    struct hash_search search = {.core = connection->api->host.core};
+    struct hash_search search = {.core = request->api->host.core};
     struct core_object stored;
     struct model_workload next;
     struct error ignored = ERROR_INIT;
@@ -104,7 +104,7 @@ static bool hash_is_unique(struct api_connection *connection, const struct model
     core_each_assignment_of(search.core, stored.uid, find_hash, &search);
     if (search.body.size_bytes == 0 || same_hash_input(info, search.body, after))
         return true;
-    respond_failure(connection, 409, "Conflict", NULL,
+    respond_failure(request, 409, "Conflict", NULL,
                     "the pod template has the same hash as a different template that is running: "
                     "add or change an annotation on the template");
     return false;
@@ -163,7 +163,7 @@ static bool only_stops_pods(struct bytes before, struct bytes after)
 /* ---- Changes to a namespace's Pod Security level */
 
 struct existing {
-    struct api_connection *connection;
+    struct api_request *request;
     struct model_pod_security security;
     size_t checked_count, named_count;
 };
@@ -179,7 +179,7 @@ static bool check_existing(void *context, const struct core_object *object)
         model_issue_format(&issues.items[0], NULL, &warning);
         if (count > 1)
             buf_printf(&warning, " (and %zu more)", count - 1);
-        respond_warning(existing->connection, buf_text(&warning));
+        respond_warning(existing->request, buf_text(&warning));
         buf_fini(&warning);
         existing->named_count++;
     }
@@ -188,11 +188,11 @@ static bool check_existing(void *context, const struct core_object *object)
            existing->named_count < EXISTING_NAMED_MAX;
 }
 
-bool namespace_admit(struct api_connection *connection, const struct model_object *namespace)
+bool namespace_admit(struct api_request *request, const struct model_object *namespace)
 {
     const struct bytes after = {(const uint8_t *)namespace->canonical, namespace->size_bytes};
-    struct api *api = connection->api;
-    struct existing existing = {.connection = connection,
+    struct api *api = request->api;
+    struct existing existing = {.request = request,
                                 .security = model_pod_security_of(after, "enforce")};
     struct model_pod_security before =
         model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
@@ -212,7 +212,7 @@ bool namespace_admit(struct api_connection *connection, const struct model_objec
 
 /* Warns if a new object's pods get a hostname that differs from their name. The wording is that of
  * Kubernetes. A DaemonSet gets no such warning there. */
-static void warn_of_name(struct api_connection *connection, const struct model_kind_info *info,
+static void warn_of_name(struct api_request *request, const struct model_kind_info *info,
                          const char *name)
 {
     const bool is_long = strlen(name) > MODEL_NAMESPACE_CHARS_MAX;
@@ -226,25 +226,25 @@ static void warn_of_name(struct api_connection *connection, const struct model_k
                info->standalone ? "the Pod's hostname" : "Pod names and hostnames",
                is_long ? "must be no more than 63 characters" : "", is_long && has_dots ? " " : "",
                has_dots ? "must not contain dots" : "");
-    respond_warning(connection, buf_text(&text));
+    respond_warning(request, buf_text(&text));
     buf_fini(&text);
 }
 
-static void warn_of_priority(struct api_connection *connection, const struct model_kind_info *info,
+static void warn_of_priority(struct api_request *request, const struct model_kind_info *info,
                              struct bytes body)
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
     const struct bytes spec = slice_member(template_of(info, body), "spec");
     (void)slice_text(slice_member(spec, "priorityClassName"), name, sizeof(name));
-    priorityclasses_check(connection, name);
+    priorityclasses_check(request, name);
 }
 
 /* Admits each embedded Job as if the user had written it. Sends an error response and returns false
  * on denial. A stored Job of the same name is no exemption for a new spec, which runs it again. */
-static bool jobs_are_allowed(struct api_connection *connection, const char *owner_key,
+static bool jobs_are_allowed(struct api_request *request, const char *owner_key,
                              const struct model_object *object)
 {
-    const struct bytes before = object_body(connection->api, owner_key);
+    const struct bytes before = object_body(request->api, owner_key);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     const bool is_same = before.size_bytes > 0 &&
                          slice_equal(slice_member(before, "spec"), slice_member(after, "spec"));
@@ -257,11 +257,11 @@ static bool jobs_are_allowed(struct api_connection *connection, const char *owne
         struct model_issues issues;
         if (model_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
             (void)model_key_format(&job.key, key);
-            allowed = is_same ? admission_allows(connection, key, &job)
-                              : admission_allows_usage(connection, key, &job);
+            allowed = is_same ? admission_allows(request, key, &job)
+                              : admission_allows_usage(request, key, &job);
             model_object_fini(&job);
         } else { /* Reject a Job that cannot be checked. */
-            respond_issues(connection, 422, "Invalid", &issues);
+            respond_issues(request, 422, "Invalid", &issues);
             allowed = false;
         }
         model_issues_fini(&issues);
@@ -271,73 +271,72 @@ static bool jobs_are_allowed(struct api_connection *connection, const char *owne
     return allowed;
 }
 
-bool admission_allows_privileges(struct api_connection *connection,
-                                 const struct model_object *object)
+bool admission_allows_privileges(struct api_request *request, const struct model_object *object)
 {
     const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (!escalation_allows_pods(connection, &object->key, body))
+    if (!escalation_allows_pods(request, &object->key, body))
         return false;
-    const struct model_pod_security enforced = model_pod_security_of(
-        namespace_body(connection->api, object->key.namespace_name), "enforce");
+    const struct model_pod_security enforced =
+        model_pod_security_of(namespace_body(request->api, object->key.namespace_name), "enforce");
     struct model_issues issues = {.items = NULL};
     bool allowed = model_pod_security_check(body, &enforced, false, &issues) == 0;
     if (allowed)
-        respond_warnings(connection, &issues);
+        respond_warnings(request, &issues);
     else
-        respond_issues(connection, 403, "Forbidden", &issues);
+        respond_issues(request, 403, "Forbidden", &issues);
     model_issues_fini(&issues);
     return allowed;
 }
 
-bool admission_allows_usage(struct api_connection *connection, const char *key,
+bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     if (info->namespaced &&
-        (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
+        (!limitranges_allow(request, object) || !quotas_allow(request, key, object)))
         return false;
-    if (!exposure_allows(connection, key, object))
+    if (!exposure_allows(request, key, object))
         return false;
     if (info->jobs != NULL)
-        return jobs_are_allowed(connection, key, object);
+        return jobs_are_allowed(request, key, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!admission_allows_privileges(connection, object) ||
-        !runtime_class_allows(connection, object) || !hash_is_unique(connection, info, key, after))
+    if (!admission_allows_privileges(request, object) || !runtime_class_allows(request, object) ||
+        !hash_is_unique(request, info, key, after))
         return false;
     const struct model_pod_security warned =
         model_pod_security_of(namespace_body(api, object->key.namespace_name), "warn");
     struct model_issues issues = {.items = NULL};
     (void)model_pod_security_check(after, &warned, true, &issues);
-    respond_warnings(connection, &issues);
+    respond_warnings(request, &issues);
     model_issues_fini(&issues);
-    warn_of_priority(connection, info, after);
+    warn_of_priority(request, info, after);
     return true;
 }
 
-bool admission_allows(struct api_connection *connection, const char *key,
+bool admission_allows(struct api_request *request, const char *key,
                       const struct model_object *object)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (api_kind(info)->admit != NULL && !api_kind(info)->admit(connection, object))
+    if (api_kind(info)->admit != NULL && !api_kind(info)->admit(request, object))
         return false;
     const struct bytes before = object_body(api, key);
     if (info->pod_keys != NULL && before.size_bytes == 0)
-        warn_of_name(connection, info, object->key.name);
+        warn_of_name(request, info, object->key.name);
     bool changes_pods = info->pod_keys == NULL || !creates_no_pods(info, before, after);
     if (!changes_pods && info->standalone)
-        return escalation_allows_metadata(connection, &object->key, before, after);
+        return escalation_allows_metadata(request, &object->key, before, after);
     if (!changes_pods && !only_stops_pods(before, after) &&
-        !escalation_allows_pods(connection, &object->key, after))
+        !escalation_allows_pods(request, &object->key, after))
         return false;
-    if ((changes_pods && !admission_allows_usage(connection, key, object)) ||
-        !later_pods_allow(connection, key, object, changes_pods))
+    if ((changes_pods && !admission_allows_usage(request, key, object)) ||
+        !later_pods_allow(request, key, object, changes_pods))
         return false;
     if (changes_pods)
-        writers_warn(connection, &object->key, before, after);
+        writers_warn(request, &object->key, before, after);
     return true;
 }

@@ -13,20 +13,19 @@
 #include "status/status.h"
 #include "write.h"
 
-json_t *apply_read_config(struct api_connection *connection,
-                          const struct model_schema_object *schema)
+json_t *apply_read_config(struct api_request *request, const struct model_schema_object *schema)
 {
     struct error error = ERROR_INIT;
-    const char *manager = request_query(&connection->request, "fieldManager");
-    json_t *config = body_document(connection);
+    const char *manager = request_query(request, "fieldManager");
+    json_t *config = body_document(request);
     /* `shoal apply` sends a manifest as it is, which may have been exported from a cluster. */
     if (json_is_array(field_at(config, "metadata.managedFields")) &&
         strcmp(manager, MODEL_MANAGER_SHOAL) != 0)
-        respond_failure(connection, 400, "BadRequest", NULL, "metadata.managedFields must be nil");
+        respond_failure(request, 400, "BadRequest", NULL, "metadata.managedFields must be nil");
     else if (config == NULL || model_patch_apply_fits(config, schema, &error) == 0)
         return config;
     else
-        respond_failure(connection, 422, "Invalid", NULL, "%s", error.message);
+        respond_failure(request, 422, "Invalid", NULL, "%s", error.message);
     json_decref(config);
     return NULL;
 }
@@ -34,8 +33,8 @@ json_t *apply_read_config(struct api_connection *connection,
 /* An apply without preconditions may proceed without its coordinator, unless it has
  * ?coordinated=true. An object that owns volume data may not, because two creations of one name
  * could both get data. */
-static enum core_commit commit_of(const struct request *request, const struct model_kind_info *kind,
-                                  const json_t *config)
+static enum core_commit commit_of(const struct api_request *request,
+                                  const struct model_kind_info *kind, const json_t *config)
 {
     bool is_conditional = field_text(config, "metadata.resourceVersion")[0] != '\0' ||
                           field_text(config, "metadata.uid")[0] != '\0';
@@ -77,16 +76,16 @@ static bool gains_privileges(struct api *api, const struct model_key *key, const
 /* A merge keeps the containers that a tenant has added to a pod template. They must not get the
  * privileges that an administrator applies, so the applied template then replaces the merged one.
  */
-static void drop_foreign_fields(struct api_connection *connection, const struct model_key *key,
+static void drop_foreign_fields(struct api_request *request, const struct model_key *key,
                                 json_t *live, json_t *config, json_t *merged)
 {
     const struct model_kind_info *kind = model_kind_info(key->kind);
-    if (kind->pod_keys == NULL || kind->standalone || !access_is_owner(&connection->user))
+    if (kind->pod_keys == NULL || kind->standalone || !access_is_owner(&request->user))
         return;
     json_t *applied = template_of(kind, config), *template = template_of(kind, merged);
     if (!is_complete(applied) || json_equal(template, applied) ||
         json_equal(template, template_of(kind, live)) ||
-        !gains_privileges(connection->api, key, live, merged))
+        !gains_privileges(request->api, key, live, merged))
         return;
     json_t *copy = json_deep_copy(applied);
     (void)json_object_clear(template);
@@ -94,21 +93,21 @@ static void drop_foreign_fields(struct api_connection *connection, const struct 
     json_decref(copy);
 }
 
-void apply_config(struct api_connection *connection, const struct resource_path *path,
-                  json_t *config, struct core_request *request, json_t *(*present)(json_t *object))
+void apply_config(struct api_request *request, const struct resource_path *path, json_t *config,
+                  struct core_request *core_request, json_t *(*present)(json_t *object))
 {
     struct author author;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!status_is_unchanged(connection, path, config))
+    if (!status_is_unchanged(request, path, config))
         return;
-    author_init(connection, path, &author);
-    body_complete(connection, path, config);
+    author_init(request, path, &author);
+    body_complete(request, path, config);
     json_t *live = NULL;
     if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name))
-        live = object_stored(connection->api, model_key_format(&key, text));
-    if (!custom_live(connection, path, &live)) {
+        live = object_stored(request->api, model_key_format(&key, text));
+    if (!custom_live(request, path, &live)) {
         json_decref(live);
         return;
     }
@@ -116,12 +115,12 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     if (live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
     else
-        drop_foreign_fields(connection, &key, live, config, merged);
+        drop_foreign_fields(request, &key, live, config, merged);
     if (converter_succeeded(&author.converter))
-        write_run(&(struct write){.connection = connection,
+        write_run(&(struct write){.request = request,
                                   .path = path,
                                   .source = WRITE_APPLY,
-                                  .request = request,
+                                  .core_request = core_request,
                                   .document = merged,
                                   .config = config,
                                   .live = live,
@@ -130,15 +129,15 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     json_decref(live);
 }
 
-void apply_object(struct api_connection *connection, const struct resource_path *path)
+void apply_object(struct api_request *request, const struct resource_path *path)
 {
-    struct core_request request = {.verb = CORE_APPLY};
-    if (!write_begin(connection, path->kind, &request))
+    struct core_request core_request = {.verb = CORE_APPLY};
+    if (!write_begin(request, path->kind, &core_request))
         return;
-    json_t *config = apply_read_config(connection, path->kind->schema);
+    json_t *config = apply_read_config(request, path->kind->schema);
     if (config == NULL)
         return;
-    request.commit = commit_of(&connection->request, path->kind, config);
-    apply_config(connection, path, config, &request, NULL);
+    core_request.commit = commit_of(request, path->kind, config);
+    apply_config(request, path, config, &core_request, NULL);
     json_decref(config);
 }

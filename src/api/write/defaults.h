@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_DEFAULTS_H
 #define SHOAL_API_WRITE_DEFAULTS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Removes the implied fields (model/object/implied.h) that a client was shown and writes back. */
 void defaults_match(struct api *api, const struct resource_path *path, json_t *json);

@@ -10,7 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "quarantine.h"
-#include "server/failures.h"
+#include "request/failures.h"
 #include "status/status.h"
 #include "write.h"
 
@@ -22,17 +22,17 @@
     "to remove them or set propagationPolicy=Orphan to suppress this warning"
 
 /* Parses the propagation policy for the object's dependents. */
-static bool parse_propagation(struct api_connection *connection, const struct model_kind_info *kind,
+static bool parse_propagation(struct api_request *request, const struct model_kind_info *kind,
                               const json_t *json, struct delete_options *options)
 {
     const char *policy = field_text(json, "propagationPolicy");
-    if (policy[0] == '\0' && request_query(&connection->request, "propagationPolicy") != NULL)
-        policy = request_query(&connection->request, "propagationPolicy");
+    if (policy[0] == '\0' && request_query(request, "propagationPolicy") != NULL)
+        policy = request_query(request, "propagationPolicy");
     options->orphans = strcmp(policy, "Orphan") == 0 || field_true(json, "orphanDependents");
     options->foreground = strcmp(policy, "Foreground") == 0;
     if (!options->orphans && policy[0] != '\0' && strcmp(policy, "Background") != 0 &&
         strcmp(policy, "Foreground") != 0) {
-        respond_bad_option(connection, "propagationPolicy", "FieldValueNotSupported",
+        respond_bad_option(request, "propagationPolicy", "FieldValueNotSupported",
                            "must be Background, Foreground or Orphan");
         return false;
     }
@@ -40,13 +40,13 @@ static bool parse_propagation(struct api_connection *connection, const struct mo
         model_orphans_pods_by_default(kind)) {
         options->orphans = true;
         if (kind->runs_to_completion)
-            respond_warning(connection, JOB_WARNING);
+            respond_warning(request, JOB_WARNING);
     }
     if (!options->orphans || !model_kind_is_workload(kind) || kind->standalone)
         return true;
     if (!model_can_orphan_pods(kind)) {
         respond_failure(
-            connection, 422, "Invalid", NULL,
+            request, 422, "Invalid", NULL,
             "propagationPolicy Orphan is not supported for %s: their pods are deleted with them",
             kind->plural);
         return false;
@@ -56,9 +56,9 @@ static bool parse_propagation(struct api_connection *connection, const struct mo
 
 /* Parses the grace period in seconds; -1 if none is given. Responds and returns false if it is
  * invalid. */
-static bool parse_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
+static bool parse_grace(struct api_request *request, const json_t *json, json_int_t *ret_s)
 {
-    const char *text = request_query(&connection->request, "gracePeriodSeconds");
+    const char *text = request_query(request, "gracePeriodSeconds");
     const json_t *given = json_object_get(json, "gracePeriodSeconds");
     char *end = NULL;
     *ret_s = -1;
@@ -69,20 +69,20 @@ static bool parse_grace(struct api_connection *connection, const json_t *json, j
     bool wrong = (given != NULL && !json_is_null(given) && !json_is_integer(given)) ||
                  (end != NULL && *end != '\0') || *ret_s < -1 || *ret_s > GRACE_S_MAX;
     if (wrong)
-        respond_failure(connection, 422, "Invalid", NULL,
+        respond_failure(request, 422, "Invalid", NULL,
                         "gracePeriodSeconds: must be a number from 0 to %d", GRACE_S_MAX);
     return !wrong;
 }
 
-bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
+bool delete_options_read(struct api_request *request, const struct model_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options)
 {
     json_int_t grace_s = -1;
     *ret_options = (struct delete_options){.grace_ms = 0};
-    if (!body_preconditions(connection, json_object_get(json, "preconditions"),
+    if (!body_preconditions(request, json_object_get(json, "preconditions"),
                             &ret_options->preconditions) ||
-        !parse_grace(connection, json, &grace_s) ||
-        !parse_propagation(connection, kind, json, ret_options))
+        !parse_grace(request, json, &grace_s) ||
+        !parse_propagation(request, kind, json, ret_options))
         return false;
     if (grace_s >= 0) /* Use 1 ms for "immediately", because 0 selects the pod's default. */
         ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : 1;
@@ -90,56 +90,57 @@ bool delete_options_read(struct api_connection *connection, const struct model_k
     return true;
 }
 
-bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+bool delete_options_parse(struct api_request *request, const struct model_kind_info *kind,
                           struct delete_options *ret_options)
 {
     json_t *json = NULL;
-    if (connection->request.body.size_bytes > 0) {
-        json = body_document(connection);
+    if (request->body.size_bytes > 0) {
+        json = body_document(request);
         if (json == NULL)
             return false;
     }
-    bool good = delete_options_read(connection, kind, json, ret_options);
+    bool good = delete_options_read(request, kind, json, ret_options);
     json_decref(json);
     return good;
 }
 
 /* ---- Deleting an object */
 
-void delete_submit(struct api_connection *connection, const struct resource_path *path,
+void delete_submit(struct api_request *request, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object))
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_request request = {.verb = CORE_DELETE};
-    if (!write_begin(connection, path->kind, &request))
+    struct core_request core_request = {.verb = CORE_DELETE};
+    if (!write_begin(request, path->kind, &core_request))
         return;
     if (!model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name)) {
-        respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
+        respond_failure(request, 400, "BadRequest", NULL, "invalid object name");
         return;
     }
     const struct api_kind *hooks = api_kind(path->kind);
     if (hooks->is_permanent != NULL && hooks->is_permanent(path->name)) {
-        respond_failure(connection, 403, "Forbidden", NULL, "the %s %s cannot be deleted",
+        respond_failure(request, 403, "Forbidden", NULL, "the %s %s cannot be deleted",
                         path->kind->singular, path->name);
         return;
     }
-    request.key = model_key_format(&key, text);
+    core_request.key = model_key_format(&key, text);
     struct core_object stored;
-    if (implicit_exists(connection->api, path) &&
-        !core_raw_object(connection->api->host.core, text, &stored)) {
-        implicit_respond_deleted(connection, path);
+    if (implicit_exists(request->api, path) &&
+        !core_raw_object(request->api->host.core, text, &stored)) {
+        implicit_respond_deleted(request, path);
         return;
     }
-    request.dry_run = request.dry_run || options->dry_run;
-    request.grace_ms = options->grace_ms;
-    request.orphans = options->orphans;
-    request.foreground = options->foreground;
-    request.precondition_hlc = options->preconditions.hlc;
-    request.precondition_uid = options->preconditions.has_uid ? options->preconditions.uid : NULL;
-    if (status_is_unchanged_since(connection, path, request.precondition_hlc))
-        write_submit(connection, path->kind, &request, present);
+    core_request.dry_run = core_request.dry_run || options->dry_run;
+    core_request.grace_ms = options->grace_ms;
+    core_request.orphans = options->orphans;
+    core_request.foreground = options->foreground;
+    core_request.precondition_hlc = options->preconditions.hlc;
+    core_request.precondition_uid =
+        options->preconditions.has_uid ? options->preconditions.uid : NULL;
+    if (status_is_unchanged_since(request, path, core_request.precondition_hlc))
+        write_submit(request, path->kind, &core_request, present);
 }
 
 /* Kubernetes returns the deleted object only for these kinds. Typed clients depend on it. */
@@ -207,15 +208,14 @@ json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
                      "status", "Success", "details", details);
 }
 
-void delete_object(struct api_connection *connection, const struct resource_path *path)
+void delete_object(struct api_request *request, const struct resource_path *path)
 {
     struct delete_options options;
     const struct api_kind *kind = api_kind(path->kind);
     if (kind->is_builtin != NULL && kind->is_builtin(path->name))
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s \"%s\" is built in and cannot be changed", path->kind->plural,
                         path->name);
-    else if (delete_options_parse(connection, path->kind, &options))
-        delete_submit(connection, path, &options,
-                      returns_object(path->kind) ? NULL : delete_status);
+    else if (delete_options_parse(request, path->kind, &options))
+        delete_submit(request, path, &options, returns_object(path->kind) ? NULL : delete_status);
 }

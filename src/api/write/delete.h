@@ -14,13 +14,13 @@ struct delete_options {
 
 /* Parses meta/v1 DeleteOptions from the body or URL. Sends an error response and returns false if
  * they are invalid. */
-bool delete_options_parse(struct api_connection *connection, const struct model_kind_info *kind,
+bool delete_options_parse(struct api_request *request, const struct model_kind_info *kind,
                           struct delete_options *ret_options);
 /* Like `delete_options_parse`, but reads the parsed object `json`, which may be NULL. */
-bool delete_options_read(struct api_connection *connection, const struct model_kind_info *kind,
+bool delete_options_read(struct api_request *request, const struct model_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options);
 /* Submits the deletion and responds. See `write_submit` for `present`. */
-void delete_submit(struct api_connection *connection, const struct resource_path *path,
+void delete_submit(struct api_request *request, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object));
 
 /* Returns the grace period of a pod's deletion. `given_s` is the client's, or -1. A pod gets none
@@ -32,9 +32,9 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
                          json_t *object);
 
 /* ---- delete_collection.c */
-void delete_collection(struct api_connection *connection, const struct resource_path *path);
+void delete_collection(struct api_request *request, const struct resource_path *path);
 /* ---- evict.c */
-void evict_handle(struct api_connection *connection, const struct resource_path *path);
+void evict_handle(struct api_request *request, const struct resource_path *path);
 /* Returns the response to a deletion: a Status that identifies the object, or the object itself if
  * it waits for finalizers. Takes ownership of `object`. */
 json_t *delete_status(json_t *object);

@@ -31,7 +31,7 @@ struct item {
 struct collection {
     struct work work; /* Collects the next batch. */
     struct api *api;
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     struct delete_options options;
     struct resource_path path;
     char *namespace_name; /* Owned; `path` points to it. */
@@ -64,12 +64,11 @@ static void respond_list(struct collection *collection)
 {
     struct buf *response = &collection->response;
     if (collection->omitted_count > 0)
-        respond_warning(collection->connection,
-                        "more objects were deleted than this response lists");
+        respond_warning(collection->request, "more objects were deleted than this response lists");
     buf_printf(response, "],\"metadata\":{%s\"resourceVersion\":\"%" PRIu64 "\"}}\n",
                collection->path.kind->is_custom ? "\"continue\":\"\"," : "",
                revision_now(collection->api));
-    respond(collection->connection, 200, "application/json", bytes_of_buf(response));
+    respond(collection->request, 200, "application/json", bytes_of_buf(response));
 }
 
 static void add_to_batch(void *state, unsigned tag, json_t *item, bool matches)
@@ -117,7 +116,7 @@ static void finish(struct collection *collection);
 static void collection_cancel(void *state)
 {
     struct collection *collection = state;
-    collection->connection = NULL;
+    collection->request = NULL;
     collection->listed = true;
     for (size_t i = 0; i < BATCH_COUNT; i++)
         if (collection->items[i].chain != NULL) {
@@ -132,13 +131,13 @@ static void collection_cancel(void *state)
 /* Sends the response and frees the collection. */
 static void finish(struct collection *collection)
 {
-    struct api_connection *connection = collection->connection;
-    if (connection != NULL) {
-        connection->pending = (struct pending){.state = NULL};
+    struct api_request *request = collection->request;
+    if (request != NULL) {
+        request->pending = (struct pending){.state = NULL};
         if (collection->denial != NULL)
-            (void)admit_accepts(connection, collection->denial, NULL);
+            (void)admit_accepts(request, collection->denial, NULL);
         else if (collection->error.code != ERROR_NONE)
-            respond_error(connection, collection->error.code, collection->error.message);
+            respond_error(request, collection->error.code, collection->error.message);
         else
             respond_list(collection);
     }
@@ -163,7 +162,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     /* Another client may have deleted the object. */
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
         (void)error_set(&collection->error, code, "%s", message);
-    if (collection->in_flight == 0 && collection->connection == NULL)
+    if (collection->in_flight == 0 && collection->request == NULL)
         finish(collection);
     else if (collection->in_flight == 0)
         work_later(collection->api, &collection->work);
@@ -196,7 +195,7 @@ static void on_admitted(void *user, const struct admission_result *result)
     struct item *item = user;
     struct collection *collection = item->collection;
     item->chain = NULL;
-    (void)admit_accepts(collection->connection, NULL, result->warnings);
+    (void)admit_accepts(collection->request, NULL, result->warnings);
     if (result->failure == NULL) {
         delete_item(item);
         return;
@@ -210,10 +209,10 @@ static void on_admitted(void *user, const struct admission_result *result)
 
 static void time_out(void *state)
 {
-    struct api_connection *connection = ((struct collection *)state)->connection;
-    connection->pending = (struct pending){.state = NULL};
+    struct api_request *request = ((struct collection *)state)->request;
+    request->pending = (struct pending){.state = NULL};
     collection_cancel(state);
-    respond_failure(connection, 504, "Timeout", NULL,
+    respond_failure(request, 504, "Timeout", NULL,
                     "Timeout: request did not complete within requested timeout; some objects may "
                     "have been deleted");
 }
@@ -221,16 +220,16 @@ static void time_out(void *state)
 static void submit(struct collection *collection)
 {
     size_t count = collection->items_count;
-    struct api_connection *connection = collection->connection;
+    struct api_request *request = collection->request;
     collection->items_count = 0;
-    connection->request.held_bytes = collection->response.size_bytes;
+    request->held_bytes = collection->response.size_bytes;
     for (size_t i = 0; i < count; i++) {
         struct item *item = &collection->items[i];
-        if (admit_is_needed(connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE")) {
-            connection->pending.due = time_out;
-            connection->request.held_bytes += limits_json_bytes(item->object);
+        if (admit_is_needed(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE")) {
+            request->pending.due = time_out;
+            request->held_bytes += request_json_bytes(item->object);
             item->has_uid = model_uid_parse(field_text(item->object, "metadata.uid"), item->uid);
-            item->chain = admit_item_deletion(connection, item->object, on_admitted, item);
+            item->chain = admit_item_deletion(request, item->object, on_admitted, item);
         }
         json_decref(item->object);
     }
@@ -255,7 +254,7 @@ static void proceed(void *state)
         return;
     }
     if (!conversion_queue_flush(collection->queue)) {
-        collection->connection->pending.due = time_out;
+        collection->request->pending.due = time_out;
         return;
     }
     if (collection->items_count > 0)
@@ -277,39 +276,38 @@ static void on_converted(void *state, const char *failure)
     finish(collection);
 }
 
-void delete_collection(struct api_connection *connection, const struct resource_path *path)
+void delete_collection(struct api_request *request, const struct resource_path *path)
 {
-    struct core_request request = {.verb = CORE_DELETE};
+    struct core_request core_request = {.verb = CORE_DELETE};
     struct delete_options options;
     struct view view;
     if (path->kind->defines_namespace) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "delete namespaces one at a time");
+        respond_failure(request, 405, "MethodNotAllowed", NULL, "delete namespaces one at a time");
         return;
     }
-    if (!write_begin(connection, path->kind, &request) ||
-        !delete_options_parse(connection, path->kind, &options) ||
-        !view_parse(connection, path->kind, &view))
+    if (!write_begin(request, path->kind, &core_request) ||
+        !delete_options_parse(request, path->kind, &options) ||
+        !view_parse(request, path->kind, &view))
         return;
     struct collection *collection = MEM_NEW(struct collection);
     collection->work = (struct work){.run = proceed, .state = collection};
-    collection->api = connection->api;
-    collection->connection = connection;
+    collection->api = request->api;
+    collection->request = request;
     collection->options = options;
-    collection->options.dry_run = options.dry_run || request.dry_run;
+    collection->options.dry_run = options.dry_run || core_request.dry_run;
     collection->path = *path;
     collection->path.namespace_name = collection->namespace_name = mem_strdup(path->namespace_name);
     collection->view = view;
     collection->queue =
-        conversion_queue_new(connection, &collection->view,
+        conversion_queue_new(request, &collection->view,
                              (struct conversion_sink){add_to_batch, on_converted, collection});
     collection->response = BUF_INIT;
-    view_list_head(&view, connection->api, &collection->response);
+    view_list_head(&view, request->api, &collection->response);
     if (!collection->options.dry_run)
-        access_log(connection, "DELETE", path->kind->plural);
-    connection->pending =
+        access_log(request, "DELETE", path->kind->plural);
+    request->pending =
         (struct pending){.state = collection,
                          .cancel = collection_cancel,
-                         .due_boot_ms = connection->busy_since_boot_ms + WEBHOOKS_TIMEOUT_MS};
+                         .due_boot_ms = request->began_boot_ms + WEBHOOKS_TIMEOUT_MS};
     proceed(collection);
 }

@@ -13,7 +13,7 @@
 #define NAMED_PODS_MAX 3
 
 struct drain_check {
-    struct api_connection *connection;
+    struct api_request *request;
     const char *node;
     uint8_t (*pod_uids)[16];
     size_t pods_count, pods_capacity;
@@ -24,7 +24,7 @@ static const char *const drain_codes[] = {MODEL_HARM_STRANDED_POD, MODEL_HARM_ST
 
 static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
 {
-    struct core *core = check->connection->api->host.core;
+    struct core *core = check->request->api->host.core;
     struct buf why = BUF_INIT;
     bool by_volume = false;
     if (core_pod_would_strand(core, uid, &by_volume, &why) &&
@@ -38,7 +38,7 @@ static void warn_of_pod(struct drain_check *check, const uint8_t uid[static 16])
         if (by_volume)
             buf_printf(&why, "; `shoal drain %s --move-volumes` moves the data first", check->node);
         respond_harm(
-            check->connection,
+            check->request,
             "%sif pod %s/%.*s is evicted, it stays down until %s is uncordoned, because %s",
             drain_codes[by_volume], key.namespace_name, (int)pod->pod_name.size_bytes,
             (const char *)pod->pod_name.data, check->node, buf_text(&why));
@@ -54,26 +54,25 @@ static bool collect_pod(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-void drain_warn_of_node(struct api_connection *connection)
+void drain_warn_of_node(struct api_request *request)
 {
-    struct api *api = connection->api;
-    struct drain_check check = {.connection = connection, .node = api->host.node_name};
+    struct api *api = request->api;
+    struct drain_check check = {.request = request, .node = api->host.node_name};
     core_each_local_assignment(api->host.core, collect_pod, &check);
     for (size_t i = 0; i < check.pods_count; i++)
         warn_of_pod(&check, check.pod_uids[i]);
     for (size_t i = 0; i < 2; i++)
         if (check.stranded_counts[i] > NAMED_PODS_MAX)
-            respond_harm(connection, "%sthe same applies to %zu more on %s", drain_codes[i],
+            respond_harm(request, "%sthe same applies to %zu more on %s", drain_codes[i],
                          check.stranded_counts[i] - NAMED_PODS_MAX, check.node);
     mem_free(check.pod_uids);
 }
 
-void drain_warn_of_eviction(struct api_connection *connection, const struct resource_path *path)
+void drain_warn_of_eviction(struct api_request *request, const struct resource_path *path)
 {
-    struct core *core = connection->api->host.core;
-    json_t *json = pods_find(connection->api, path->namespace_name, path->name);
-    struct drain_check check = {.connection = connection,
-                                .node = field_text(json, "spec.nodeName")};
+    struct core *core = request->api->host.core;
+    json_t *json = pods_find(request->api, path->namespace_name, path->name);
+    struct drain_check check = {.request = request, .node = field_text(json, "spec.nodeName")};
     struct core_member member;
     uint8_t uid[16];
     const struct wire_assignment *pod = model_uid_parse(field_text(json, "metadata.uid"), uid)

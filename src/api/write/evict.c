@@ -51,28 +51,28 @@ static json_t *success(json_t *object)
 
 /* Responds with 429 and the same message as Kubernetes, because clients check that message before
  * they retry. */
-static void defer(struct api_connection *connection, const char *cause)
+static void defer(struct api_request *request, const char *cause)
 {
-    respond_failure(connection, 429, "TooManyRequests",
+    respond_failure(request, 429, "TooManyRequests",
                     json_pack("[{s:s, s:s}]", "reason", "DisruptionBudget", "message", cause),
                     "Cannot evict pod as it would violate the pod's disruption budget.");
 }
 
-static void reject(struct api_connection *connection, const struct match *match)
+static void reject(struct api_request *request, const struct match *match)
 {
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "The disruption budget %s needs %u healthy pods and has %u currently",
                match->name, match->state.desired_healthy, match->state.healthy);
-    defer(connection, buf_text(&cause));
+    defer(request, buf_text(&cause));
     buf_fini(&cause);
 }
 
 /* Checks the eviction against the budget. Sends an error response and returns false if it is
  * denied. */
-static bool decide(struct api_connection *connection, const json_t *pod, const struct match *match,
+static bool decide(struct api_request *request, const json_t *pod, const struct match *match,
                    bool dry_run)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     const char *uid = field_text(pod, "metadata.uid");
     bool healthy = budget_pod_is_healthy(api, pod);
     if (budget_was_evicted(api, uid))
@@ -80,23 +80,23 @@ static bool decide(struct api_connection *connection, const json_t *pod, const s
          * counted. */
         return true;
     if (!model_budget_allows(&match->budget, &match->state, healthy)) {
-        reject(connection, match);
+        reject(request, match);
         return false;
     }
     if (!healthy || dry_run || budget_note_evicted(api, uid))
         return true;
-    defer(connection, "too many evictions are in progress");
+    defer(request, "too many evictions are in progress");
     return false;
 }
 
 /* Returns false if the request was rejected or forwarded to the budget's coordinator. */
-static bool check_budget(struct api_connection *connection, const json_t *pod,
-                         const struct match *match, bool dry_run)
+static bool check_budget(struct api_request *request, const json_t *pod, const struct match *match,
+                         bool dry_run)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct coordinator coordinator = {.budget_uid = match->uid};
     if (match->count > 1) {
-        respond_failure(connection, 500, "InternalError", NULL,
+        respond_failure(request, 500, "InternalError", NULL,
                         "This pod has more than one PodDisruptionBudget, which the eviction "
                         "subresource does not support.");
         return false;
@@ -104,13 +104,13 @@ static bool check_budget(struct api_connection *connection, const json_t *pod,
     core_each_member(api->host.core, compare_member, &coordinator);
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
     if (coordinator.self && now_boot_ms >= coordinator.since_boot_ms + COORDINATOR_WARMUP_MS)
-        return decide(connection, pod, match, dry_run);
+        return decide(request, pod, match, dry_run);
     if (coordinator.self)
-        defer(connection, "the budget's coordinator has just started");
-    else if (connection->from_peer)
-        defer(connection, "nodes do not agree on the budget's coordinator yet");
+        defer(request, "the budget's coordinator has just started");
+    else if (request->client.from_peer)
+        defer(request, "nodes do not agree on the budget's coordinator yet");
     else
-        relay(connection, coordinator.node, COORDINATOR_NAME);
+        relay(request, coordinator.node, COORDINATOR_NAME);
     return false;
 }
 
@@ -121,19 +121,19 @@ static bool is_exempt(const json_t *pod)
     return strcmp(phase, "Running") != 0 || field_at(pod, "metadata.deletionTimestamp") != NULL;
 }
 
-static bool budgets_allow(struct api_connection *connection, const struct resource_path *path,
+static bool budgets_allow(struct api_request *request, const struct resource_path *path,
                           bool dry_run)
 {
     struct match match;
-    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    json_t *pod = pods_find(request->api, path->namespace_name, path->name);
     bool allowed = true;
     if (pod != NULL && !is_exempt(pod)) {
-        budget_find_match(connection->api, pod, &match);
+        budget_find_match(request->api, pod, &match);
         if (match.is_incomplete)
-            defer(connection, "a PodDisruptionBudget of this namespace is quarantined; replace "
-                              "or delete it");
+            defer(request, "a PodDisruptionBudget of this namespace is quarantined; replace "
+                           "or delete it");
         allowed = !match.is_incomplete &&
-                  (match.count == 0 || check_budget(connection, pod, &match, dry_run));
+                  (match.count == 0 || check_budget(request, pod, &match, dry_run));
         budget_match_fini(&match);
     }
     json_decref(pod);
@@ -141,40 +141,39 @@ static bool budgets_allow(struct api_connection *connection, const struct resour
 }
 
 /* Forwards the request before webhooks see it, because the coordinator calls them too. */
-static bool forwards_early(struct api_connection *connection, const struct resource_path *path)
+static bool forwards_early(struct api_request *request, const struct resource_path *path)
 {
     struct match match;
     struct coordinator coordinator = {.budget_uid = match.uid, .self = true};
-    if (connection->from_peer ||
-        !admit_is_needed(connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "CREATE"))
+    if (request->client.from_peer ||
+        !admit_is_needed(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, "CREATE"))
         return false;
-    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    json_t *pod = pods_find(request->api, path->namespace_name, path->name);
     if (pod != NULL && !is_exempt(pod)) {
-        budget_find_match(connection->api, pod, &match);
+        budget_find_match(request->api, pod, &match);
         if (match.count == 1)
-            core_each_member(connection->api->host.core, compare_member, &coordinator);
+            core_each_member(request->api->host.core, compare_member, &coordinator);
         budget_match_fini(&match);
     }
     json_decref(pod);
     if (!coordinator.self)
-        relay(connection, coordinator.node, COORDINATOR_NAME);
+        relay(request, coordinator.node, COORDINATOR_NAME);
     return !coordinator.self;
 }
 
-void evict_handle(struct api_connection *connection, const struct resource_path *path)
+void evict_handle(struct api_request *request, const struct resource_path *path)
 {
     struct delete_options options;
-    const char *dry_run = request_query(&connection->request, "dryRun");
-    json_t *eviction = body_document(connection);
+    const char *dry_run = request_query(request, "dryRun");
+    json_t *eviction = body_document(request);
     if (eviction == NULL)
         return;
-    if (!forwards_early(connection, path) && admit_subresource(connection, &eviction, NULL) &&
-        delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
+    if (!forwards_early(request, path) && admit_subresource(request, &eviction, NULL) &&
+        delete_options_read(request, path->kind, json_object_get(eviction, "deleteOptions"),
                             &options) &&
-        budgets_allow(connection, path,
-                      options.dry_run || (dry_run != NULL && dry_run[0] != '\0'))) {
-        drain_warn_of_eviction(connection, path);
-        delete_submit(connection, path, &options, success);
+        budgets_allow(request, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0'))) {
+        drain_warn_of_eviction(request, path);
+        delete_submit(request, path, &options, success);
     }
     json_decref(eviction);
 }

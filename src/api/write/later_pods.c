@@ -37,7 +37,7 @@ static bool is_annotated(struct bytes body, const char *name, const char *value)
 }
 
 struct rollbacks {
-    struct api_connection *connection;
+    struct api_request *request;
     const char *key;
     const struct model_object *deployment;
     struct core_object newest; /* The newest complete revision, if it has a body. */
@@ -49,25 +49,25 @@ struct rollbacks {
 static bool restoring_is_allowed(const struct rollbacks *rollbacks,
                                  const struct core_object *revision, bool with_usage)
 {
-    struct api_connection *connection = rollbacks->connection;
+    struct api_request *request = rollbacks->request;
     struct model_object restored = {.key = rollbacks->deployment->key};
     json_t *json = model_body_parse(body_of(rollbacks->deployment));
     json_t *old = model_body_parse(revision->body);
-    struct buf warnings = connection->warnings, text = BUF_INIT;
+    struct buf warnings = request->response.headers, text = BUF_INIT;
     (void)json_object_set_new(json_object_get(json, "spec"), "template",
                               model_revision_template(old));
     restored.canonical = model_dump_generated(json, &restored.size_bytes);
-    connection->warnings = (struct buf)BUF_INIT;
+    request->response.headers = (struct buf)BUF_INIT;
     buf_printf(&text,
                "the error is about ReplicaSet %s, which " MODEL_ANNOTATION_UNDO
                " could restore; delete that ReplicaSet, or remove the annotation",
                field_text(old, "metadata.name"));
-    respond_warning(connection, buf_text(&text));
-    bool allowed = with_usage ? admission_allows_usage(connection, rollbacks->key, &restored)
-                              : admission_allows_privileges(connection, &restored);
+    respond_warning(request, buf_text(&text));
+    bool allowed = with_usage ? admission_allows_usage(request, rollbacks->key, &restored)
+                              : admission_allows_privileges(request, &restored);
     if (allowed) {
-        buf_fini(&connection->warnings);
-        connection->warnings = warnings;
+        buf_fini(&request->response.headers);
+        request->response.headers = warnings;
     } else {
         buf_fini(&warnings);
     }
@@ -97,19 +97,19 @@ static bool check_revision(void *context, const struct core_object *revision)
 }
 
 /* Quotas are too slow to check for every revision, so only the next one is checked against them. */
-static bool rollbacks_are_allowed(struct api_connection *connection, const char *key,
+static bool rollbacks_are_allowed(struct api_request *request, const char *key,
                                   const struct model_object *object, bool changes_pods)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct rollbacks rollbacks = {
-        .connection = connection, .key = key, .deployment = object, .allowed = true};
+        .request = request, .key = key, .deployment = object, .allowed = true};
     const struct model_kind_info *revisions = model_kind_info(object->key.kind)->revisions;
     if (revisions == NULL || !model_kind_is_workload(revisions) ||
         !is_annotated(body_of(object), MODEL_ANNOTATION_UNDO, "true") ||
         (!changes_pods &&
-         is_annotated(object_body(connection->api, key), MODEL_ANNOTATION_UNDO, "true")))
+         is_annotated(object_body(request->api, key), MODEL_ANNOTATION_UNDO, "true")))
         return true;
-    core_each_object(connection->api->host.core,
+    core_each_object(request->api->host.core,
                      model_key_prefix(revisions, object->key.namespace_name, prefix),
                      check_revision, &rollbacks);
     return rollbacks.allowed && (rollbacks.newest.body.size_bytes == 0 ||
@@ -130,34 +130,33 @@ static bool scales_no_further(const json_t *before, const json_t *after)
 
 /* The right to write autoscalers must not include that to scale custom objects. Only a user who may
  * scale everything in the group can name a kind that is not defined yet. */
-static bool custom_target_is_allowed(struct api_connection *connection, const char *namespace_name,
+static bool custom_target_is_allowed(struct api_request *request, const char *namespace_name,
                                      const json_t *reference)
 {
-    const struct model_kind_info *kind = autoscaler_kind_of(connection->api, reference, "");
+    const struct model_kind_info *kind = autoscaler_kind_of(request->api, reference, "");
     const char *api_version = field_text(reference, "apiVersion");
     char *group = mem_strndup(api_version, strcspn(api_version, "/"));
     const bool allowed = access_requires(
-        connection, &(struct access_attrs){.verb = "update",
-                                           .group = group,
-                                           .resource = kind != NULL ? kind->plural : "*",
-                                           .subresource = "scale",
-                                           .namespace_name = namespace_name,
-                                           .name = field_text(reference, "name")});
+        request, &(struct access_attrs){.verb = "update",
+                                        .group = group,
+                                        .resource = kind != NULL ? kind->plural : "*",
+                                        .subresource = "scale",
+                                        .namespace_name = namespace_name,
+                                        .name = field_text(reference, "name")});
     mem_free(group);
     return allowed;
 }
 
 /* Rejects a tenant's autoscaler that an administrator writes again, as a restore does, for a
  * target that the tenant may not scale. */
-static bool author_may_scale(struct api_connection *connection,
-                             const struct model_object *autoscaler,
+static bool author_may_scale(struct api_request *request, const struct model_object *autoscaler,
                              const struct model_object *target)
 {
-    if (!access_is_owner(&connection->user) ||
+    if (!access_is_owner(&request->user) ||
         !is_annotated(body_of(autoscaler), ESCALATION_BY_TENANT, "true") ||
-        !escalation_excludes_tenants(connection->api, &target->key, body_of(target)))
+        !escalation_excludes_tenants(request->api, &target->key, body_of(target)))
         return true;
-    respond_failure(connection, 403, "Forbidden", NULL,
+    respond_failure(request, 403, "Forbidden", NULL,
                     "horizontalpodautoscalers \"%s\" is forbidden: a user who may not scale %s has "
                     "written it; review it, and remove the annotation " ESCALATION_BY_TENANT,
                     autoscaler->key.name, target->key.name);
@@ -165,17 +164,17 @@ static bool author_may_scale(struct api_connection *connection,
 }
 
 /* Admits an autoscaler as if the user had scaled its target up. */
-static bool target_is_allowed(struct api_connection *connection, const char *key,
+static bool target_is_allowed(struct api_request *request, const char *key,
                               const struct model_object *autoscaler)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *after = model_stored_parse(autoscaler->canonical, autoscaler->size_bytes);
-    json_t *before = object_stored(connection->api, key);
+    json_t *before = object_stored(request->api, key);
     bool grows = !scales_no_further(before, after), allowed = true;
     const json_t *reference = field_at(after, "spec.scaleTargetRef");
     if (model_scale_target_is_custom(reference) &&
         !json_equal(json_object_get(before, "spec"), json_object_get(after, "spec")))
-        allowed = custom_target_is_allowed(connection, autoscaler->key.namespace_name, reference);
+        allowed = custom_target_is_allowed(request, autoscaler->key.namespace_name, reference);
     for (int kind = 0; kind < MODEL_KINDS_COUNT && grows && allowed; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         struct model_object target = {.canonical = NULL};
@@ -184,14 +183,14 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
             !model_key_set(&target.key, info->kind, autoscaler->key.namespace_name,
                            field_text(after, "spec.scaleTargetRef.name")))
             continue;
-        const struct bytes body = object_body(connection->api, model_key_format(&target.key, text));
+        const struct bytes body = object_body(request->api, model_key_format(&target.key, text));
         if (body.size_bytes == 0)
             continue;
         target.canonical = mem_strndup((const char *)body.data, body.size_bytes);
         target.size_bytes = body.size_bytes;
-        allowed = author_may_scale(connection, autoscaler, &target) &&
-                  admission_allows_usage(connection, text, &target) &&
-                  rollbacks_are_allowed(connection, text, &target, true);
+        allowed = author_may_scale(request, autoscaler, &target) &&
+                  admission_allows_usage(request, text, &target) &&
+                  rollbacks_are_allowed(request, text, &target, true);
         mem_free(target.canonical);
     }
     json_decref(before);
@@ -200,13 +199,12 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
 }
 
 /* A tenant cannot remove the annotation, because each of its writes sets it again. */
-bool autoscaler_choose(struct api_connection *connection, const struct resource_path *path,
-                       json_t *json)
+bool autoscaler_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
     const json_t *annotations = json_object_get(metadata, "annotations");
     (void)path;
-    if (access_is_owner(&connection->user))
+    if (access_is_owner(&request->user))
         return true;
     if (annotations == NULL || json_is_null(annotations))
         (void)json_object_set_new(metadata, "annotations", json_object());
@@ -256,10 +254,10 @@ static bool find_autoscaler(void *context, const struct core_object *object)
 /* An autoscaler was admitted only for the target that it had then, if any. So a workload cannot
  * become one that the namespace's users may not scale while one of them may have written its
  * autoscaler. */
-static bool autoscaler_is_allowed(struct api_connection *connection, const char *key,
+static bool autoscaler_is_allowed(struct api_request *request, const char *key,
                                   const struct model_object *workload)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct bytes before = object_body(api, key);
     if (!has_tenant_autoscalers(api, workload->key.namespace_name) ||
@@ -282,7 +280,7 @@ static bool autoscaler_is_allowed(struct api_connection *connection, const char 
         buf_printf(&search.key, "the autoscaler that owns %s", text);
     bool allowed = search.key.size_bytes == 0;
     if (!allowed)
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s \"%s\" is forbidden: the users of the namespace may not scale these "
                         "pods, but may have written %s; delete that first, and create the "
                         "autoscaler after the workload",
@@ -292,12 +290,12 @@ static bool autoscaler_is_allowed(struct api_connection *connection, const char 
     return allowed;
 }
 
-bool later_pods_allow(struct api_connection *connection, const char *key,
+bool later_pods_allow(struct api_request *request, const char *key,
                       const struct model_object *object, bool changes_pods)
 {
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     if (info->autoscales)
-        return target_is_allowed(connection, key, object);
-    return (!info->scalable || !changes_pods || autoscaler_is_allowed(connection, key, object)) &&
-           rollbacks_are_allowed(connection, key, object, changes_pods);
+        return target_is_allowed(request, key, object);
+    return (!info->scalable || !changes_pods || autoscaler_is_allowed(request, key, object)) &&
+           rollbacks_are_allowed(request, key, object, changes_pods);
 }

@@ -3,14 +3,13 @@
 #ifndef SHOAL_API_WRITE_LATER_PODS_H
 #define SHOAL_API_WRITE_LATER_PODS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* `changes_pods` is false if the write itself neither changes nor adds pods. Sends an error
  * response and returns false on denial. */
-bool later_pods_allow(struct api_connection *connection, const char *key,
+bool later_pods_allow(struct api_request *request, const char *key,
                       const struct model_object *object, bool changes_pods);
 /* The `choose` hook of autoscalers. Marks one whose writer is not a cluster administrator. */
-bool autoscaler_choose(struct api_connection *connection, const struct resource_path *path,
-                       json_t *json);
+bool autoscaler_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

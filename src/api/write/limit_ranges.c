@@ -69,26 +69,25 @@ void limitranges_check(struct api *api, const struct model_object *object,
     json_decref(visit.object);
 }
 
-bool limitranges_allow(struct api_connection *connection, const struct model_object *object)
+bool limitranges_allow(struct api_request *request, const struct model_object *object)
 {
     struct model_issues issues = {.items = NULL};
-    limitranges_check(connection->api, object, &issues);
+    limitranges_check(request->api, object, &issues);
     bool allowed = issues.errors_count == 0;
     if (!allowed)
-        respond_issues(connection, 403, "Forbidden", &issues);
+        respond_issues(request, 403, "Forbidden", &issues);
     model_issues_fini(&issues);
     return allowed;
 }
 
-bool limitrange_choose(struct api_connection *connection, const struct resource_path *path,
-                       json_t *json)
+bool limitrange_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     char name[MODEL_UID_TEXT_BYTES];
     uint8_t uid[16];
     (void)path;
     if (field_text(json, "metadata.name")[0] != '\0')
         return true;
-    const uint64_t words[4] = {connection->request.seed, connection->request.arrived_wall_ms};
+    const uint64_t words[4] = {request->seed, request->arrived_wall_ms};
     model_uid_generate(words, 0, uid);
     (void)json_object_set_new(json_object_get(json, "metadata"), "name",
                               json_string(model_uid_format(uid, name)));

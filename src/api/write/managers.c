@@ -12,12 +12,11 @@
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
-#include "server/failures.h"
+#include "request/failures.h"
 
-void author_init(struct api_connection *connection, const struct resource_path *path,
+void author_init(struct api_request *request, const struct resource_path *path,
                  struct author *author)
 {
-    const struct request *request = &connection->request;
     const char *manager = request_query(request, "fieldManager");
     size_t length = MODEL_MANAGER_CHARS_MAX;
     if (manager == NULL || manager[0] == '\0') {
@@ -36,7 +35,7 @@ void author_init(struct api_connection *connection, const struct resource_path *
     json_t *valid = present_text(bytes_of_string(author->manager));
     (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
     json_decref(valid);
-    json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);
+    json_t *time = present_time(request->api->host.now(request->api->host.context).wall_ms);
     const char *subresource = path->subresource != NULL ? path->subresource : "";
     const struct model_legacy_version *old_version = view_old_version(request, path->kind);
     /* Kubernetes records no time for the scale subresource. */
@@ -49,12 +48,11 @@ void author_init(struct api_connection *connection, const struct resource_path *
         .subresource = subresource,
         .time = author->time,
         .converter = &author->converter.model};
-    converter_init(connection, path->kind, &author->converter);
+    converter_init(request, path->kind, &author->converter);
 }
 
-bool managers_check_options(struct api_connection *connection, bool is_apply)
+bool managers_check_options(struct api_request *request, bool is_apply)
 {
-    const struct request *request = &connection->request;
     const char *manager = request_query(request, "fieldManager");
     size_t length = 0;
     while (manager != NULL && (uint8_t)manager[length] >= ' ' && manager[length] != '\x7f')
@@ -62,16 +60,16 @@ bool managers_check_options(struct api_connection *connection, bool is_apply)
     if (request->method == HTTP1_DELETE)
         return true;
     if (manager != NULL && manager[length] != '\0')
-        respond_bad_option(connection, "fieldManager", "FieldValueInvalid",
+        respond_bad_option(request, "fieldManager", "FieldValueInvalid",
                            "must consist of printable characters");
     else if (length > MODEL_MANAGER_CHARS_MAX)
-        respond_bad_option(connection, "fieldManager", "FieldValueTooLong",
+        respond_bad_option(request, "fieldManager", "FieldValueTooLong",
                            "must be at most 128 bytes");
     else if (is_apply && length == 0)
-        respond_bad_option(connection, "fieldManager", "FieldValueRequired",
+        respond_bad_option(request, "fieldManager", "FieldValueRequired",
                            "is required for apply patch: add ?fieldManager=NAME");
     else if (!is_apply && request->method == HTTP1_PATCH && request_query(request, "force") != NULL)
-        respond_bad_option(connection, "force", "FieldValueForbidden",
+        respond_bad_option(request, "force", "FieldValueForbidden",
                            "may be set only for an apply patch");
     else
         return true;
@@ -108,7 +106,7 @@ static void add_conflict(void *context, const json_t *entry, const char *path)
     buf_fini(&manager);
 }
 
-static void respond_conflicts(struct api_connection *connection, struct conflicts *conflicts)
+static void respond_conflicts(struct api_request *request, struct conflicts *conflicts)
 {
     size_t count = json_array_size(conflicts->causes);
     const json_t *first = json_array_get(conflicts->causes, 0);
@@ -119,29 +117,29 @@ static void respond_conflicts(struct api_connection *connection, struct conflict
     else
         buf_printf(&message, "Apply failed with %zu conflicts: %s", count,
                    buf_text(&conflicts->list));
-    respond_failure(connection, 409, "Conflict", json_incref(conflicts->causes), "%s",
+    respond_failure(request, 409, "Conflict", json_incref(conflicts->causes), "%s",
                     buf_text(&message));
     buf_fini(&message);
 }
 
-bool managers_compute(struct api_connection *connection, const struct resource_path *path,
+bool managers_compute(struct api_request *request, const struct resource_path *path,
                       const struct model_managed_write *write, json_t **ret_managed)
 {
     struct author author;
-    author_init(connection, path, &author);
+    author_init(request, path, &author);
     if (write->config == NULL) {
         *ret_managed = model_update_managed(write, &author.writer);
         /* As in Kubernetes, an update does not fail for the sake of another version's managers. */
         return !author.converter.waits;
     }
     struct conflicts conflicts = {.causes = json_array()};
-    bool is_forced = request_flag(&connection->request, "force");
+    bool is_forced = request_flag(request, "force");
     *ret_managed =
         model_apply_managed(write, &author.writer, is_forced ? NULL : add_conflict, &conflicts);
     const bool is_converted = converter_succeeded(&author.converter);
     bool resolved = is_converted && json_array_size(conflicts.causes) == 0;
     if (is_converted && !resolved)
-        respond_conflicts(connection, &conflicts);
+        respond_conflicts(request, &conflicts);
     json_decref(conflicts.causes);
     buf_fini(&conflicts.list);
     return resolved;
@@ -149,13 +147,13 @@ bool managers_compute(struct api_connection *connection, const struct resource_p
 
 /* ---- Objects */
 
-static bool record(struct api_connection *connection, const struct resource_path *path,
+static bool record(struct api_request *request, const struct resource_path *path,
                    struct model_managed_write write, struct model_object *object)
 {
     json_t *managed = NULL;
     write.kind = path->kind;
     write.after = model_stored_parse(object->canonical, object->size_bytes);
-    bool resolved = managers_compute(connection, path, &write, &managed);
+    bool resolved = managers_compute(request, path, &write, &managed);
     if (resolved)
         model_object_set_managed(object, managed);
     json_decref(managed);
@@ -169,34 +167,34 @@ static bool shows_computed_fields(const struct api_kind *kind)
     return kind->complete != NULL || (kind->enrich != NULL && !kind->enriches_only_implicit);
 }
 
-bool managed_update(struct api_connection *connection, const struct resource_path *path,
-                    const json_t *request, struct model_object *object)
+bool managed_update(struct api_request *request, const struct resource_path *path,
+                    const json_t *body, struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *live = object_stored(connection->api, model_key_format(&object->key, key));
-    if (!custom_live(connection, path, &live)) {
+    json_t *live = object_stored(request->api, model_key_format(&object->key, key));
+    if (!custom_live(request, path, &live)) {
         json_decref(live);
         return false;
     }
     json_t *shown =
         path->name != NULL && (live == NULL || shows_computed_fields(api_kind(path->kind)))
-            ? object_find(connection->api, path)
+            ? object_find(request->api, path)
             : NULL;
-    const bool is_recorded = record(
-        connection, path,
-        (struct model_managed_write){.live = live, .request = request, .shown = shown}, object);
+    const bool is_recorded =
+        record(request, path,
+               (struct model_managed_write){.live = live, .request = body, .shown = shown}, object);
     json_decref(shown);
     json_decref(live);
     return is_recorded;
 }
 
-bool managed_apply(struct api_connection *connection, const struct resource_path *path,
-                   json_t *live, json_t *config, struct model_object *object)
+bool managed_apply(struct api_request *request, const struct resource_path *path, json_t *live,
+                   json_t *config, struct model_object *object)
 {
     struct author author;
-    author_init(connection, path, &author);
+    author_init(request, path, &author);
     return model_apply_is_unlisted(live, &author.writer) ||
-           record(connection, path, (struct model_managed_write){.live = live, .config = config},
+           record(request, path, (struct model_managed_write){.live = live, .config = config},
                   object);
 }
 
@@ -214,15 +212,14 @@ static struct model_kind_info unstored_kind(const json_t *body)
                                     .schema = &schema};
 }
 
-json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response)
+json_t *managed_response(struct api_request *request, json_t *spec, json_t *response)
 {
     const struct model_kind_info kind = unstored_kind(response);
-    const struct resource_path path = {.kind = &kind,
-                                       .subresource = connection->request.url.subresource};
+    const struct resource_path path = {.kind = &kind, .subresource = request->url.subresource};
     json_t *after = json_pack("{s:O*, s:O*}", "spec", spec, "target",
                               json_object_get(response, "target")),
            *managed = NULL;
-    (void)managers_compute(connection, &path,
+    (void)managers_compute(request, &path,
                            &(struct model_managed_write){.kind = &kind, .after = after}, &managed);
     (void)json_object_set_new(json_object_get(response, "metadata"), "managedFields", managed);
     json_decref(after);
@@ -266,17 +263,17 @@ static json_t *scale_managers(const struct model_kind_info *kind, const json_t *
     return managers;
 }
 
-void managed_scale(struct api_connection *connection, const json_t *workload, bool is_apply,
-                   json_t *old, json_t *scale)
+void managed_scale(struct api_request *request, const json_t *workload, bool is_apply, json_t *old,
+                   json_t *scale)
 {
     const struct model_kind_info kind = unstored_kind(old);
-    json_t *managers = scale_managers(connection->request.subject.kind, workload);
+    json_t *managers = scale_managers(request->subject.kind, workload);
     struct author author;
     if (json_array_size(managers) > 0)
         (void)json_object_set(json_object_get(old, "metadata"), "managedFields", managers);
     json_decref(managers);
     /* Unlike the entry in the workload, this one has a time. */
-    author_init(connection, &(struct resource_path){.kind = &kind}, &author);
+    author_init(request, &(struct resource_path){.kind = &kind}, &author);
     author.writer.subresource = "scale";
     json_t *after = json_pack("{s:O*}", "spec", json_object_get(scale, "spec"));
     const struct model_managed_write write = {

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_PIPELINE_H
 #define SHOAL_API_WRITE_PIPELINE_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Where the document comes from. Each stage lists the sources for which it runs. */
 enum write_source {
@@ -14,12 +14,12 @@ enum write_source {
 /* One attempt to write one object. The caller sets the first group of members, and keeps ownership
  * of what they point to. */
 struct write {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct resource_path *path;
     enum write_source source;
-    struct core_request *request; /* Has its verb set, and has been passed to `write_begin`. */
-    json_t *document;             /* The object as the client wants it. */
-    json_t *config, *live;        /* For WRITE_APPLY: the body, and the stored object or NULL. */
+    struct core_request *core_request; /* Has its verb set, and has been passed to `write_begin`. */
+    json_t *document;                  /* The object as the client wants it. */
+    json_t *config, *live; /* For WRITE_APPLY: the body, and the stored object or NULL. */
     json_t *(*present)(json_t *object); /* See `write_submit`. */
 
     struct preconditions preconditions;

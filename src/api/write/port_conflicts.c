@@ -162,13 +162,13 @@ static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
     [MODEL_KIND_SERVICE] = check_service,
 };
 
-bool exposure_allows(struct api_connection *connection, const char *key,
+bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object)
 {
     const struct model_kind_info *info = model_kind_info(object->key.kind);
-    struct write_check check = {.api = connection->api,
-                                .is_by_owner = access_is_owner(&connection->user),
-                                .core = connection->api->host.core,
+    struct write_check check = {.api = request->api,
+                                .is_by_owner = access_is_owner(&request->user),
+                                .core = request->api->host.core,
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
                                 .name = object->key.name,
@@ -179,8 +179,8 @@ bool exposure_allows(struct api_connection *connection, const char *key,
         check_host_ports(&check);
     bool allowed = check.reason.size_bytes == 0;
     if (!allowed)
-        respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
-                        info->plural, object->key.name, buf_text(&check.reason));
+        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
+                        object->key.name, buf_text(&check.reason));
     buf_fini(&check.reason);
     return allowed;
 }

@@ -2,11 +2,11 @@
 #ifndef SHOAL_API_WRITE_PORT_CONFLICTS_H
 #define SHOAL_API_WRITE_PORT_CONFLICTS_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Checks an Ingress's hosts and namespace budget, a LoadBalancer Service's ports, or a workload's
  * host ports. Sends an error response and returns false on denial. */
-bool exposure_allows(struct api_connection *connection, const char *key,
+bool exposure_allows(struct api_request *request, const char *key,
                      const struct model_object *object);
 /* Returns true, and appends why, if the pods of `after` have a host port that tenants may not use,
  * and that those of `before` lack. */

@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "server/route.h"
 
 /* ---- Objects */
@@ -30,11 +30,11 @@ bool quarantine_is_marked(const json_t *json)
     return field_true(json, "shoal.quarantined");
 }
 
-void quarantine_warn(struct api_connection *connection, const json_t *json)
+void quarantine_warn(struct api_request *request, const json_t *json)
 {
     if (quarantine_is_marked(json))
-        respond_warning(connection, "this object is quarantined because it crashed an agent: it "
-                                    "has no effect until you edit or delete it");
+        respond_warning(request, "this object is quarantined because it crashed an agent: it "
+                                 "has no effect until you edit or delete it");
 }
 
 /* ---- Admission */
@@ -60,34 +60,33 @@ static bool find_restriction(void *context, const struct core_quarantine *quaran
     return search->found == NULL;
 }
 
-bool quarantine_admits(struct api_connection *connection, const struct model_key *key)
+bool quarantine_admits(struct api_request *request, const struct model_key *key)
 {
-    const struct core *core = connection->api->host.core;
+    const struct core *core = request->api->host.core;
     struct restriction search = {.written = key};
-    if (key->namespace_name[0] == '\0' || access_is_owner(&connection->user))
+    if (key->namespace_name[0] == '\0' || access_is_owner(&request->user))
         return true;
     core_each_quarantine(core, find_restriction, &search);
     if (search.found != NULL)
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s restricts this namespace and is quarantined; ask an administrator to "
                         "edit or delete it",
                         search.found);
     return search.found == NULL;
 }
 
-void quarantine_guard(struct api_connection *connection, const struct resource_path *path,
-                      void (*handle)(struct api_connection *connection,
-                                     const struct resource_path *path))
+void quarantine_guard(struct api_request *request, const struct resource_path *path,
+                      void (*handle)(struct api_request *request, const struct resource_path *path))
 {
-    struct api *api = connection->api;
-    enum http1_method method = connection->request.method;
+    struct api *api = request->api;
+    enum http1_method method = request->method;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (method == HTTP1_GET || method == HTTP1_HEAD || method == HTTP1_DELETE) {
-        handle(connection, path);
+        handle(request, path);
     } else if (core_namespace_is_blocked(api->host.core, path->namespace_name) &&
-               !access_is_owner(&connection->user)) {
-        respond_failure(connection, 403, "Forbidden", NULL,
+               !access_is_owner(&request->user)) {
+        respond_failure(request, 403, "Forbidden", NULL,
                         "namespace %s accepts only deletions, because its objects crashed agents "
                         "repeatedly; ask an administrator to run `shoal quarantine list`",
                         path->namespace_name);
@@ -96,21 +95,20 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
                                   path->name != NULL ? path->name : "(new)");
         core_enter_request(api->host.core, named ? model_key_format(&key, text) : NULL,
                            api->host.now(api->host.context).wall_ms);
-        handle(connection, path);
+        handle(request, path);
         core_leave(api->host.core);
     }
 }
 
 /* ---- Safe mode */
 
-bool safe_mode_excludes(struct api_connection *connection)
+bool safe_mode_excludes(struct api_request *request)
 {
     static const char *const served[] = {
         "/apis/auth",        "/openapi/",        "/shoal/v1/access",      "/shoal/v1/backup",
         "/shoal/v1/events/", "/shoal/v1/gossip", "/shoal/v1/quarantines", "/shoal/v1/servers"};
-    const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (!core_is_in_safe_mode(connection->api->host.core))
+    if (!core_is_in_safe_mode(request->api->host.core))
         return false;
     if (route == NULL)
         return request->url.resource != NULL && request->url.subresource[0] != '\0';
@@ -150,19 +148,19 @@ static bool add_item(void *context, const struct core_quarantine *quarantine, bo
     return true;
 }
 
-void quarantines_list(struct api_connection *connection)
+void quarantines_list(struct api_request *request)
 {
-    struct listing listing = {.api = connection->api, .items = json_array()};
-    core_each_quarantine(connection->api->host.core, add_item, &listing);
-    respond_json(connection, 200,
+    struct listing listing = {.api = request->api, .items = json_array()};
+    core_each_quarantine(request->api->host.core, add_item, &listing);
+    respond_json(request, 200,
                  json_pack("{s:s, s:o}", "kind", "QuarantineList", "items", listing.items));
 }
 
-void quarantines_release(struct api_connection *connection)
+void quarantines_release(struct api_request *request)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", connection->request.name);
-    const struct core_request request = {.verb = CORE_DELETE, .key = key};
-    access_log(connection, "DELETE", key);
-    pending_submit(connection, &request, quarantines_list);
+    (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", request->name);
+    const struct core_request core_request = {.verb = CORE_DELETE, .key = key};
+    access_log(request, "DELETE", key);
+    pending_submit(request, &core_request, quarantines_list);
 }

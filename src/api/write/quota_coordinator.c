@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "shoal/coordinator.h"
 #include "shoal/quarantine.h"
 
@@ -45,29 +45,29 @@ static bool has_open_charge(const struct api *api, const char *namespace_name)
 /* ---- Waiting */
 
 struct waiter {
-    struct api_connection *connection;
+    struct api_request *request;
     struct model_key key;
 };
 
 static void on_due(void *state)
 {
     struct waiter *waiter = state;
-    struct api_connection *connection = waiter->connection;
-    const struct api_host *host = &connection->api->host;
-    if (has_open_charge(connection->api, waiter->key.namespace_name)) {
-        connection->pending.due_boot_ms = host->now(host->context).boot_ms + POLL_MS;
+    struct api_request *request = waiter->request;
+    const struct api_host *host = &request->api->host;
+    if (has_open_charge(request->api, waiter->key.namespace_name)) {
+        request->pending.due_boot_ms = host->now(host->context).boot_ms + POLL_MS;
         return;
     }
     mem_free(waiter);
-    pending_restart(connection);
+    request_restart(request);
 }
 
-static void restart_later(struct api_connection *connection, const struct model_key *key)
+static void restart_later(struct api_request *request, const struct model_key *key)
 {
-    const struct api_host *host = &connection->api->host;
+    const struct api_host *host = &request->api->host;
     struct waiter *waiter = MEM_NEW(struct waiter);
-    *waiter = (struct waiter){.connection = connection, .key = *key};
-    connection->pending = (struct pending){
+    *waiter = (struct waiter){.request = request, .key = *key};
+    request->pending = (struct pending){
         .state = waiter,
         .cancel = mem_free,
         .times_out = true,
@@ -80,33 +80,34 @@ static void restart_later(struct api_connection *connection, const struct model_
 
 /* Returns false if this node decides the request. A node decides whatever a peer has forwarded to
  * it, even if it considers another node the coordinator. */
-static bool forward(struct api_connection *connection, const struct core_request *request,
+static bool forward(struct api_request *request, const struct core_request *core_request,
                     const char *namespace_name)
 {
     static const char who[] = "the node that enforces the namespace's quotas";
-    const struct core *core = connection->api->host.core;
+    const struct core *core = request->api->host.core;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    if (connection->from_peer || !core_has_coordinators(core) ||
+    if (request->client.from_peer || !core_has_coordinators(core) ||
         !model_key_set(&key, model_kind_namespace.kind, "", namespace_name))
         return false;
     uint64_t node = core_coordinator(core, model_key_format(&key, text));
-    if (node == relay_self(connection->api))
+    if (node == relay_self(request->api))
         return false;
-    if (connection->request.relay_failed)
+    if (request->relay_failed)
         return false;
-    if (request->commit == CORE_COMMIT_PREFER_COORDINATED)
-        relay_or_restart(connection, node, who);
+    if (core_request->commit == CORE_COMMIT_PREFER_COORDINATED)
+        relay_or_restart(request, node, who);
     else
-        relay(connection, node, who);
+        relay(request, node, who);
     return true;
 }
 
-bool quota_coordinator_takes(struct api_connection *connection, const struct core_request *request)
+bool quota_coordinator_takes(struct api_request *request, const struct core_request *core_request)
 {
     struct model_key key;
-    return connection->request.attempt.charges_quota && !request->dry_run &&
-           model_key_parse(request->key, &key) && forward(connection, request, key.namespace_name);
+    return request->attempt.charges_quota && !core_request->dry_run &&
+           model_key_parse(core_request->key, &key) &&
+           forward(request, core_request, key.namespace_name);
 }
 
 static bool note_quota(void *context, const struct core_object *object)
@@ -116,34 +117,34 @@ static bool note_quota(void *context, const struct core_object *object)
     return false;
 }
 
-bool quota_coordinator_takes_creation(struct api_connection *connection,
-                                      const struct core_request *request,
+bool quota_coordinator_takes_creation(struct api_request *request,
+                                      const struct core_request *core_request,
                                       const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     bool has_quota = false;
-    if (request->dry_run || namespace_name[0] == '\0' ||
+    if (core_request->dry_run || namespace_name[0] == '\0' ||
         strlen(namespace_name) > MODEL_NAMESPACE_CHARS_MAX)
         return false;
-    core_each_object(connection->api->host.core,
+    core_each_object(request->api->host.core,
                      model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
                      note_quota, &has_quota);
-    return has_quota && forward(connection, request, namespace_name);
+    return has_quota && forward(request, core_request, namespace_name);
 }
 
-bool quota_coordinator_admits(struct api_connection *connection, const struct core_request *request)
+bool quota_coordinator_admits(struct api_request *request, const struct core_request *core_request)
 {
     struct model_key key;
-    if (!connection->request.attempt.charges_quota || request->dry_run ||
-        !model_key_parse(request->key, &key))
+    if (!request->attempt.charges_quota || core_request->dry_run ||
+        !model_key_parse(core_request->key, &key))
         return true;
-    if (forward(connection, request, key.namespace_name))
+    if (forward(request, core_request, key.namespace_name))
         return false;
-    if (connection->request.relay_failed)
-        respond_warning(connection, "this node checked the namespace's quotas by itself, because "
-                                    "the node that enforces them did not respond");
-    if (!has_open_charge(connection->api, key.namespace_name))
+    if (request->relay_failed)
+        respond_warning(request, "this node checked the namespace's quotas by itself, because "
+                                 "the node that enforces them did not respond");
+    if (!has_open_charge(request->api, key.namespace_name))
         return true;
-    restart_later(connection, &key);
+    restart_later(request, &key);
     return false;
 }

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 #define SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* A write that a quota has admitted, but that this node's store may not show yet. */
 struct quota_charge {
@@ -13,14 +13,13 @@ struct quota_charge {
 
 /* Returns true if the write may be submitted now. Otherwise the request has been forwarded to the
  * namespace's coordinator, or will be restarted after an earlier write. */
-bool quota_coordinator_admits(struct api_connection *connection,
-                              const struct core_request *request);
+bool quota_coordinator_admits(struct api_request *request, const struct core_request *core_request);
 /* These forward the request before webhooks see it, because the coordinator calls them too. They
  * return false if this node handles it. A mutation can change whether an object raises a usage, so
  * the second one forwards every creation in a namespace with a quota. */
-bool quota_coordinator_takes(struct api_connection *connection, const struct core_request *request);
-bool quota_coordinator_takes_creation(struct api_connection *connection,
-                                      const struct core_request *request,
+bool quota_coordinator_takes(struct api_request *request, const struct core_request *core_request);
+bool quota_coordinator_takes_creation(struct api_request *request,
+                                      const struct core_request *core_request,
                                       const char *namespace_name);
 /* Holds back the namespace's other charges until the version of `key` differs from `base_hlc`, or
  * until `quota_charge_end`. `charge` and `key` must stay valid until then. */

@@ -146,19 +146,18 @@ static void check_quota(struct quota_check *quota_check, size_t index)
     }
 }
 
-bool quotas_allow(struct api_connection *connection, const char *key,
-                  const struct model_object *object)
+bool quotas_allow(struct api_request *request, const char *key, const struct model_object *object)
 {
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct quota_check quota_check = {
-        .api = connection->api, .object = object, .key = key, .rejection = BUF_INIT};
+        .api = request->api, .object = object, .key = key, .rejection = BUF_INIT};
     if (!info->namespaced)
         return true;
 
     quota_check.quotas = json_array();
     core_each_object(
-        connection->api->host.core,
+        request->api->host.core,
         model_key_prefix(&model_kind_resourcequota, object->key.namespace_name, prefix), add_quota,
         quota_check.quotas);
     for (size_t i = 0;
@@ -166,10 +165,10 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         check_quota(&quota_check, i);
     bool allowed = quota_check.rejection.size_bytes == 0;
     if (!allowed)
-        respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
-                        info->plural, object->key.name, buf_text(&quota_check.rejection));
+        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
+                        object->key.name, buf_text(&quota_check.rejection));
     if (quota_check.raises_usage)
-        connection->request.attempt.charges_quota = true;
+        request->attempt.charges_quota = true;
     buf_fini(&quota_check.rejection);
     json_decref(quota_check.json);
     json_decref(quota_check.quotas);

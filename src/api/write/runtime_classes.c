@@ -58,7 +58,7 @@ void runtime_class_complete(struct api *api, const struct resource_path *path, j
     json_decref(stored);
 }
 
-bool runtime_class_allows(struct api_connection *connection, const struct model_object *object)
+bool runtime_class_allows(struct api_request *request, const struct model_object *object)
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     struct bytes text = {(const uint8_t *)object->canonical, object->size_bytes};
@@ -71,22 +71,22 @@ bool runtime_class_allows(struct api_connection *connection, const struct model_
         return true;
     json_t *spec = model_stored_parse(text.data, text.size_bytes);
     const char *name = field_text(spec, "runtimeClassName");
-    json_t *class = find_class(connection->api, name);
+    json_t *class = find_class(request->api, name);
     const char *conflict = model_runtime_class_conflict(class, spec);
     struct error error = ERROR_INIT;
     bool allowed = class != NULL && conflict == NULL;
     if (class == NULL && name[0] != '\0')
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_failure(request, 403, "Forbidden", NULL,
                         "%s \"%s\" is forbidden: pod rejected: RuntimeClass \"%s\" not found",
                         kind->plural, object->key.name, name);
     else if (!allowed)
         respond_failure(
-            connection, 403, "Forbidden", NULL,
+            request, 403, "Forbidden", NULL,
             "%s \"%s\" is forbidden: pod rejected: its %s must match that of its RuntimeClass",
             kind->plural, object->key.name, conflict != NULL ? conflict : "overhead");
     else if (model_runtime_class_check_handler(class, &error) < 0) {
         (void)error_prefix(&error, "the pods will not start");
-        respond_warning(connection, error.message);
+        respond_warning(request, error.message);
     }
     json_decref(class);
     json_decref(spec);

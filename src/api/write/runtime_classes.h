@@ -2,12 +2,12 @@
 #ifndef SHOAL_API_WRITE_RUNTIME_CLASSES_H
 #define SHOAL_API_WRITE_RUNTIME_CLASSES_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Adds the values of the pod's class to a document before validation. */
 void runtime_class_complete(struct api *api, const struct resource_path *path, json_t *json);
 /* Checks that the class exists and agrees with the pod. Sends an error response and returns false
  * otherwise. */
-bool runtime_class_allows(struct api_connection *connection, const struct model_object *object);
+bool runtime_class_allows(struct api_request *request, const struct model_object *object);
 
 #endif

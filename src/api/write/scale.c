@@ -104,21 +104,20 @@ static json_t *present_scale(json_t *workload)
     return present_at(workload, workload_paths);
 }
 
-static void respond_custom(struct api_connection *connection)
+static void respond_custom(struct api_request *request)
 {
-    const struct request *request = &connection->request;
-    json_t *object = object_find(connection->api, &request->subject);
+    json_t *object = object_find(request->api, &request->subject);
     (void)json_object_set(json_object_get(request->chain.response, "metadata"), "resourceVersion",
                           field_at(object, "metadata.resourceVersion"));
     json_decref(object);
-    respond_json(connection, 200, json_incref(request->chain.response));
+    respond_json(request, 200, json_incref(request->chain.response));
 }
 
 /* Prepares the response for a custom object, because `present_scale` cannot know its paths. */
-static void expect_custom(struct api_connection *connection, const struct resource_path *path,
+static void expect_custom(struct api_request *request, const struct resource_path *path,
                           json_t *object)
 {
-    struct write_chain *chain = &connection->request.chain;
+    struct write_chain *chain = &request->chain;
     if (path->kind->custom == NULL)
         return;
     json_decref(chain->response);
@@ -127,7 +126,7 @@ static void expect_custom(struct api_connection *connection, const struct resour
 }
 
 /* Copies the replica count and resourceVersion from `scale` to the workload. */
-static bool apply_scale(struct api_connection *connection, const struct resource_path *path,
+static bool apply_scale(struct api_request *request, const struct resource_path *path,
                         json_t *workload, const json_t *scale)
 {
     const json_t *replicas = field_at(scale, "spec.replicas");
@@ -136,39 +135,39 @@ static bool apply_scale(struct api_connection *connection, const struct resource
     const json_t *spec = json_object_get(scale, "spec");
     if (replicas != NULL ? !json_is_integer(replicas)
                          : spec != NULL && !json_is_null(spec) && !json_is_object(spec)) {
-        respond_failure(connection, 422, "Invalid", NULL, "spec.replicas: must be a number");
+        respond_failure(request, 422, "Invalid", NULL, "spec.replicas: must be a number");
         return false;
     }
     set_field(workload, paths_of(path->kind).desired, json_integer(json_integer_value(replicas)));
     if (path->kind->custom == NULL) /* This count is the user's choice, even if it is 0. */
         (void)json_object_del(json_object_get(metadata, "annotations"),
                               MODEL_ANNOTATION_IDLE_REPLICAS);
-    expect_custom(connection, path, workload);
+    expect_custom(request, path, workload);
     if (version[0] != '\0')
         (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
     return true;
 }
 
 /* As in Kubernetes, only the mutating phase sees the managers of a Scale. */
-static bool admit_scale(struct api_connection *connection, const struct resource_path *path,
+static bool admit_scale(struct api_request *request, const struct resource_path *path,
                         json_t *workload, json_t **scale)
 {
     json_t *old = present_at(json_incref(workload), paths_of(path->kind));
     json_t *managed_old = json_deep_copy(old);
-    admit_complete(connection, *scale);
+    admit_complete(request, *scale);
     (void)json_object_set_new(json_object_get(*scale, "metadata"), "name", json_string(path->name));
-    if (admit_is_needed(connection, ADMISSION_MUTATE, "UPDATE"))
-        managed_scale(connection, workload, write_is_apply(connection), managed_old, *scale);
-    bool admitted = admit_objects(connection, ADMISSION_MUTATE, scale, managed_old);
+    if (admit_is_needed(request, ADMISSION_MUTATE, "UPDATE"))
+        managed_scale(request, workload, write_is_apply(request), managed_old, *scale);
+    bool admitted = admit_objects(request, ADMISSION_MUTATE, scale, managed_old);
     json_decref(managed_old);
     (void)json_object_del(json_object_get(*scale, "metadata"), "managedFields");
-    admitted = admitted && admit_objects(connection, ADMISSION_VALIDATE, scale, old);
+    admitted = admitted && admit_objects(request, ADMISSION_VALIDATE, scale, old);
     json_decref(old);
     return admitted;
 }
 
 /* Admits the Scale that results from applying `config`, and sets `config` to its replica count. */
-static bool admit_applied(struct api_connection *connection, const struct resource_path *path,
+static bool admit_applied(struct api_request *request, const struct resource_path *path,
                           json_t *workload, json_t *config)
 {
     json_t *scale = scale_of(json_incref(workload), paths_of(path->kind));
@@ -176,7 +175,7 @@ static bool admit_applied(struct api_connection *connection, const struct resour
     if (given != NULL)
         set_field(scale, "spec.replicas", json_incref(given));
     json_t *before = json_incref(field_at(scale, "spec.replicas"));
-    const bool admitted = admit_scale(connection, path, workload, &scale);
+    const bool admitted = admit_scale(request, path, workload, &scale);
     if (admitted && !json_equal(before, field_at(scale, "spec.replicas")))
         set_field(config, "spec.replicas", json_integer(field_number(scale, "spec.replicas", 0)));
     json_decref(before);
@@ -185,11 +184,11 @@ static bool admit_applied(struct api_connection *connection, const struct resour
 }
 
 /* Turns the server-side apply of a Scale into one of the workload's replica count. */
-static void apply_replicas(struct api_connection *connection, const struct resource_path *path,
-                           json_t *workload, struct core_request *request)
+static void apply_replicas(struct api_request *request, const struct resource_path *path,
+                           json_t *workload, struct core_request *core_request)
 {
-    json_t *scale = apply_read_config(connection, path->kind->schema);
-    if (scale == NULL || !admit_applied(connection, path, workload, scale)) {
+    json_t *scale = apply_read_config(request, path->kind->schema);
+    if (scale == NULL || !admit_applied(request, path, workload, scale)) {
         json_decref(scale);
         return;
     }
@@ -200,42 +199,41 @@ static void apply_replicas(struct api_connection *connection, const struct resou
         set_field(config, paths_of(path->kind).desired, json_incref(replicas));
         set_field(workload, paths_of(path->kind).desired, json_incref(replicas));
     }
-    expect_custom(connection, path, workload);
-    apply_config(connection, path, config, request, present_scale);
+    expect_custom(request, path, workload);
+    apply_config(request, path, config, core_request, present_scale);
     json_decref(config);
     json_decref(scale);
 }
 
-void scale_handle(struct api_connection *connection, const struct resource_path *path)
+void scale_handle(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = connection->request.method;
-    struct core_request request = {.verb = CORE_REPLACE};
+    enum http1_method method = request->method;
+    struct core_request core_request = {.verb = CORE_REPLACE};
     if (method != HTTP1_GET && method != HTTP1_PUT && method != HTTP1_PATCH) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+        respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(method));
         return;
     }
-    if (method != HTTP1_GET && !write_begin(connection, path->kind, &request))
+    if (method != HTTP1_GET && !write_begin(request, path->kind, &core_request))
         return;
-    json_t *workload = write_current(connection, path);
+    json_t *workload = write_current(request, path);
     if (workload == NULL)
         return;
     if (method == HTTP1_GET) {
-        respond_json(connection, 200, present_at(workload, paths_of(path->kind)));
+        respond_json(request, 200, present_at(workload, paths_of(path->kind)));
         return;
     }
-    if (write_is_apply(connection)) {
-        apply_replicas(connection, path, workload, &request);
+    if (write_is_apply(request)) {
+        apply_replicas(request, path, workload, &core_request);
         json_decref(workload);
         return;
     }
-    json_t *scale = method == HTTP1_PUT ? body_document(connection)
+    json_t *scale = method == HTTP1_PUT ? body_document(request)
                                         : scale_of(json_incref(workload), paths_of(path->kind));
-    if (scale != NULL && (method == HTTP1_PUT || write_patch(connection, &scale, NULL)) &&
-        status_is_unchanged(connection, path, scale) &&
-        admit_scale(connection, path, workload, &scale) &&
-        apply_scale(connection, path, workload, scale))
-        write_document(connection, path, workload, &request, present_scale);
+    if (scale != NULL && (method == HTTP1_PUT || write_patch(request, &scale, NULL)) &&
+        status_is_unchanged(request, path, scale) && admit_scale(request, path, workload, &scale) &&
+        apply_scale(request, path, workload, scale))
+        write_document(request, path, workload, &core_request, present_scale);
     json_decref(scale);
     json_decref(workload);
 }

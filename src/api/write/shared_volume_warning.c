@@ -24,7 +24,7 @@ struct writer {
 };
 
 struct writer_check {
-    struct api_connection *connection;
+    struct api_request *request;
     struct writer before, after; /* `before` is zeroed for a new workload. */
     /* The PVC that the request creates, or NULL. */
     const char *new_claim;
@@ -107,8 +107,7 @@ static model_access_modes_t modes_of(const struct writer_check *check)
         return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
     return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, check->after.spec.namespace_name,
                          check->volume->claim) &&
-                   core_object(check->connection->api->host.core, model_key_format(&key, text),
-                               &pvc)
+                   core_object(check->request->api->host.core, model_key_format(&key, text), &pvc)
                ? model_claim_modes(pvc.body)
                : 0;
 }
@@ -183,7 +182,7 @@ static void each_workload(struct writer_check *check, const char *namespace_name
     for (int i = 0; i < MODEL_KINDS_COUNT && !check->has_warned; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (model_kind_is_workload(kind))
-            core_each_object(check->connection->api->host.core,
+            core_each_object(check->request->api->host.core,
                              model_key_prefix(kind, namespace_name, prefix), visit, check);
     }
 }
@@ -214,11 +213,11 @@ static bool warn_of_other(void *context, const struct core_object *object)
     const char *claim = check->volume->claim;
     struct writer other = {.pods_max = 0};
     check->has_warned = may_mount(object, claim) &&
-                        writer_load(check->connection->api, object->body, &other) &&
+                        writer_load(check->request->api, object->body, &other) &&
                         are_second_instances(own, &other, claim) &&
                         !are_second_instances(&check->before, &other, claim);
     if (check->has_warned)
-        respond_harm(check->connection,
+        respond_harm(check->request,
                      MODEL_HARM_SECOND_WRITER
                      "%s/%s would run the same program as %s/%s on the PVC \"%s\", " CORRUPTS
                      "; stop the other one first, use another PVC, or mount it read-only",
@@ -243,7 +242,7 @@ static void warn_of_replicas(struct writer_check *check, uint32_t pods_before)
         after->pods_max > 1 &&
         (is_unshared ? pods_before <= 1 : pods_before == 1 && is_directory(check->volume));
     if (check->has_warned)
-        respond_harm(check->connection,
+        respond_harm(check->request,
                      MODEL_HARM_SECOND_WRITER
                      "up to %u pods of %s/%s would write to the volume \"%s\" at once, " CORRUPTS
                      "; keep one replica, mount it read-only, or give each pod its own volume with "
@@ -286,9 +285,9 @@ static void warn_of_surge(struct writer_check *check, uint32_t pods_before)
     if (pods_before == 1 && check->after.pods_max > 0 &&
         spec->template_hash != check->before.spec.template_hash &&
         (modes_of(check) & MODEL_ACCESS_ONCE_POD) == 0)
-        respond_harm(check->connection, MODEL_HARM_SECOND_WRITER "%s", buf_text(&text));
+        respond_harm(check->request, MODEL_HARM_SECOND_WRITER "%s", buf_text(&text));
     else
-        respond_warning(check->connection, buf_text(&text));
+        respond_warning(check->request, buf_text(&text));
     buf_fini(&text);
 }
 
@@ -308,7 +307,7 @@ static void each_written(struct writer_check *check,
 static void check_autoscaler(struct writer_check *check, const char *namespace_name,
                              struct bytes autoscaler)
 {
-    struct api *api = check->connection->api;
+    struct api *api = check->request->api;
     json_t *json = model_body_parse(autoscaler);
     const struct model_kind_info *kind =
         model_kind_find(field_text(json, "spec.scaleTargetRef.kind"));
@@ -330,20 +329,20 @@ static bool check_waiting_workload(void *context, const struct core_object *obje
 {
     struct writer_check *check = context;
     if (may_mount(object, check->new_claim) &&
-        writer_load(check->connection->api, object->body, &check->after))
+        writer_load(check->request->api, object->body, &check->after))
         each_written(check, warn_of_replicas);
     writer_fini(&check->after);
     return !check->has_warned;
 }
 
-void writers_warn(struct api_connection *connection, const struct model_key *key,
-                  struct bytes before, struct bytes after)
+void writers_warn(struct api_request *request, const struct model_key *key, struct bytes before,
+                  struct bytes after)
 {
     const struct model_kind_info *kind = model_kind_info(key->kind);
-    struct writer_check check = {.connection = connection};
+    struct writer_check check = {.request = request};
     if (model_kind_is_workload(kind)) {
-        if (writer_load(connection->api, after, &check.after))
-            (void)writer_load(connection->api, before, &check.before);
+        if (writer_load(request->api, after, &check.after))
+            (void)writer_load(request->api, before, &check.before);
         each_written(&check, warn_of_replicas);
         check.has_warned = false;
         each_written(&check, warn_of_surge);

@@ -2,12 +2,12 @@
 #ifndef SHOAL_API_WRITE_SHARED_VOLUME_WARNING_H
 #define SHOAL_API_WRITE_SHARED_VOLUME_WARNING_H
 
-#include "server/server.h"
+#include "request/request.h"
 
 /* Warns if the write of a workload, an autoscaler or a PVC lets two pods write to a volume that is
  * meant for one. `before` and `after` are canonical; `before` is empty for a new object.
  * O(workloads in the namespace) if the write adds or changes a user of a PVC. */
-void writers_warn(struct api_connection *connection, const struct model_key *key,
-                  struct bytes before, struct bytes after);
+void writers_warn(struct api_request *request, const struct model_key *key, struct bytes before,
+                  struct bytes after);
 
 #endif

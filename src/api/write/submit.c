@@ -20,13 +20,13 @@
 #include "pods/pod_writes.h"
 #include "quarantine.h"
 #include "quota_coordinator.h"
-#include "server/pending.h"
+#include "request/pending.h"
 #include "status/status.h"
 #include "watch/changes.h"
 #include "write.h"
 
 struct submitted_write {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
+    struct api_request *request; /* NULL if the client has disconnected. */
     const struct model_kind_info *kind;
     enum core_verb verb;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -53,7 +53,7 @@ static json_t *find_presented(const struct submitted_write *write)
     if (kind->find == NULL || write->dry_run || write->verb == CORE_DELETE ||
         !model_key_parse(write->key, &key))
         return NULL;
-    return kind->find(write->connection->api, key.namespace_name, key.name);
+    return kind->find(write->request->api, key.namespace_name, key.name);
 }
 
 /* Adds the current object's computed fields to the result of a dry run. */
@@ -61,7 +61,7 @@ static void add_computed_fields(const struct submitted_write *write, json_t *jso
 {
     struct model_key key;
     if (model_key_parse(write->key, &key))
-        computed_fields_add(write->connection->api,
+        computed_fields_add(write->request->api,
                             &(struct resource_path){.kind = write->kind,
                                                     .namespace_name = key.namespace_name,
                                                     .name = key.name},
@@ -71,14 +71,14 @@ static void add_computed_fields(const struct submitted_write *write, json_t *jso
 /* An eviction deletes the pod, but to the client it creates an Eviction. */
 static bool is_eviction(const struct submitted_write *write)
 {
-    return write->verb == CORE_DELETE && write->connection->request.method == HTTP1_POST &&
+    return write->verb == CORE_DELETE && write->request->method == HTTP1_POST &&
            write->present != NULL;
 }
 
 /* Takes ownership of `json`, the deleted object. */
 static void respond_deleted(struct submitted_write *write, json_t *json)
 {
-    struct api_connection *connection = write->connection;
+    struct api_request *request = write->request;
     /* A pod's object lacks its node and status. It is better only if it is newer. */
     if (write->deleted_pod != NULL && field_at(json, "metadata.deletionTimestamp") == NULL) {
         json_decref(json);
@@ -87,12 +87,12 @@ static void respond_deleted(struct submitted_write *write, json_t *json)
         (void)json_object_set(json, "status", json_object_get(write->deleted_pod, "status"));
     }
     if (write->dry_run || !write->kind->defines_namespace)
-        delete_show_started(connection->api, write->kind, write->grace_ms, json);
-    respond_header(connection, "Shoal-Result", "deleted");
-    json = view_in_version(view_old_version(&connection->request, write->kind), json);
+        delete_show_started(request->api, write->kind, write->grace_ms, json);
+    respond_header(request, "Shoal-Result", "deleted");
+    json = view_in_version(view_old_version(request, write->kind), json);
     if (write->present != NULL)
         json = write->kind->is_custom ? delete_status_of(write->kind, json) : write->present(json);
-    conversion_respond(connection, write->kind, is_eviction(write) ? 201 : 200, json, respond_json);
+    conversion_respond(request, write->kind, is_eviction(write) ? 201 : 200, json, respond_json);
 }
 
 static void respond_result(struct submitted_write *write, const char *result, int status,
@@ -106,22 +106,22 @@ static void respond_result(struct submitted_write *write, const char *result, in
         status = 201;
     }
     if (json == NULL)
-        json = present_object(write->connection->api, object, write->kind);
+        json = present_object(write->request->api, object, write->kind);
     if (write->dry_run && write->verb != CORE_DELETE)
         add_computed_fields(write, json);
     if (write->dry_run && status == 201)
         (void)json_object_del(json_object_get(json, "metadata"), "resourceVersion");
     if (write->verb != CORE_DELETE && !write->dry_run)
-        quarantine_warn(write->connection, json);
+        quarantine_warn(write->request, json);
     if (!write->dry_run)
-        changes_acknowledged(write->connection->api, write->kind, json);
+        changes_acknowledged(write->request->api, write->kind, json);
     if (write->verb == CORE_DELETE) {
         respond_deleted(write, json);
         return;
     }
-    respond_header(write->connection, "Shoal-Result", result);
-    json = view_in_version(view_old_version(&write->connection->request, write->kind), json);
-    conversion_respond(write->connection, write->kind, status,
+    respond_header(write->request, "Shoal-Result", result);
+    json = view_in_version(view_old_version(write->request, write->kind), json);
+    conversion_respond(write->request, write->kind, status,
                        write->present != NULL ? write->present(json) : json, respond_json);
 }
 
@@ -131,7 +131,7 @@ static void respond_object(struct submitted_write *write, struct bytes encoded)
     struct wire_object object;
     wire_arena_init(&arena, (size_t)1 << 20);
     if (wire_object_decode(encoded, &arena, &object) != WIRE_OK) {
-        respond_success(write->connection);
+        respond_success(write->request);
     } else {
         struct core_object view = {
             .key = write->key,
@@ -142,8 +142,8 @@ static void respond_object(struct submitted_write *write, struct bytes encoded)
         };
         memcpy(view.uid, object.uid, sizeof(view.uid));
         bool same = write->existed && object.version.hlc == write->hlc_before;
-        if (write->verb != CORE_DELETE && !quarantine_shows_raw(write->connection->api, &view))
-            record_user_write(write->connection->api, write->kind, &view, write->replicas_before);
+        if (write->verb != CORE_DELETE && !quarantine_shows_raw(write->request->api, &view))
+            record_user_write(write->request->api, write->kind, &view, write->replicas_before);
         respond_result(write,
                        !write->existed ? "created"
                        : same          ? "unchanged"
@@ -156,14 +156,14 @@ static void respond_object(struct submitted_write *write, struct bytes encoded)
 /* Responds to a dry run with the result that the write would have had on the current object. */
 static void respond_dry_run(struct submitted_write *write)
 {
-    struct api *api = write->connection->api;
+    struct api *api = write->request->api;
     struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
     bool exists = core_raw_object(api->host.core, write->key, &view);
     struct bytes body = {write->body.data, write->body.size_bytes};
     bool same = exists && bytes_equal(view.body, body);
     view.key = write->key;
     if (!exists)
-        memcpy(view.uid, write->connection->request.attempt.new_uid, sizeof(view.uid));
+        memcpy(view.uid, write->request->attempt.new_uid, sizeof(view.uid));
     if (write->verb != CORE_DELETE) {
         view.generation += !exists || model_changed(view.body, body);
         view.body = body;
@@ -183,16 +183,16 @@ static void respond_write_failure(struct submitted_write *write, enum error_code
     const char *name = strrchr(write->key, '/') + 1;
     const char *dot = kind->group[0] != '\0' ? "." : "";
     if (code == ERROR_NOT_FOUND)
-        respond_not_found(write->connection, kind, name);
+        respond_not_found(write->request, kind, name);
     else if (code == ERROR_EXISTS)
-        respond_failure(write->connection, 409, "AlreadyExists", NULL,
-                        "%s%s%s \"%s\" already exists", kind->plural, dot, kind->group, name);
+        respond_failure(write->request, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
+                        kind->plural, dot, kind->group, name);
     else if (code == ERROR_CONFLICT)
-        respond_failure(write->connection, 409, "Conflict", NULL,
+        respond_failure(write->request, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
                         kind->group, name, message);
     else
-        respond_error(write->connection, code, message);
+        respond_error(write->request, code, message);
 }
 
 /* Returns the version of `key` on this node, or 0 if there is no such object. */
@@ -207,7 +207,7 @@ static uint64_t current_hlc(const struct api *api, const char *key)
  * merged the newer one by now. */
 static bool was_outdated(const struct submitted_write *write, enum error_code code)
 {
-    const struct api *api = write->connection->api;
+    const struct api *api = write->request->api;
     return code == ERROR_CONFLICT &&
            (current_hlc(api, write->key) != write->hlc_before ||
             current_hlc(api, write->companion_key) != write->companion_hlc);
@@ -225,7 +225,7 @@ static void add_companion(struct submitted_write *write, const struct core_objec
                   model_status_key_of(request->key, current->uid, write->companion_key);
     if (!has_companion)
         return;
-    write->companion_hlc = current_hlc(write->connection->api, write->companion_key);
+    write->companion_hlc = current_hlc(write->request->api, write->companion_key);
     request->companion_key = write->companion_key;
     request->companion_hlc = write->companion_hlc;
 }
@@ -234,26 +234,26 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
 {
     struct submitted_write *write = user;
     quota_charge_end(&write->charge);
-    if (write->connection != NULL) {
-        write->connection->pending = (struct pending){.state = NULL};
+    if (write->request != NULL) {
+        write->request->pending = (struct pending){.state = NULL};
         if (code == ERROR_NONE && message[0] != '\0')
-            respond_warning(write->connection, message);
+            respond_warning(write->request, message);
         if (was_outdated(write, code))
-            pending_restart(write->connection);
+            request_restart(write->request);
         else if (code != ERROR_NONE)
             respond_write_failure(write, code, message);
-        else if (write->connection->request.chain.then != NULL)
-            write->connection->request.chain.then(write->connection);
+        else if (write->request->chain.then != NULL)
+            write->request->chain.then(write->request);
         else if (write->dry_run)
             respond_dry_run(write);
         else if (object.size_bytes > 0)
             respond_object(write, object);
         else if (is_eviction(write))
-            respond_json(write->connection, 201, write->present(NULL));
+            respond_json(write->request, 201, write->present(NULL));
         else if (write->deleted_pod != NULL)
             respond_deleted(write, NULL);
         else
-            respond_success(write->connection);
+            respond_success(write->request);
     }
     json_decref(write->deleted_pod);
     buf_fini(&write->body);
@@ -266,25 +266,25 @@ static json_t *find_deleted_pod(const struct submitted_write *write)
     if (write->verb != CORE_DELETE || !write->kind->standalone || is_eviction(write) ||
         !model_key_parse(write->key, &key))
         return NULL;
-    return object_find(write->connection->api,
+    return object_find(write->request->api,
                        &(struct resource_path){.kind = write->kind,
                                                .namespace_name = key.namespace_name,
                                                .name = key.name});
 }
 
-static void submit(struct api_connection *connection, const struct model_kind_info *kind,
-                   const struct core_request *request, json_t *(*present)(json_t *object))
+static void submit(struct api_request *request, const struct model_kind_info *kind,
+                   const struct core_request *core_request, json_t *(*present)(json_t *object))
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct core_object current;
     struct submitted_write *write = MEM_NEW(struct submitted_write);
-    write->connection = connection;
+    write->request = request;
     write->kind = kind;
-    write->verb = request->verb;
+    write->verb = core_request->verb;
     write->present = present;
-    ASSERT(strlen(request->key) < sizeof(write->key));
-    memcpy(write->key, request->key, strlen(request->key) + 1);
-    write->existed = core_raw_object(api->host.core, request->key, &current);
+    ASSERT(strlen(core_request->key) < sizeof(write->key));
+    memcpy(write->key, core_request->key, strlen(core_request->key) + 1);
+    write->existed = core_raw_object(api->host.core, core_request->key, &current);
     write->hlc_before = write->existed ? current.version.hlc : 0;
     write->replicas_before = write->existed && !quarantine_shows_raw(api, &current)
                                  ? recorder_replicas(kind, current.body)
@@ -292,52 +292,52 @@ static void submit(struct api_connection *connection, const struct model_kind_in
     uint8_t pod_uid[16];
     write->is_first_store =
         !write->existed &&
-        (kind->standalone
-             ? model_pod_given_uid(request->body, pod_uid)
-             : request->verb == CORE_APPLY && connection->request.subject.kind == kind &&
-                   implicit_is_writable(api, &connection->request.subject));
-    write->dry_run = request->dry_run;
-    write->grace_ms = request->grace_ms;
+        (kind->standalone ? model_pod_given_uid(core_request->body, pod_uid)
+                          : core_request->verb == CORE_APPLY && request->subject.kind == kind &&
+                                implicit_is_writable(api, &request->subject));
+    write->dry_run = core_request->dry_run;
+    write->grace_ms = core_request->grace_ms;
     write->deleted_pod = find_deleted_pod(write);
-    if (request->dry_run)
-        buf_append(&write->body, request->body.data, request->body.size_bytes);
+    if (core_request->dry_run)
+        buf_append(&write->body, core_request->body.data, core_request->body.size_bytes);
     else
-        access_log(connection, http1_method_str(connection->request.method), request->key);
-    if (connection->request.attempt.charges_quota && !request->dry_run)
+        access_log(request, http1_method_str(request->method), core_request->key);
+    if (request->attempt.charges_quota && !core_request->dry_run)
         quota_charge_begin(api, &write->charge, write->key, write->hlc_before);
-    pending_wait(connection, &write->connection, true);
-    struct core_request coordinated = *request;
+    pending_wait(request, &write->request, true);
+    struct core_request coordinated = *core_request;
     if (coordinated.commit == CORE_COMMIT_LOCAL)
         coordinated.commit = CORE_COMMIT_COORDINATED;
-    coordinated.has_base = request->verb != CORE_CREATE;
+    coordinated.has_base = core_request->verb != CORE_CREATE;
     coordinated.base_hlc = write->hlc_before;
     add_companion(write, write->existed ? &current : NULL, &coordinated);
     api->host.submit(api->host.context, &coordinated, on_reply, write);
 }
 
-void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
-                  const struct core_request *request, json_t *(*present)(json_t *object))
+void write_submit(struct api_request *request, const struct model_kind_info *kind,
+                  const struct core_request *core_request, json_t *(*present)(json_t *object))
 {
     struct buf sealed = BUF_INIT;
     struct error error = ERROR_INIT;
-    struct core_request stored = *request;
-    if (!admit_submission(connection, request))
+    struct core_request stored = *core_request;
+    if (!admit_submission(request, core_request))
         return;
-    stored.has_new_uid = connection->request.attempt.has_new_uid;
-    memcpy(stored.new_uid, connection->request.attempt.new_uid, sizeof(stored.new_uid));
+    stored.has_new_uid = request->attempt.has_new_uid;
+    memcpy(stored.new_uid, request->attempt.new_uid, sizeof(stored.new_uid));
     if (kind->unreplicated) {
-        backend_submit(connection, kind, &stored);
+        backend_submit(request, kind, &stored);
         return;
     }
-    if (!quota_coordinator_admits(connection, request))
+    if (!quota_coordinator_admits(request, core_request))
         return;
-    if (kind->sealed && request->body.size_bytes > 0) {
-        if (vault_seal(&connection->api->host, request->key, request->body, &sealed, &error) < 0) {
-            respond_error(connection, error.code, error.message);
+    if (kind->sealed && core_request->body.size_bytes > 0) {
+        if (vault_seal(&request->api->host, core_request->key, core_request->body, &sealed,
+                       &error) < 0) {
+            respond_error(request, error.code, error.message);
             return;
         }
         stored.body = (struct bytes){sealed.data, sealed.size_bytes};
     }
-    submit(connection, kind, &stored, present);
+    submit(request, kind, &stored, present);
     buf_fini(&sealed);
 }

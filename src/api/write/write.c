@@ -13,61 +13,60 @@
 #include "model/patch/patch.h"
 #include "pipeline.h"
 #include "pods/pod_defaults.h"
-#include "server/failures.h"
-#include "server/pending.h"
+#include "request/failures.h"
+#include "request/pending.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 #include "write.h"
 
-bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
-                 struct core_request *request)
+bool write_begin(struct api_request *request, const struct model_kind_info *kind,
+                 struct core_request *core_request)
 {
     if (!kind->writable) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+        respond_failure(request, 405, "MethodNotAllowed", NULL,
                         "%s are managed by the cluster and cannot be written", kind->plural);
         return false;
     }
-    return write_parse_options(connection, request);
+    return write_parse_options(request, core_request);
 }
 
 /* A stored custom object can violate a schema that was tightened later. `shoal restore` uses this
  * extension to write it again. */
-static bool parse_schema_validation(struct api_connection *connection)
+static bool parse_schema_validation(struct api_request *request)
 {
-    const char *value = request_query(&connection->request, "schemaValidation");
+    const char *value = request_query(request, "schemaValidation");
     if (value == NULL)
         return true;
     if (strcmp(value, "Ignore") != 0)
-        respond_bad_option(connection, "schemaValidation", "FieldValueNotSupported",
-                           "must be Ignore");
-    else if (!access_is_owner(&connection->user))
-        respond_failure(connection, 403, "Forbidden", NULL,
+        respond_bad_option(request, "schemaValidation", "FieldValueNotSupported", "must be Ignore");
+    else if (!access_is_owner(&request->user))
+        respond_failure(request, 403, "Forbidden", NULL,
                         "only a cluster administrator can set schemaValidation");
     else
-        return connection->request.skips_schema = true;
+        return request->skips_schema = true;
     return false;
 }
 
-bool write_parse_options(struct api_connection *connection, struct core_request *request)
+bool write_parse_options(struct api_request *request, struct core_request *core_request)
 {
-    const char *dry_run = request_query(&connection->request, "dryRun");
+    const char *dry_run = request_query(request, "dryRun");
     if (dry_run != NULL && dry_run[0] != '\0' && strcmp(dry_run, "All") != 0) {
-        respond_bad_option(connection, "dryRun", "FieldValueNotSupported", "must be All");
+        respond_bad_option(request, "dryRun", "FieldValueNotSupported", "must be All");
         return false;
     }
-    request->dry_run = dry_run != NULL && dry_run[0] != '\0';
-    return parse_schema_validation(connection) &&
-           managers_check_options(connection, write_is_apply(connection)) &&
-           ack_parse(connection, &request->ack, &request->ack_timeout_ms);
+    core_request->dry_run = dry_run != NULL && dry_run[0] != '\0';
+    return parse_schema_validation(request) &&
+           managers_check_options(request, write_is_apply(request)) &&
+           ack_parse(request, &core_request->ack, &core_request->ack_timeout_ms);
 }
 
-void write_document(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json, struct core_request *request, json_t *(*present)(json_t *object))
+void write_document(struct api_request *request, const struct resource_path *path, json_t *json,
+                    struct core_request *core_request, json_t *(*present)(json_t *object))
 {
-    write_run(&(struct write){.connection = connection,
+    write_run(&(struct write){.request = request,
                               .path = path,
                               .source = WRITE_UPDATE,
-                              .request = request,
+                              .core_request = core_request,
                               .document = json,
                               .present = present});
 }
@@ -94,21 +93,21 @@ static bool creates_on_update(const struct model_kind_info *kind, const json_t *
 }
 
 /* Sends an error response and returns false for a replacement that lacks a required version. */
-static bool has_needed_version(struct api_connection *connection, const struct resource_path *path,
+static bool has_needed_version(struct api_request *request, const struct resource_path *path,
                                const json_t *json)
 {
     if (!api_kind(path->kind)->needs_version || path->name == NULL ||
         field_text(json, "metadata.resourceVersion")[0] != '\0' ||
-        !object_exists(connection->api, path))
+        !object_exists(request->api, path))
         return true;
-    respond_invalid_field(connection, path->kind->plural, path->name, "metadata.resourceVersion",
+    respond_invalid_field(request, path->kind->plural, path->name, "metadata.resourceVersion",
                           "must be specified for an update");
     return false;
 }
 
 /* Sends an error response and returns false for a custom object of another kind. Kubernetes
  * decodes it anyway, so it is invalid rather than malformed. */
-static bool has_own_kind(struct api_connection *connection, const struct model_kind_info *kind,
+static bool has_own_kind(struct api_request *request, const struct model_kind_info *kind,
                          const json_t *json)
 {
     const char *given = field_text(json, "kind");
@@ -116,80 +115,80 @@ static bool has_own_kind(struct api_connection *connection, const struct model_k
     if (!kind->is_custom || given[0] == '\0' || strcmp(given, kind->name) == 0)
         return true;
     buf_printf(&problem, "must be %s", kind->name);
-    respond_invalid_field(connection, given, field_text(json, "metadata.name"), "kind",
+    respond_invalid_field(request, given, field_text(json, "metadata.name"), "kind",
                           buf_text(&problem));
     buf_fini(&problem);
     return false;
 }
 
-void write_object(struct api_connection *connection, const struct resource_path *path,
+void write_object(struct api_request *request, const struct resource_path *path,
                   enum core_verb verb)
 {
-    struct core_request request = {.verb = verb};
-    if (!write_begin(connection, path->kind, &request))
+    struct core_request core_request = {.verb = verb};
+    if (!write_begin(request, path->kind, &core_request))
         return;
-    json_t *json = body_document(connection);
-    if (json != NULL && has_own_kind(connection, path->kind, json) &&
-        has_needed_version(connection, path, json) && status_is_unchanged(connection, path, json)) {
+    json_t *json = body_document(request);
+    if (json != NULL && has_own_kind(request, path->kind, json) &&
+        has_needed_version(request, path, json) && status_is_unchanged(request, path, json)) {
         if (verb == CORE_REPLACE && creates_on_update(path->kind, json) &&
-            !object_exists(connection->api, path))
-            request.verb = CORE_APPLY;
-        computed_fields_remove(connection->api, path, json);
-        write_document(connection, path, json, &request, NULL);
+            !object_exists(request->api, path))
+            core_request.verb = CORE_APPLY;
+        computed_fields_remove(request->api, path, json);
+        write_document(request, path, json, &core_request, NULL);
     }
     json_decref(json);
 }
 
 /* ---- Patches */
 
-static json_t *present_current(struct api_connection *connection,
-                               const struct model_kind_info *kind, const struct core_object *object)
+static json_t *present_current(struct api_request *request, const struct model_kind_info *kind,
+                               const struct core_object *object)
 {
-    json_t *json = present_object(connection->api, object, kind);
-    if (conversion_require(connection, kind, &json))
-        return view_in_version(view_old_version(&connection->request, kind), json);
+    json_t *json = present_object(request->api, object, kind);
+    if (conversion_require(request, kind, &json))
+        return view_in_version(view_old_version(request, kind), json);
     json_decref(json);
     return NULL;
 }
 
-json_t *write_current(struct api_connection *connection, const struct resource_path *path)
+json_t *write_current(struct api_request *request, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
-    const struct core *core = connection->api->host.core;
+    const struct core *core = request->api->host.core;
     if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name) &&
         core_raw_object(core, model_key_format(&key, text), &object))
-        return present_current(connection, path->kind, &object);
+        return present_current(request, path->kind, &object);
     json_t *unstored = api_kind(path->kind)->unstored != NULL &&
                                model_key_of(&key, path->kind, path->namespace_name, path->name)
-                           ? api_kind(path->kind)->unstored(connection->api, &key)
+                           ? api_kind(path->kind)->unstored(request->api, &key)
                            : NULL;
     if (unstored != NULL) {
         (void)json_object_del(json_object_get(unstored, "metadata"), "resourceVersion");
-        pod_defaults_add(connection->api, path->namespace_name, json_object_get(unstored, "spec"));
+        pod_defaults_add(request->api, path->namespace_name, json_object_get(unstored, "spec"));
         present_implied(path->kind, unstored);
         return unstored;
     }
-    json_t *shown = object_find(connection->api, path);
+    json_t *shown = object_find(request->api, path);
     if (shown != NULL && path->kind->unreplicated)
-        return view_in_version(view_old_version(&connection->request, path->kind), shown);
-    if (shown != NULL && implicit_is_writable(connection->api, path))
+        return view_in_version(view_old_version(request, path->kind), shown);
+    if (shown != NULL && implicit_is_writable(request->api, path))
         return shown;
     if (shown != NULL)
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+        respond_failure(request, 405, "MethodNotAllowed", NULL,
                         "%s \"%s\" is generated by the cluster; change its owner instead",
                         path->kind->plural, path->name);
     else
-        pending_fetch_missing(connection, path);
+        pending_fetch_missing(request, path);
     json_decref(shown);
     return NULL;
 }
 
 /* Returns the annotation of a workload that is scaled to zero, or NULL. A patch that replaces all
  * annotations must not remove it, because that would turn the workload off. */
-static json_t *idle_count_of(const struct request *request, const json_t *document)
+static json_t *idle_count_of(const struct api_request *request, const json_t *document)
 {
     if (request->definition != NULL || field_number(document, "spec.replicas", 1) != 0)
         return NULL;
@@ -199,16 +198,15 @@ static json_t *idle_count_of(const struct request *request, const json_t *docume
 
 /* Applies the request's patch to `*document`, which it may replace. Sends an error response and
  * returns false on failure. */
-bool write_patch(struct api_connection *connection, json_t **document,
+bool write_patch(struct api_request *request, json_t **document,
                  const struct model_schema_object *schema)
 {
-    const struct request *request = &connection->request;
     const char *type = buf_text(&request->content_type);
     struct error error = ERROR_INIT;
     json_t *idle_count = idle_count_of(request, *document);
 
     int result;
-    json_t *patch = body_json(connection, &error);
+    json_t *patch = body_json(request, &error);
     if (patch == NULL)
         result = -1;
     else if (strstr(type, "application/json-patch+json") != NULL)
@@ -225,47 +223,46 @@ bool write_patch(struct api_connection *connection, json_t **document,
         autoscaled_mark_idle(*document, idle_count);
     if (result < 0) {
         error_prefix(&error, "cannot apply the patch");
-        respond_status(connection, is_invalid ? 422 : 400, is_invalid ? "Invalid" : "BadRequest",
+        respond_status(request, is_invalid ? 422 : 400, is_invalid ? "Invalid" : "BadRequest",
                        is_invalid ? json_object() : NULL, error.message);
     }
     return result == 0;
 }
 
-bool write_is_apply(const struct api_connection *connection)
+bool write_is_apply(const struct api_request *request)
 {
-    return connection->request.method == HTTP1_PATCH &&
-           strstr(buf_text(&connection->request.content_type), "application/apply-patch+yaml") !=
-               NULL;
+    return request->method == HTTP1_PATCH &&
+           strstr(buf_text(&request->content_type), "application/apply-patch+yaml") != NULL;
 }
 
-bool write_accepts_patch_type(struct api_connection *connection)
+bool write_accepts_patch_type(struct api_request *request)
 {
-    const char *type = buf_text(&connection->request.content_type);
-    const bool has_strategy = connection->request.definition == NULL; /* As in Kubernetes. */
+    const char *type = buf_text(&request->content_type);
+    const bool has_strategy = request->definition == NULL; /* As in Kubernetes. */
     if (strstr(type, "application/json-patch+json") != NULL ||
         strstr(type, "application/merge-patch+json") != NULL ||
         (has_strategy && strstr(type, "application/strategic-merge-patch+json") != NULL))
         return true;
     respond_failure(
-        connection, 415, "UnsupportedMediaType", NULL,
+        request, 415, "UnsupportedMediaType", NULL,
         "the patch type must be application/json-patch+json, application/merge-patch+json%s "
         "or application/apply-patch+yaml",
         has_strategy ? ", application/strategic-merge-patch+json" : "");
     return false;
 }
 
-void patch_object(struct api_connection *connection, const struct resource_path *path)
+void patch_object(struct api_request *request, const struct resource_path *path)
 {
-    struct core_request request = {.verb = CORE_REPLACE};
-    if (write_is_apply(connection)) {
-        apply_object(connection, path);
+    struct core_request core_request = {.verb = CORE_REPLACE};
+    if (write_is_apply(request)) {
+        apply_object(request, path);
         return;
     }
-    if (!write_accepts_patch_type(connection) || !write_begin(connection, path->kind, &request))
+    if (!write_accepts_patch_type(request) || !write_begin(request, path->kind, &core_request))
         return;
-    json_t *document = write_current(connection, path);
-    if (document != NULL && write_patch(connection, &document, path->kind->schema) &&
-        status_is_unchanged(connection, path, document))
-        write_document(connection, path, document, &request, NULL);
+    json_t *document = write_current(request, path);
+    if (document != NULL && write_patch(request, &document, path->kind->schema) &&
+        status_is_unchanged(request, path, document))
+        write_document(request, path, document, &core_request, NULL);
     json_decref(document);
 }

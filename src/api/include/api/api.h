@@ -85,6 +85,10 @@ bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_c
 bool api_is_tracing(const struct api *api);
 /* Sends a protocol event to all clients that are tracing. */
 void api_traced(struct api *api, const struct api_event *event);
+/* Runs the requests that are ready, and sends their output. Call it from the event loop after
+ * `api_host.wake`, and never from a function of the host. `api_tick`, `api_connection_data` and
+ * `api_connection_writable` also do this. */
+void api_flush(struct api *api);
 /* Returns when `api_tick` is due, or BOOT_MS_NEVER. Call it again after each step of the core.
  * O(connections). */
 boot_ms_t api_deadline(const struct api *api);

@@ -17,12 +17,12 @@ static void add_header(struct head *head, const char *name, const char *value)
     buf_printf(&head->text, "%s: %s\r\n", name, value);
 }
 
-bool peer_request_upgrades(const struct request *request)
+bool peer_request_upgrades(const struct api_request *request)
 {
     return upgrade_kind(request) != UPGRADE_NONE && request->body.size_bytes == 0;
 }
 
-static void add_upgrade(struct head *head, const struct request *request)
+static void add_upgrade(struct head *head, const struct api_request *request)
 {
     const char *subprotocols = buf_text(&request->subprotocols);
     /* Add "close", so that the peer closes the tunnel if it does not switch protocols. */
@@ -43,7 +43,7 @@ static void add_upgrade(struct head *head, const struct request *request)
 }
 
 /* Adds the headers that the API itself reads. */
-static void add_own_headers(struct head *head, const struct request *request)
+static void add_own_headers(struct head *head, const struct api_request *request)
 {
     if (request->accept.size_bytes > 0)
         add_header(head, "Accept", buf_text(&request->accept));
@@ -54,9 +54,9 @@ static void add_own_headers(struct head *head, const struct request *request)
     add_header(head, "Content-Type", buf_text(&request->content_type));
 }
 
-static void add_client(struct head *head, const struct api_connection *client)
+static void add_client(struct head *head, const struct api_request *client)
 {
-    const struct request *request = &client->request;
+    const struct api_request *request = client;
     struct buf user = BUF_INIT;
     access_format(&client->user, &user);
     add_header(head, "Shoal-User", buf_text(&user));
@@ -72,34 +72,33 @@ static void add_client(struct head *head, const struct api_connection *client)
     buf_printf(&head->text, "Content-Length: %zu\r\n", request->body.size_bytes);
 }
 
-int peer_request_send(struct api *api, uint64_t node, const struct peer_request *request,
+int peer_request_send(struct api *api, uint64_t node, const struct peer_request *outgoing,
                       const struct api_peer_callbacks *callbacks, void **ret_peer,
                       struct error *error)
 {
     const struct api_host *host = &api->host;
-    const struct api_connection *client = request->client;
-    const char *target = peer_target_text(request->target);
+    const struct api_request *client = outgoing->client;
+    const char *target = peer_target_text(outgoing->target);
     struct head head = {.text = BUF_INIT, .invalid = target == NULL};
-    const char *tail = client != NULL ? client->request.tail : NULL;
+    const char *tail = client != NULL ? client->tail : NULL;
     buf_printf(&head.text, "%s %s%s HTTP/1.1\r\n",
-               client != NULL            ? http1_method_str(client->request.method)
-               : request->method != NULL ? request->method
-                                         : "GET",
+               client != NULL             ? http1_method_str(client->method)
+               : outgoing->method != NULL ? outgoing->method
+                                          : "GET",
                target != NULL ? target : "", tail != NULL ? tail : "");
     add_header(&head, "Host",
-               tail != NULL && client->request.host.size_bytes > 0 ? buf_text(&client->request.host)
-                                                                   : "shoal");
+               tail != NULL && client->host.size_bytes > 0 ? buf_text(&client->host) : "shoal");
     if (client != NULL)
         add_client(&head, client);
     else
         add_header(&head, "Connection", "close");
-    if (client == NULL && request->body.size_bytes > 0)
-        buf_printf(&head.text, "Content-Length: %zu\r\n", request->body.size_bytes);
+    if (client == NULL && outgoing->body.size_bytes > 0)
+        buf_printf(&head.text, "Content-Length: %zu\r\n", outgoing->body.size_bytes);
     buf_append_text(&head.text, "\r\n");
     if (client != NULL)
-        buf_append(&head.text, client->request.body.data, client->request.body.size_bytes);
+        buf_append(&head.text, client->body.data, client->body.size_bytes);
     else
-        buf_append(&head.text, request->body.data, request->body.size_bytes);
+        buf_append(&head.text, outgoing->body.data, outgoing->body.size_bytes);
     int result = head.invalid || head.text.overflowed
                      ? error_set(error, ERROR_INVALID,
                                  "cannot forward the request: its path or a header contains "

@@ -47,7 +47,7 @@ static json_t *reported_field(const char *path, size_t length)
 
 /* Returns false for a field that Kubernetes decodes as any JSON: the content of a custom object,
  * and the defaults in its definition. */
-static bool is_typed(const struct request *request, const char *path)
+static bool is_typed(const struct api_request *request, const char *path)
 {
     const struct model_kind_info *kind = request->subject.kind;
     if (kind != NULL && kind->is_custom)
@@ -55,7 +55,7 @@ static bool is_typed(const struct request *request, const char *path)
     return kind == NULL || !kind->defines_resource || strstr(path, "].default") == NULL;
 }
 
-static json_t *cause_of(const struct request *request, const struct model_issue *issue)
+static json_t *cause_of(const struct api_request *request, const struct model_issue *issue)
 {
     struct buf message = BUF_INIT;
     size_t length = !is_typed(request, issue->path) || (issue->reason == MODEL_REASON_REQUIRED &&
@@ -72,7 +72,7 @@ static json_t *cause_of(const struct request *request, const struct model_issue 
     return cause;
 }
 
-static json_t *causes_of(const struct request *request, const struct model_issues *issues)
+static json_t *causes_of(const struct api_request *request, const struct model_issues *issues)
 {
     json_t *causes = json_array();
     for (size_t i = 0; i < issues->count; i++)
@@ -82,17 +82,16 @@ static json_t *causes_of(const struct request *request, const struct model_issue
 }
 
 /* Returns true if Kubernetes would fail to decode the body, before it validates the object. */
-static bool is_undecodable(const struct api_connection *connection, const struct model_issue *issue)
+static bool is_undecodable(const struct api_request *request, const struct model_issue *issue)
 {
-    bool is_patch = connection->request.method == HTTP1_PATCH;
+    bool is_patch = request->method == HTTP1_PATCH;
     return issue->reason == MODEL_REASON_DOCUMENT || issue->reason == MODEL_REASON_UNKNOWN_FIELD ||
            (!is_patch &&
-            ((issue->reason == MODEL_REASON_TYPE_INVALID &&
-              is_typed(&connection->request, issue->path)) ||
+            ((issue->reason == MODEL_REASON_TYPE_INVALID && is_typed(request, issue->path)) ||
              strcmp(issue->path, "kind") == 0 || strcmp(issue->path, "apiVersion") == 0));
 }
 
-void respond_issues(struct api_connection *connection, int status, const char *reason,
+void respond_issues(struct api_request *request, int status, const char *reason,
                     const struct model_issues *issues)
 {
     struct buf message = BUF_INIT;
@@ -100,18 +99,18 @@ void respond_issues(struct api_connection *connection, int status, const char *r
     for (size_t i = 0; i < issues->count; i++) {
         if (issues->items[i].warning)
             continue;
-        bad = bad || is_undecodable(connection, &issues->items[i]);
+        bad = bad || is_undecodable(request, &issues->items[i]);
         if (message.size_bytes > 0)
             buf_append_text(&message, "; ");
         model_issue_format(&issues->items[i], NULL, &message);
     }
-    respond_failure(connection, bad ? 400 : status, bad ? "BadRequest" : reason,
-                    causes_of(&connection->request, issues), "%s", buf_text(&message));
+    respond_failure(request, bad ? 400 : status, bad ? "BadRequest" : reason,
+                    causes_of(request, issues), "%s", buf_text(&message));
     buf_fini(&message);
 }
 
 /* Adds a Warning header: code, agent and quoted text (RFC 7234 5.5). */
-void respond_warning(struct api_connection *connection, const char *text)
+void respond_warning(struct api_request *request, const char *text)
 {
     struct buf warning = BUF_INIT;
     buf_append_text(&warning, "299 - \"");
@@ -121,33 +120,33 @@ void respond_warning(struct api_connection *connection, const char *text)
         buf_append_byte(&warning, (uint8_t)*text);
     }
     buf_append_byte(&warning, '"');
-    respond_header(connection, "Warning", buf_text(&warning));
+    respond_header(request, "Warning", buf_text(&warning));
     buf_fini(&warning);
 }
 
-void respond_harm(struct api_connection *connection, const char *format, ...)
+void respond_harm(struct api_request *request, const char *format, ...)
 {
     struct buf text = BUF_INIT;
     va_list arguments;
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    respond_warning(connection, buf_text(&text));
-    connection->request.attempt.is_harmful = true;
+    respond_warning(request, buf_text(&text));
+    request->attempt.is_harmful = true;
     buf_fini(&text);
 }
 
-bool respond_allows_harm(struct api_connection *connection)
+bool respond_allows_harm(struct api_request *request)
 {
-    if (!connection->request.attempt.is_harmful || connection->request.confirm.size_bytes == 0)
+    if (!request->attempt.is_harmful || request->confirm.size_bytes == 0)
         return true;
-    respond_failure(connection, MODEL_CONFIRM_STATUS, "ConfirmationRequired", NULL,
+    respond_failure(request, MODEL_CONFIRM_STATUS, "ConfirmationRequired", NULL,
                     "the request has warnings that need a confirmation; to accept them, repeat it "
                     "without the header " MODEL_CONFIRM_HEADER);
     return false;
 }
 
-void respond_warnings(struct api_connection *connection, const struct model_issues *issues)
+void respond_warnings(struct api_request *request, const struct model_issues *issues)
 {
     for (size_t i = 0; i < issues->count; i++) {
         struct buf text = BUF_INIT;
@@ -155,33 +154,32 @@ void respond_warnings(struct api_connection *connection, const struct model_issu
         if (!issues->items[i].warning || issues->items[i].reason == MODEL_REASON_UNKNOWN_FIELD)
             continue;
         model_issue_format(&issues->items[i], NULL, &text);
-        respond_warning(connection, buf_text(&text));
+        respond_warning(request, buf_text(&text));
         buf_fini(&text);
     }
 }
 
 /* ---- Parsing */
 
-static json_t *reset_duplicates(struct request *request)
+static json_t *reset_duplicates(struct api_request *request)
 {
     json_decref(request->duplicates);
     request->duplicates = json_array();
     return request->duplicates;
 }
 
-json_t *body_json(struct api_connection *connection, struct error *error)
+json_t *body_json(struct api_request *request, struct error *error)
 {
-    const struct bytes body = {connection->request.body.data, connection->request.body.size_bytes};
+    const struct bytes body = {request->body.data, request->body.size_bytes};
     json_t *json = NULL;
     if (!model_is_protobuf(body))
-        return model_parse_lenient(body, MODEL_REQUEST_VALUES_MAX,
-                                   reset_duplicates(&connection->request), error);
+        return model_parse_lenient(body, MODEL_REQUEST_VALUES_MAX, reset_duplicates(request),
+                                   error);
     return model_protobuf_read(body, &json, error) == 0 ? json : NULL;
 }
 
-static json_t *parse_document(struct api_connection *connection)
+static json_t *parse_document(struct api_request *request)
 {
-    struct request *request = &connection->request;
     struct model_documents documents;
     struct model_limits limits = MODEL_LIMITS_DEFAULT;
     struct error error = ERROR_INIT;
@@ -189,20 +187,20 @@ static json_t *parse_document(struct api_connection *connection)
     const struct bytes body = {request->body.data, request->body.size_bytes};
     if (model_is_protobuf(body)) {
         if (model_protobuf_read(body, &json, &error) < 0)
-            respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+            respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
         return json;
     }
     limits.nodes_max = MODEL_REQUEST_VALUES_MAX;
     const struct bytes text = {(const uint8_t *)buf_text(&request->body), body.size_bytes};
     if (model_documents_parse_lenient(text, &limits, reset_duplicates(request), &documents,
                                       &error) < 0) {
-        respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
+        respond_failure(request, 400, "BadRequest", NULL, "%s", error.message);
         return NULL;
     }
     if (documents.count == 1 && json_is_object(documents.items[0].json))
         json = json_incref(documents.items[0].json);
     else
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "expected one object in the body, found %zu documents", documents.count);
     model_documents_fini(&documents);
     return json;
@@ -213,17 +211,17 @@ void body_drop_marks(json_t *json)
     (void)json_object_del(json, "shoal");
 }
 
-json_t *body_document(struct api_connection *connection)
+json_t *body_document(struct api_request *request)
 {
-    const struct model_kind_info *kind = connection->request.subject.kind;
+    const struct model_kind_info *kind = request->subject.kind;
     const struct model_legacy_version *version =
-        kind != NULL ? view_old_version(&connection->request, kind) : NULL;
-    json_t *json = parse_document(connection);
+        kind != NULL ? view_old_version(request, kind) : NULL;
+    json_t *json = parse_document(request);
     const char *given = field_text(json, "apiVersion");
     body_drop_marks(json);
     /* Another group renames fields, so convert the object before anything merges or compares it. */
     if (json != NULL && version != NULL && version->group != NULL &&
-        connection->request.method != HTTP1_DELETE &&
+        request->method != HTTP1_DELETE &&
         (given[0] == '\0' || strcmp(given, version->api_version) == 0)) {
         version->to_current(json);
         if (json_object_get(json, "kind") == NULL)
@@ -250,7 +248,7 @@ static void generate_name(uint64_t number, json_t *metadata)
     buf_fini(&name);
 }
 
-void body_complete(const struct api_connection *connection, const struct resource_path *path,
+void body_complete(const struct api_request *request, const struct resource_path *path,
                    json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
@@ -269,10 +267,10 @@ void body_complete(const struct api_connection *connection, const struct resourc
     if (path->name != NULL)
         (void)json_object_set_new(metadata, "name", json_string(path->name));
     else if (field_text(metadata, "generateName")[0] != '\0')
-        generate_name(connection->request.seed, metadata);
+        generate_name(request->seed, metadata);
 }
 
-bool body_matches_url(struct api_connection *connection, const struct resource_path *path,
+bool body_matches_url(struct api_request *request, const struct resource_path *path,
                       const json_t *json)
 {
     const char *kind = field_text(json, "kind"), *name = field_text(json, "metadata.name");
@@ -282,13 +280,13 @@ bool body_matches_url(struct api_connection *connection, const struct resource_p
          strcmp(namespace_name, path->namespace_name) == 0) &&
         (path->name == NULL || strcmp(name, path->name) == 0))
         return true;
-    respond_failure(connection, 400, "BadRequest", NULL,
+    respond_failure(request, 400, "BadRequest", NULL,
                     "the body contains %.80s %.80s/%.260s, which does not match the URL", kind,
                     namespace_name, name);
     return false;
 }
 
-static void note_name(struct request *request, const json_t *json)
+static void note_name(struct api_request *request, const json_t *json)
 {
     mem_free(request->subject_name);
     request->subject_name = mem_strdup(field_text(json, "metadata.name"));
@@ -316,11 +314,11 @@ static bool is_exempt_from_ratchet(struct api *api, const struct resource_path *
 }
 
 /* Validates the document by the rules of the request's API version. */
-static bool load(struct api_connection *connection, const struct resource_path *path, json_t *json,
+static bool load(struct api_request *request, const struct resource_path *path, json_t *json,
                  enum model_unknown unknown, struct model_object *ret_object,
                  struct model_issues *ret_issues)
 {
-    const struct model_legacy_version *version = view_old_version(&connection->request, path->kind);
+    const struct model_legacy_version *version = view_old_version(request, path->kind);
     const char *namespace_name = path->namespace_name[0] != '\0' ? path->namespace_name : NULL;
     /* Undo the conversion of `body_document`. Loading repeats it. */
     if (version != NULL && version->group != NULL &&
@@ -328,9 +326,9 @@ static bool load(struct api_connection *connection, const struct resource_path *
         version->from_current(json);
     bool loaded =
         (path->kind->is_custom
-             ? custom_load(connection, path, json, unknown, ret_object, ret_issues)
+             ? custom_load(request, path, json, unknown, ret_object, ret_issues)
              : model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
-    if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(connection->api, path))
+    if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(request->api, path))
         return loaded;
     model_issues_ratchet(ret_issues);
     if (loaded)
@@ -338,35 +336,34 @@ static bool load(struct api_connection *connection, const struct resource_path *
     return false;
 }
 
-bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
+bool body_check(struct api_request *request, const struct resource_path *path, json_t *json,
                 struct model_object *ret_object)
 {
     struct model_issues issues;
     struct model_object object;
     enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
     bool taken = false;
-    body_complete(connection, path, json);
-    note_name(&connection->request, json);
-    if (!field_validation_parse(connection, &unknown) || !body_matches_url(connection, path, json))
+    body_complete(request, path, json);
+    note_name(request, json);
+    if (!field_validation_parse(request, &unknown) || !body_matches_url(request, path, json))
         return false;
-    defaults_match(connection->api, path, json);
-    if (api_kind(path->kind)->choose != NULL &&
-        !api_kind(path->kind)->choose(connection, path, json))
+    defaults_match(request->api, path, json);
+    if (api_kind(path->kind)->choose != NULL && !api_kind(path->kind)->choose(request, path, json))
         return false;
-    limitranges_complete(connection->api, path, json);
-    runtime_class_complete(connection->api, path, json);
-    bool valid = load(connection, path, json, unknown, &object, &issues);
-    if (field_validation_allows(connection, &issues)) {
+    limitranges_complete(request->api, path, json);
+    runtime_class_complete(request->api, path, json);
+    bool valid = load(request, path, json, unknown, &object, &issues);
+    if (field_validation_allows(request, &issues)) {
         if (!valid && path->kind->is_custom) /* They are about rules that were ratcheted. */
-            respond_warnings(connection, &issues);
+            respond_warnings(request, &issues);
         if (valid)
-            taken = !path->kind->namespaced || namespace_admits(connection, path, &object.key);
+            taken = !path->kind->namespaced || namespace_admits(request, path, &object.key);
         else
-            respond_issues(connection, 422, "Invalid", &issues);
+            respond_issues(request, 422, "Invalid", &issues);
     }
     if (taken) {
-        respond_warnings(connection, &issues);
-        defaults_choose_form(connection->api, json, &object);
+        respond_warnings(request, &issues);
+        defaults_choose_form(request->api, json, &object);
         *ret_object = object;
     } else if (valid) {
         model_object_fini(&object);
@@ -395,14 +392,14 @@ static bool parse_uid(const char *text, uint8_t ret_uid[static 16])
     return digits == 32;
 }
 
-bool body_preconditions(struct api_connection *connection, const json_t *json,
+bool body_preconditions(struct api_request *request, const json_t *json,
                         struct preconditions *ret_preconditions)
 {
     const char *version = field_text(json, "resourceVersion");
     const char *uid = field_text(json, "uid");
     *ret_preconditions = (struct preconditions){.has_uid = uid[0] != '\0'};
     if (version[strspn(version, "0123456789")] != '\0' || strlen(version) > 20) {
-        respond_failure(connection, 400, "BadRequest", NULL,
+        respond_failure(request, 400, "BadRequest", NULL,
                         "invalid resourceVersion \"%.40s\": use a value returned by the server",
                         version);
         return false;
@@ -410,7 +407,7 @@ bool body_preconditions(struct api_connection *connection, const json_t *json,
     for (const char *c = version; *c != '\0'; c++)
         ret_preconditions->hlc = ret_preconditions->hlc * 10 + (uint64_t)(*c - '0');
     if (ret_preconditions->has_uid && !parse_uid(uid, ret_preconditions->uid)) {
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "precondition failed: the object's UID is not \"%.40s\"", uid);
         return false;
     }

@@ -5,15 +5,15 @@
 #define READ_BYTES ((size_t)64 << 10)
 
 struct outflow {
-    struct api_connection *connection;
+    struct api_request *request;
     struct outflow_source source;
     void *handle;
 };
 
-struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source)
+struct outflow *outflow_new(struct api_request *request, const struct outflow_source *source)
 {
     struct outflow *outflow = MEM_NEW(struct outflow);
-    *outflow = (struct outflow){.connection = connection, .source = *source};
+    *outflow = (struct outflow){.request = request, .source = *source};
     return outflow;
 }
 
@@ -25,42 +25,41 @@ void outflow_free(struct outflow *outflow)
 static void cancel(void *state)
 {
     struct outflow *outflow = state;
-    outflow->source.close(outflow->connection->api->host.context, outflow->handle);
+    outflow->source.close(outflow->request->api->host.context, outflow->handle);
     mem_free(outflow);
 }
 
 void outflow_on_more(void *state)
 {
     struct outflow *outflow = state;
-    struct api_connection *connection = outflow->connection;
-    void *context = connection->api->host.context;
+    struct api_request *request = outflow->request;
+    void *context = request->api->host.context;
     enum api_log_state next = API_LOG_MORE;
     struct error error = ERROR_INIT;
     struct buf data = BUF_INIT;
     int result = 0;
-    while (result == 0 && next == API_LOG_MORE &&
-           connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
+    while (result == 0 && next == API_LOG_MORE && !respond_is_full(request)) {
         buf_clear(&data);
         result = outflow->source.read(context, outflow->handle, &data, READ_BYTES, &next, &error);
-        respond_chunk(connection, (struct bytes){data.data, data.size_bytes});
+        respond_chunk(request, (struct bytes){data.data, data.size_bytes});
     }
     buf_fini(&data);
     if (result == 0 && next != API_LOG_END)
         return;
-    connection->pending = (struct pending){.state = NULL};
+    request->pending = (struct pending){.state = NULL};
     cancel(outflow);
     if (result == 0)
-        respond_end(connection);
+        respond_end(request);
     else
-        respond_raw_end(connection);
+        respond_raw_end(request);
 }
 
 void outflow_begin(struct outflow *outflow, void *handle)
 {
-    struct api_connection *connection = outflow->connection;
+    struct api_request *request = outflow->request;
     outflow->handle = handle;
-    connection->pending =
+    request->pending =
         (struct pending){.state = outflow, .cancel = cancel, .writable = outflow_on_more};
-    respond_begin(connection, 200, "application/octet-stream");
+    respond_begin(request, 200, "application/octet-stream");
     outflow_on_more(outflow);
 }

@@ -1,6 +1,6 @@
 /* Cooperative scheduling of long requests. The agent has a single event loop that must keep
  * responding to peers, so lists and initial watch events run in short slices across iterations. */
-#include "server.h"
+#include "request.h"
 
 /* Time budget per event loop iteration, shared by all requests. Watches have separate budgets. */
 #define BUDGET_US 2000
@@ -55,11 +55,12 @@ void work_cancel(struct api *api, struct work *work)
     work->waits = false;
 }
 
-void work_tick(struct api *api)
+bool work_run_next(struct api *api)
 {
-    while (!TAILQ_EMPTY(&api->work) && work_has_budget(api)) {
-        struct work *work = TAILQ_FIRST(&api->work);
-        work_cancel(api, work);
-        work->run(work->state); /* May free `work`. */
-    }
+    if (TAILQ_EMPTY(&api->work) || !work_has_budget(api))
+        return false;
+    struct work *work = TAILQ_FIRST(&api->work);
+    work_cancel(api, work);
+    work->run(work->state); /* May free `work`. */
+    return true;
 }

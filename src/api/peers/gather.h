@@ -1,22 +1,22 @@
 /* Queries all live nodes for data that is not replicated, such as pod usage. Nodes that do not
  * respond in time are omitted. */
-#ifndef SHOAL_API_SERVER_GATHER_H
-#define SHOAL_API_SERVER_GATHER_H
+#ifndef SHOAL_API_PEERS_GATHER_H
+#define SHOAL_API_PEERS_GATHER_H
 
 #include "api/peer_target.h"
-#include "server.h"
+#include "request/request.h"
 
 struct gather_handler {
     /* Receives the response of one node, including this one. The JSON is borrowed. */
     void (*take)(void *state, const json_t *response);
     /* Sends the response once all nodes have responded or timed out. `free` is called afterward. */
-    void (*finish)(void *state, struct api_connection *connection);
+    void (*finish)(void *state, struct api_request *request);
     void (*free)(void *state);
 };
 
 /* Sends an anonymous GET for `target` to all other nodes, and adds `own`, this node's response.
  * Takes ownership of both. The handler must filter out data that the client may not see. */
-void gather(struct api_connection *connection, struct peer_target target, json_t *own,
+void gather(struct api_request *request, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state);
 
 #endif

@@ -32,7 +32,7 @@ bool media_range_has(const char *range, const char *parameter)
     return false;
 }
 
-bool media_types_prefer_protobuf(const struct request *request)
+bool media_types_prefer_protobuf(const struct api_request *request)
 {
     const char *accept = buf_text(&request->accept);
     char range[MEDIA_RANGE_BYTES_MAX];
@@ -47,17 +47,16 @@ static bool is_absent_or_names(const struct buf *header, const char *const *type
     return header->size_bytes == 0;
 }
 
-bool media_types_allow(struct api_connection *connection)
+bool media_types_allow(struct api_request *request)
 {
-    const struct request *request = &connection->request;
     if (!is_absent_or_names(&request->accept, acceptable)) {
-        respond_failure(connection, 406, "NotAcceptable", NULL,
+        respond_failure(request, 406, "NotAcceptable", NULL,
                         "the Accept header must include application/json");
         return false;
     }
     if ((request->method == HTTP1_POST || request->method == HTTP1_PUT) &&
         !is_absent_or_names(&request->content_type, readable)) {
-        respond_failure(connection, 415, "UnsupportedMediaType", NULL,
+        respond_failure(request, 415, "UnsupportedMediaType", NULL,
                         "the body must be application/json, application/yaml or "
                         "application/vnd.kubernetes.protobuf");
         return false;

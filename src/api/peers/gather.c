@@ -17,7 +17,7 @@ struct peer_query {
 };
 
 struct gather {
-    struct api_connection *connection;
+    struct api_request *request;
     const struct gather_handler *handler;
     void *state;
     struct peer_target target;
@@ -30,7 +30,7 @@ struct gather {
 static void gather_free(void *context)
 {
     struct gather *gather = context;
-    const struct api_host *host = &gather->connection->api->host;
+    const struct api_host *host = &gather->request->api->host;
     for (size_t i = 0; i < QUERIES_MAX; i++) {
         if (gather->peer_query[i].peer != NULL)
             host->peers->close(host->context, gather->peer_query[i].peer);
@@ -45,9 +45,9 @@ static void gather_free(void *context)
 static void finish(void *context)
 {
     struct gather *gather = context;
-    struct api_connection *connection = gather->connection;
-    connection->pending = (struct pending){.state = NULL};
-    gather->handler->finish(gather->state, connection);
+    struct api_request *request = gather->request;
+    request->pending = (struct pending){.state = NULL};
+    gather->handler->finish(gather->state, request);
     gather_free(gather);
 }
 
@@ -91,7 +91,7 @@ static void query_peer(struct gather *gather, struct peer_query *peer_query, uin
     const struct api_peer_callbacks callbacks = {
         .context = peer_query, .on_data = on_data, .on_closed = on_closed};
     const struct peer_request request = {.target = &gather->target};
-    struct api *api = gather->connection->api;
+    struct api *api = gather->request->api;
     peer_query->gather = gather;
     buf_init(&peer_query->response, RESPONSE_BYTES_MAX);
     if (peer_request_send(api, node, &request, &callbacks, &peer_query->peer, &error) < 0)
@@ -123,19 +123,19 @@ static bool note_node(void *context, const struct core_member *member)
     return true;
 }
 
-void gather(struct api_connection *connection, struct peer_target target, json_t *own,
+void gather(struct api_request *request, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state)
 {
-    struct api *api = connection->api;
+    struct api *api = request->api;
     struct gather *gather = MEM_NEW(struct gather);
-    gather->connection = connection;
+    gather->request = request;
     gather->handler = handler;
     gather->state = state;
     gather->target = target;
     handler->take(state, own);
     json_decref(own);
     core_each_member(api->host.core, note_node, gather);
-    connection->pending = (struct pending){
+    request->pending = (struct pending){
         .state = gather,
         .cancel = gather_free,
         .due = finish,

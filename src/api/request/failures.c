@@ -7,11 +7,11 @@
 #include "failures.h"
 #include "kinds/kinds.h"
 
-void respond_status(struct api_connection *connection, int status, const char *reason,
-                    json_t *details, const char *message)
+void respond_status(struct api_request *request, int status, const char *reason, json_t *details,
+                    const char *message)
 {
     /* The message may quote invalid UTF-8. */
-    respond_json(connection, status,
+    respond_json(request, status,
                  json_pack("{s:s, s:s, s:{}, s:s, s:o, s:s, s:o*, s:i}", "kind", "Status",
                            "apiVersion", "v1", "metadata", "status", "Failure", "message",
                            present_text(bytes_of_string(message)), "reason", reason, "details",
@@ -47,7 +47,7 @@ static json_t *causes_from(const char *message)
 }
 
 /* Returns the API group through which the request addresses the kind. */
-static const char *requested_group(const struct request *request,
+static const char *requested_group(const struct api_request *request,
                                    const struct model_kind_info *kind)
 {
     return kind == request->subject.kind && view_old_version(request, kind) != NULL
@@ -57,7 +57,7 @@ static const char *requested_group(const struct request *request,
 
 /* Names the object of a failed request. As in Kubernetes, details.kind is the kind for "Invalid"
  * errors and failed delete preconditions, and the resource otherwise. */
-static json_t *subject_details(const struct request *request, int status)
+static json_t *subject_details(const struct api_request *request, int status)
 {
     const struct resource_path *subject = &request->subject;
     const struct model_kind_info *kind = subject->kind;
@@ -74,7 +74,7 @@ static json_t *subject_details(const struct request *request, int status)
 
 /* Returns true if Kubernetes sends the error before it chooses a resource's handler. One handler
  * serves all requests for a custom resource. */
-static bool is_about_route(const struct request *request, int status)
+static bool is_about_route(const struct api_request *request, int status)
 {
     return request->definition == NULL &&
            (status == 405 || status == 406 || (status == 415 && request->method == HTTP1_PATCH));
@@ -82,7 +82,7 @@ static bool is_about_route(const struct request *request, int status)
 
 /* Builds Status.details, which clients use in their own messages. Takes ownership of `causes`.
  * Returns NULL if there are no details. */
-static json_t *details_of(const struct request *request, int status, json_t *causes)
+static json_t *details_of(const struct api_request *request, int status, json_t *causes)
 {
     const struct model_kind_info *kind = request->subject.kind;
     if (status == 400 || ((status == 406 || status == 415) && !is_about_route(request, status))) {
@@ -100,27 +100,27 @@ static json_t *details_of(const struct request *request, int status, json_t *cau
     return details;
 }
 
-void respond_failure(struct api_connection *connection, int status, const char *reason,
-                     json_t *causes, const char *format, ...)
+void respond_failure(struct api_request *request, int status, const char *reason, json_t *causes,
+                     const char *format, ...)
 {
     struct buf message = BUF_INIT;
     va_list arguments;
     va_start(arguments, format);
     buf_vprintf(&message, format, arguments);
     va_end(arguments);
-    if (is_about_route(&connection->request, status))
-        buf_clear(&connection->warnings);
+    if (is_about_route(request, status))
+        buf_clear(&request->response.headers);
     if (causes == NULL && status == 422)
         causes = causes_from(buf_text(&message));
-    respond_status(connection, status, reason, details_of(&connection->request, status, causes),
+    respond_status(request, status, reason, details_of(request, status, causes),
                    buf_text(&message));
     buf_fini(&message);
 }
 
-void respond_bad_option(struct api_connection *connection, const char *name, const char *reason,
+void respond_bad_option(struct api_request *request, const char *name, const char *reason,
                         const char *problem)
 {
-    enum http1_method method = connection->request.method;
+    enum http1_method method = request->method;
     struct buf message = BUF_INIT;
     json_t *details = status_details("meta.k8s.io",
                                      method == HTTP1_DELETE  ? "DeleteOptions"
@@ -132,35 +132,35 @@ void respond_bad_option(struct api_connection *connection, const char *name, con
         details, "causes",
         json_pack("[{s:s, s:s, s:s}]", "reason", reason, "field", name, "message", problem));
     buf_printf(&message, "%s %s", name, problem);
-    respond_status(connection, 422, "Invalid", details, buf_text(&message));
+    respond_status(request, 422, "Invalid", details, buf_text(&message));
     buf_fini(&message);
 }
 
-void respond_invalid_field(struct api_connection *connection, const char *kind, const char *name,
+void respond_invalid_field(struct api_request *request, const char *kind, const char *name,
                            const char *field, const char *problem)
 {
     struct buf message = BUF_INIT;
-    json_t *details = status_details(connection->request.subject.kind->group, "", name);
+    json_t *details = status_details(request->subject.kind->group, "", name);
     buf_printf(&message, "%s: %s", field, problem);
     (void)json_object_set_new(details, "kind", present_text(bytes_of_string(kind)));
     (void)json_object_set_new(details, "causes", causes_from(buf_text(&message)));
-    respond_status(connection, 422, "Invalid", details, buf_text(&message));
+    respond_status(request, 422, "Invalid", details, buf_text(&message));
     buf_fini(&message);
 }
 
-void respond_not_found(struct api_connection *connection, const struct model_kind_info *kind,
+void respond_not_found(struct api_request *request, const struct model_kind_info *kind,
                        const char *name)
 {
     struct buf message = BUF_INIT;
-    const char *group = requested_group(&connection->request, kind);
+    const char *group = requested_group(request, kind);
     buf_printf(&message, "%s%s%s \"%s\" not found", kind->plural, group[0] != '\0' ? "." : "",
                group, name);
-    respond_status(connection, 404, "NotFound", status_details(group, kind->plural, name),
+    respond_status(request, 404, "NotFound", status_details(group, kind->plural, name),
                    buf_text(&message));
     buf_fini(&message);
 }
 
-void respond_error(struct api_connection *connection, enum error_code code, const char *message)
+void respond_error(struct api_request *request, enum error_code code, const char *message)
 {
     static const struct {
         enum error_code code;
@@ -176,8 +176,8 @@ void respond_error(struct api_connection *connection, enum error_code code, cons
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         if (table[i].code == code) {
-            respond_failure(connection, table[i].status, table[i].reason, NULL, "%s", message);
+            respond_failure(request, table[i].status, table[i].reason, NULL, "%s", message);
             return;
         }
-    respond_failure(connection, 500, "InternalError", NULL, "%s", message);
+    respond_failure(request, 500, "InternalError", NULL, "%s", message);
 }

@@ -11,7 +11,7 @@ static const char *const directives[] = {
     [MODEL_UNKNOWN_DROPPED] = "Ignore",
 };
 
-static bool find_directive(const struct request *request, enum model_unknown *ret_directive)
+static bool find_directive(const struct api_request *request, enum model_unknown *ret_directive)
 {
     const char *given = request_query(request, "fieldValidation");
     *ret_directive = MODEL_UNKNOWN_WARNED;
@@ -23,18 +23,18 @@ static bool find_directive(const struct request *request, enum model_unknown *re
     return given == NULL || given[0] == '\0';
 }
 
-bool field_validation_parse(struct api_connection *connection, enum model_unknown *ret_unknown)
+bool field_validation_parse(struct api_request *request, enum model_unknown *ret_unknown)
 {
-    if (!find_directive(&connection->request, ret_unknown)) {
-        respond_failure(connection, 422, "Invalid", NULL,
+    if (!find_directive(request, ret_unknown)) {
+        respond_failure(request, 422, "Invalid", NULL,
                         "fieldValidation must be Strict, Warn or Ignore, not \"%.40s\"",
-                        request_query(&connection->request, "fieldValidation"));
+                        request_query(request, "fieldValidation"));
         return false;
     }
     /* As in Kubernetes, a manager cannot apply, and so own, a field that does not exist. */
-    if (write_is_apply(connection))
+    if (write_is_apply(request))
         *ret_unknown = MODEL_UNKNOWN_REJECTED;
-    if (connection->request.attempt.has_checked_fields)
+    if (request->attempt.has_checked_fields)
         *ret_unknown = MODEL_UNKNOWN_DROPPED;
     return true;
 }
@@ -47,8 +47,8 @@ struct findings {
 
 /* Reports one field. Clients depend on the exact wording `unknown field "spec.replicass"`, so a
  * hint such as "did you mean replicas?" follows the whole list. */
-static void report(struct api_connection *connection, bool fails, const char *problem,
-                   const char *path, const char *message, struct findings *findings)
+static void report(struct api_request *request, bool fails, const char *problem, const char *path,
+                   const char *message, struct findings *findings)
 {
     struct buf text = BUF_INIT;
     const char *hint = strstr(message, "; ");
@@ -60,32 +60,31 @@ static void report(struct api_connection *connection, bool fails, const char *pr
                                     json_pack("{s:s, s:s, s:s}", "reason", "FieldValueInvalid",
                                               "message", message, "field", path));
     } else {
-        respond_warning(connection, buf_text(&text));
+        respond_warning(request, buf_text(&text));
     }
     if (fails && hint != NULL)
         buf_append_text(&findings->hints, hint);
     buf_fini(&text);
 }
 
-bool field_validation_allows(struct api_connection *connection, const struct model_issues *issues)
+bool field_validation_allows(struct api_request *request, const struct model_issues *issues)
 {
-    const struct request *request = &connection->request;
     struct findings findings = {.causes = json_array()};
     enum model_unknown directive;
     (void)find_directive(request, &directive);
     for (size_t i = 0; i < issues->count; i++)
         if (issues->items[i].reason == MODEL_REASON_UNKNOWN_FIELD)
-            report(connection, !issues->items[i].warning, "unknown", issues->items[i].path,
+            report(request, !issues->items[i].warning, "unknown", issues->items[i].path,
                    issues->items[i].message, &findings);
     for (size_t i = 0; i < json_array_size(request->duplicates); i++)
         if (directive != MODEL_UNKNOWN_DROPPED && !request->attempt.has_checked_fields)
-            report(connection, directive == MODEL_UNKNOWN_REJECTED, "duplicate",
+            report(request, directive == MODEL_UNKNOWN_REJECTED, "duplicate",
                    json_text(json_array_get(request->duplicates, i)), "duplicate field", &findings);
     bool allowed = findings.list.size_bytes == 0;
     /* Kubernetes reports the fields of a patch as an invalid object. */
-    bool is_patch = request->method == HTTP1_PATCH && !write_is_apply(connection);
+    bool is_patch = request->method == HTTP1_PATCH && !write_is_apply(request);
     if (!allowed)
-        respond_failure(connection, is_patch ? 422 : 400, is_patch ? "Invalid" : "BadRequest",
+        respond_failure(request, is_patch ? 422 : 400, is_patch ? "Invalid" : "BadRequest",
                         json_incref(findings.causes), "strict decoding error: %s%s",
                         buf_text(&findings.list), buf_text(&findings.hints));
     json_decref(findings.causes);

@@ -2,17 +2,14 @@
 #include <string.h>
 #include <strings.h>
 
-#include "answers.h"
 #include "base/ascii.h"
 #include "base/memory.h"
-#include "custom/definitions.h"
-#include "server.h"
+#include "request.h"
 #include "wire/codec.h"
 
-void request_clear(struct request *request)
+void request_clear(struct api_request *request)
 {
-    answers_free(request);
-    definitions_release(request);
+
     mem_free(request->path);
     mem_free(request->tail);
     mem_free(request->subject_name);
@@ -39,8 +36,9 @@ void request_clear(struct request *request)
     buf_fini(&request->body);
     json_decref(request->duplicates);
     json_decref(request->chain.response);
-    *request = (struct request){.keep_alive = false};
-    buf_init(&request->body, API_BODY_BYTES_MAX);
+    buf_fini(&request->response.headers);
+    buf_fini(&request->response.raw);
+    buf_fini(&request->response.body);
 }
 
 char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *ret_size_bytes)
@@ -64,7 +62,7 @@ char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *re
 
 /* The result must be valid UTF-8, because it is used in lookups, sent to peers and quoted in
  * responses. */
-static char *decode(struct request *request, const char *text, size_t size_bytes, bool query)
+static char *decode(struct api_request *request, const char *text, size_t size_bytes, bool query)
 {
     size_t length = 0;
     char *decoded = percent_decode(text, size_bytes, query, &length);
@@ -87,7 +85,7 @@ static const char *segment_problem(const char *segment)
     return NULL;
 }
 
-void request_parse_path(struct request *request, const char *path, size_t size_bytes)
+void request_parse_path(struct api_request *request, const char *path, size_t size_bytes)
 {
     const char *end = path + size_bytes;
     struct buf joined = BUF_INIT;
@@ -112,7 +110,7 @@ void request_parse_path(struct request *request, const char *path, size_t size_b
     buf_fini(&joined);
 }
 
-static void parse_query(struct request *request, const char *query, size_t size_bytes)
+static void parse_query(struct api_request *request, const char *query, size_t size_bytes)
 {
     const char *end = query + size_bytes;
     while (query < end) {
@@ -147,7 +145,7 @@ static size_t proxy_path_bytes(const char *target)
     return 0;
 }
 
-void request_parse_target(struct request *request, const char *target)
+void request_parse_target(struct api_request *request, const char *target)
 {
     size_t proxy_bytes = proxy_path_bytes(target);
     size_t path_bytes = proxy_bytes > 0 ? proxy_bytes : strcspn(target, "?");
@@ -159,7 +157,7 @@ void request_parse_target(struct request *request, const char *target)
         parse_query(request, rest + 1, strlen(rest + 1));
 }
 
-const char *request_query(const struct request *request, const char *name)
+const char *request_query(const struct api_request *request, const char *name)
 {
     for (size_t i = 0; i < request->queries_count; i++)
         if (strcmp(request->queries[i].name, name) == 0)
@@ -167,8 +165,21 @@ const char *request_query(const struct request *request, const char *name)
     return NULL;
 }
 
-bool request_flag(const struct request *request, const char *name)
+bool request_flag(const struct api_request *request, const char *name)
 {
     const char *value = request_query(request, name);
     return value != NULL && (strcasecmp(value, "true") == 0 || strcmp(value, "1") == 0);
+}
+
+/* The typical size of a parsed JSON value with its key, apart from the bytes of a string. */
+#define VALUE_BYTES 128
+
+size_t request_json_bytes(json_t *value)
+{
+    size_t size_bytes = value != NULL ? VALUE_BYTES + json_string_length(value) : 0;
+    for (size_t i = 0; i < json_array_size(value); i++)
+        size_bytes += request_json_bytes(json_array_get(value, i));
+    for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at))
+        size_bytes += request_json_bytes(json_object_iter_value(at));
+    return size_bytes;
 }

@@ -5,7 +5,7 @@
 #include "api/host/peers.h"
 #include "base/memory.h"
 #include "peer_request.h"
-#include "pending.h"
+#include "request/pending.h"
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
@@ -14,14 +14,13 @@
 #define EARLY_BYTES_MAX ((size_t)64 << 10)
 
 struct relay {
-    struct api_connection *connection;
+    struct api_request *request;
     const char *who;
     bool restarts; /* See `relay_or_restart`. */
     void *peer;
     char status[SWITCHING_BYTES]; /* The first bytes of the response. */
     size_t status_bytes;
     struct buf early; /* Client input received before the peer's response status. */
-    bool paused;      /* Client input is paused until the peer catches up. */
 };
 
 static void relay_free(struct relay *relay)
@@ -33,7 +32,7 @@ static void relay_free(struct relay *relay)
 static void relay_cancel(void *state)
 {
     struct relay *relay = state;
-    struct api *api = relay->connection->api;
+    struct api *api = relay->request->api;
     api->host.peers->close(api->host.context, relay->peer);
     relay_free(relay);
 }
@@ -41,14 +40,14 @@ static void relay_cancel(void *state)
 static void relay_writable(void *state)
 {
     struct relay *relay = state;
-    const struct api_host *host = &relay->connection->api->host;
+    const struct api_host *host = &relay->request->api->host;
     host->peers->pause(host->context, relay->peer, false);
 }
 
 static void relay_on_writable(void *context)
 {
     struct relay *relay = context;
-    connection_pause_input(relay->connection, &relay->paused, false);
+    request_pause_input(relay->request, false);
 }
 
 /* Forwards client input. A failed write would corrupt the stream, so it aborts the connection. May
@@ -56,32 +55,32 @@ static void relay_on_writable(void *context)
 static void relay_input(void *state, struct bytes data)
 {
     struct relay *relay = state;
-    struct api_connection *connection = relay->connection;
-    const struct api_host *host = &connection->api->host;
+    struct api_request *request = relay->request;
+    const struct api_host *host = &request->api->host;
     struct error error = ERROR_INIT;
     if (relay->status_bytes < SWITCHING_BYTES) {
         buf_append(&relay->early, data.data, data.size_bytes);
         if (relay->early.overflowed)
-            connection->transport.abort(connection->transport.context);
+            respond_abort(request);
         return;
     }
     if (memcmp(relay->status, SWITCHING, SWITCHING_BYTES) != 0)
         return; /* The upgrade failed, so discard the input. The connection will close. */
     if (host->peers->write(host->context, relay->peer, data, &error) < 0)
-        connection->transport.abort(connection->transport.context);
+        respond_abort(request);
     else if (!host->peers->is_writable(host->context, relay->peer))
-        connection_pause_input(relay->connection, &relay->paused, true);
+        request_pause_input(relay->request, true);
 }
 
 static void relay_on_data(void *context, struct bytes data)
 {
     struct relay *relay = context;
-    struct api_connection *connection = relay->connection;
-    const struct api_host *host = &connection->api->host;
+    struct api_request *request = relay->request;
+    const struct api_host *host = &request->api->host;
     for (size_t i = 0; i < data.size_bytes && relay->status_bytes < SWITCHING_BYTES; i++)
         relay->status[relay->status_bytes++] = (char)data.data[i];
-    respond_raw(connection, data);
-    if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
+    respond_raw(request, data);
+    if (respond_is_full(request))
         host->peers->pause(host->context, relay->peer, true);
     if (relay->status_bytes == SWITCHING_BYTES && relay->early.size_bytes > 0) {
         struct buf early = relay->early;
@@ -91,28 +90,28 @@ static void relay_on_data(void *context, struct bytes data)
     }
 }
 
-static void restart(struct api_connection *connection)
+static void restart(struct api_request *request)
 {
-    connection->request.relay_failed = true;
-    pending_restart(connection);
+    request->relay_failed = true;
+    request_restart(request);
 }
 
 static void relay_on_closed(void *context, const struct error *error)
 {
     struct relay *relay = context;
-    struct api_connection *connection = relay->connection;
-    connection->pending = (struct pending){.state = NULL};
+    struct api_request *request = relay->request;
+    request->pending = (struct pending){.state = NULL};
     if (relay->status_bytes > 0)
-        respond_raw_end(connection);
+        respond_raw_end(request);
     else if (relay->restarts)
-        restart(connection);
+        restart(request);
     else
-        respond_failure(connection, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
+        respond_failure(request, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
                         error != NULL ? error->message : "connection closed");
     relay_free(relay);
 }
 
-struct peer_target relay_target(const struct request *request)
+struct peer_target relay_target(const struct api_request *request)
 {
     struct peer_target target = PEER_TARGET("");
     for (size_t i = 0; i < request->parts_count; i++)
@@ -122,16 +121,16 @@ struct peer_target relay_target(const struct request *request)
     return target;
 }
 
-static void begin(struct api_connection *connection, uint64_t node, const char *who, bool restarts)
+static void begin(struct api_request *request, uint64_t node, const char *who, bool restarts)
 {
     struct error error = ERROR_INIT;
-    if (connection->from_peer) {
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+    if (request->client.from_peer) {
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
                         "nodes disagree about which of them should handle this request; try again");
         return;
     }
     struct relay *relay = MEM_NEW(struct relay);
-    relay->connection = connection;
+    relay->request = request;
     relay->who = who;
     relay->restarts = restarts;
     buf_init(&relay->early, EARLY_BYTES_MAX);
@@ -141,29 +140,29 @@ static void begin(struct api_connection *connection, uint64_t node, const char *
         .on_writable = relay_on_writable,
         .on_closed = relay_on_closed,
     };
-    struct peer_target target = relay_target(&connection->request);
-    const struct peer_request request = {.target = &target, .client = connection};
-    if (peer_request_send(connection->api, node, &request, &callbacks, &relay->peer, &error) < 0) {
+    struct peer_target target = relay_target(request);
+    const struct peer_request outgoing = {.target = &target, .client = request};
+    if (peer_request_send(request->api, node, &outgoing, &callbacks, &relay->peer, &error) < 0) {
         relay_free(relay);
-        respond_error(connection, error.code, error.message);
+        respond_error(request, error.code, error.message);
     } else {
-        connection->pending =
+        request->pending =
             (struct pending){.state = relay, .cancel = relay_cancel, .writable = relay_writable};
         /* A pod may never respond, so a proxy request must notice that its client has left. */
-        if (peer_request_upgrades(&connection->request) || connection->request.tail != NULL)
-            connection->pending.input = relay_input;
+        if (peer_request_upgrades(request) || request->tail != NULL)
+            request->pending.input = relay_input;
     }
     peer_target_fini(&target);
 }
 
-void relay(struct api_connection *connection, uint64_t node, const char *who)
+void relay(struct api_request *request, uint64_t node, const char *who)
 {
-    begin(connection, node, who, false);
+    begin(request, node, who, false);
 }
 
-void relay_or_restart(struct api_connection *connection, uint64_t node, const char *who)
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who)
 {
-    begin(connection, node, who, true);
+    begin(request, node, who, true);
 }
 
 static bool find_self(void *context, const struct core_member *member)

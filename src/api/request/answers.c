@@ -17,7 +17,7 @@ struct awaited {
 };
 
 struct answers {
-    struct api_connection *connection;
+    struct api_request *request;
     json_t *known; /* By the hash of the question. */
     LIST_HEAD(, awaited) awaited;
     struct work work; /* Continues the request. */
@@ -27,7 +27,7 @@ struct answers {
 
 struct question question_of(const char *topic, const json_t *content)
 {
-    struct question question = {.content_bytes = limits_json_bytes((json_t *)(uintptr_t)content)};
+    struct question question = {.content_bytes = request_json_bytes((json_t *)(uintptr_t)content)};
     struct buf text = BUF_INIT;
     uint8_t digest[SEAL_DIGEST_BYTES];
     buf_printf(&text, "%s\n", topic);
@@ -39,55 +39,55 @@ struct question question_of(const char *topic, const json_t *content)
     return question;
 }
 
-json_t *answers_find(const struct api_connection *connection, const struct question *question)
+json_t *answers_find(const struct api_request *request, const struct question *question)
 {
-    const struct answers *answers = connection->request.answers;
+    const struct answers *answers = request->answers;
     return answers != NULL ? json_object_get(answers->known, question->hash) : NULL;
 }
 
-static boot_ms_t now_boot_ms(const struct api_connection *connection)
+static boot_ms_t now_boot_ms(const struct api_request *request)
 {
-    return connection->api->host.now(connection->api->host.context).boot_ms;
+    return request->api->host.now(request->api->host.context).boot_ms;
 }
 
 static void resume(void *state)
 {
     struct answers *answers = state;
-    struct api_connection *connection = answers->connection;
-    connection->busy_since_boot_ms += now_boot_ms(connection) - answers->waiting_since_boot_ms;
+    struct api_request *request = answers->request;
+    request->began_boot_ms += now_boot_ms(request) - answers->waiting_since_boot_ms;
     if (++answers->rounds_count <= ANSWERS_ROUNDS_MAX)
-        pending_restart(connection);
+        request_restart(request);
     else
-        respond_failure(connection, 409, "Conflict", NULL,
+        respond_failure(request, 409, "Conflict", NULL,
                         "the object kept changing while webhooks were called; try again");
 }
 
 static void time_out(void *state)
 {
     const struct answers *answers = state;
-    respond_failure(answers->connection, 504, "Timeout", NULL,
+    respond_failure(answers->request, 504, "Timeout", NULL,
                     "Timeout: request did not complete within requested timeout");
 }
 
-struct awaited *answers_await(struct api_connection *connection, const struct question *question,
+struct awaited *answers_await(struct api_request *request, const struct question *question,
                               void (*cancel)(void *state), void *state)
 {
-    struct answers *answers = connection->request.answers;
+    struct answers *answers = request->answers;
     if (answers == NULL) {
-        answers = connection->request.answers = MEM_NEW(struct answers);
-        answers->connection = connection;
+        answers = request->answers = MEM_NEW(struct answers);
+        answers->request = request;
         answers->known = json_object();
         answers->work = (struct work){.run = resume, .state = answers};
-        answers->deadline_boot_ms = now_boot_ms(connection) + ANSWERS_TIMEOUT_MS;
+        answers->deadline_boot_ms = now_boot_ms(request) + ANSWERS_TIMEOUT_MS;
     }
     struct awaited *awaited = MEM_NEW(struct awaited);
     *awaited = (struct awaited){
         .answers = answers, .question = *question, .cancel = cancel, .state = state};
     LIST_INSERT_HEAD(&answers->awaited, awaited, link);
-    connection->request.held_bytes += question->content_bytes;
-    work_cancel(connection->api, &answers->work);
-    answers->waiting_since_boot_ms = now_boot_ms(connection);
-    connection->pending = (struct pending){
+    request->held_bytes += question->content_bytes;
+    work_cancel(request->api, &answers->work);
+    answers->waiting_since_boot_ms = now_boot_ms(request);
+    request->pending = (struct pending){
         .state = answers, .due = time_out, .due_boot_ms = answers->deadline_boot_ms};
     return awaited;
 }
@@ -95,16 +95,16 @@ struct awaited *answers_await(struct api_connection *connection, const struct qu
 void answers_give(struct awaited *awaited, json_t *answer)
 {
     struct answers *answers = awaited->answers;
-    answers->connection->request.held_bytes -= awaited->question.content_bytes;
-    answers->connection->request.held_bytes += limits_json_bytes(answer);
+    answers->request->held_bytes -= awaited->question.content_bytes;
+    answers->request->held_bytes += request_json_bytes(answer);
     (void)json_object_set_new(answers->known, awaited->question.hash, answer);
     LIST_REMOVE(awaited, link);
     mem_free(awaited);
     if (LIST_EMPTY(&answers->awaited))
-        work_later(answers->connection->api, &answers->work);
+        work_later(answers->request->api, &answers->work);
 }
 
-void answers_free(struct request *request)
+void answers_free(struct api_request *request)
 {
     struct answers *answers = request->answers;
     if (answers == NULL)
@@ -115,7 +115,7 @@ void answers_free(struct request *request)
         awaited->cancel(awaited->state);
         mem_free(awaited);
     }
-    work_cancel(answers->connection->api, &answers->work);
+    work_cancel(answers->request->api, &answers->work);
     json_decref(answers->known);
     mem_free(answers);
     request->answers = NULL;

@@ -1,21 +1,21 @@
 /* Less common parts of Status objects. server.h declares the functions that most handlers use. */
-#ifndef SHOAL_API_SERVER_FAILURES_H
-#define SHOAL_API_SERVER_FAILURES_H
+#ifndef SHOAL_API_REQUEST_FAILURES_H
+#define SHOAL_API_REQUEST_FAILURES_H
 
-#include "server.h"
+#include "request.h"
 
 /* Returns a new Status.details. `name` may be NULL. */
 json_t *status_details(const char *group, const char *kind, const char *name);
 /* Takes ownership of `details`, which may be NULL. */
-void respond_status(struct api_connection *connection, int status, const char *reason,
-                    json_t *details, const char *message);
+void respond_status(struct api_request *request, int status, const char *reason, json_t *details,
+                    const char *message);
 /* Responds with 422 for an invalid query parameter or field of DeleteOptions. `reason` is that of
  * the cause, and `problem` continues a sentence that starts with the option's name. */
-void respond_bad_option(struct api_connection *connection, const char *name, const char *reason,
+void respond_bad_option(struct api_request *request, const char *name, const char *reason,
                         const char *problem);
 
 /* Responds with 422 for one field, where Kubernetes does not name the request's kind but `kind`. */
-void respond_invalid_field(struct api_connection *connection, const char *kind, const char *name,
+void respond_invalid_field(struct api_request *request, const char *kind, const char *name,
                            const char *field, const char *problem);
 
 #endif

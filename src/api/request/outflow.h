@@ -1,8 +1,8 @@
 /* Streams a long response from the agent to the client, with backpressure. */
-#ifndef SHOAL_API_SERVER_OUTFLOW_H
-#define SHOAL_API_SERVER_OUTFLOW_H
+#ifndef SHOAL_API_REQUEST_OUTFLOW_H
+#define SHOAL_API_REQUEST_OUTFLOW_H
 
-#include "server.h"
+#include "request.h"
 
 /* Callbacks that read and close the stream, such as `blob_read` and `blob_close` of `struct
  * api_host`. */
@@ -16,7 +16,7 @@ struct outflow;
 
 /* Creates a stream. Pass the stream and `outflow_on_more` to the agent function that opens its
  * source. */
-struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source);
+struct outflow *outflow_new(struct api_request *request, const struct outflow_source *source);
 void outflow_on_more(void *outflow);
 /* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted, so
  * that the client sees a truncated response. */

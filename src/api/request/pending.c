@@ -1,0 +1,108 @@
+#include "pending.h"
+
+#include "base/memory.h"
+#include "shoal/coordinator.h"
+
+struct submission {
+    struct api_request *request;               /* NULL if the client has disconnected. */
+    void (*done)(struct api_request *request); /* If NULL, `response` is sent. */
+    json_t *response;
+};
+
+static void clear_slot(void *slot)
+{
+    *(struct api_request **)slot = NULL;
+}
+
+void pending_wait(struct api_request *request, struct api_request **slot, bool times_out)
+{
+    *slot = request;
+    request->pending =
+        (struct pending){.state = slot, .cancel = clear_slot, .times_out = times_out};
+}
+
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct submission *submission = user;
+    struct api_request *request = submission->request;
+    (void)object;
+    if (request != NULL) {
+        request->pending = (struct pending){.state = NULL};
+        if (code != ERROR_NONE)
+            respond_error(request, code, message);
+        else if (submission->done != NULL)
+            submission->done(request);
+        else
+            respond_json(request, 200, json_incref(submission->response));
+    }
+    json_decref(submission->response);
+    mem_free(submission);
+}
+
+static void submit(struct api_request *request, const struct core_request *core_request,
+                   struct submission initial)
+{
+    struct submission *submission = MEM_NEW(struct submission);
+    *submission = initial;
+    pending_wait(request, &submission->request, true);
+    request->api->host.submit(request->api->host.context, core_request, on_reply, submission);
+}
+
+void pending_submit(struct api_request *request, const struct core_request *core_request,
+                    void (*done)(struct api_request *request))
+{
+    submit(request, core_request, (struct submission){.done = done});
+}
+
+void pending_submit_json(struct api_request *request, const struct core_request *core_request,
+                         json_t *response)
+{
+    submit(request, core_request, (struct submission){.response = response});
+}
+
+static void on_fetched(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct submission *submission = user;
+    struct api_request *request = submission->request;
+    (void)code, (void)message, (void)object; /* After a failure, this node's copy has to do. */
+    mem_free(submission);
+    if (request != NULL)
+        request_restart(request);
+}
+
+void pending_fetch_key(struct api_request *request, const struct model_key *key)
+{
+    const struct api_host *host = &request->api->host;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct core_request core_request = {.verb = CORE_FETCH,
+                                              .key = model_key_format(key, text)};
+    struct submission *submission = MEM_NEW(struct submission);
+    pending_wait(request, &submission->request, true);
+    host->submit(host->context, &core_request, on_fetched, submission);
+}
+
+bool pending_fetch(struct api_request *request, const struct resource_path *path)
+{
+    const struct api_host *host = &request->api->host;
+    struct model_key key;
+    if (request->fetched || !path->kind->writable || path->kind->unreplicated ||
+        !core_has_coordinators(host->core) ||
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name))
+        return false;
+    request->fetched = true;
+    pending_fetch_key(request, &key);
+    return true;
+}
+
+void pending_fetch_missing(struct api_request *request, const struct resource_path *path)
+{
+    if (!pending_fetch(request, path))
+        respond_not_found(request, path->kind, path->name);
+}
+
+void pending_ignore_reply(void *user, enum error_code code, const char *message,
+                          struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object;
+}

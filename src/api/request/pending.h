@@ -1,0 +1,29 @@
+/* Requests that wait for a callback from the agent, which can outlive the connection. */
+#ifndef SHOAL_API_REQUEST_PENDING_H
+#define SHOAL_API_REQUEST_PENDING_H
+
+#include "request.h"
+
+/* Stores `request` in `*slot`, and resets `*slot` to NULL if the request is canceled. `slot`
+ * must stay valid until `request->pending` is cleared or replaced. */
+void pending_wait(struct api_request *request, struct api_request **slot, bool times_out);
+/* Submits a write and responds with its error, or calls `done` to respond on success. */
+void pending_submit(struct api_request *request, const struct core_request *core_request,
+                    void (*done)(struct api_request *request));
+/* Like pending_submit(), but responds with `response` on success. Takes ownership of it. */
+void pending_submit_json(struct api_request *request, const struct core_request *core_request,
+                         json_t *response);
+
+/* Asks the key's coordinator for its version, and then restarts the request. */
+void pending_fetch_key(struct api_request *request, const struct model_key *key);
+/* Asks the coordinator for the object at `path`, and then restarts the request. Returns false, and
+ * does nothing, if the request has done so before or the object has no coordinator. */
+bool pending_fetch(struct api_request *request, const struct resource_path *path);
+/* Responds that the object at `path` does not exist, unless its coordinator has it. In that case
+ * the request is restarted. */
+void pending_fetch_missing(struct api_request *request, const struct resource_path *path);
+/* The reply callback for writes whose result is not needed. */
+void pending_ignore_reply(void *user, enum error_code code, const char *message,
+                          struct bytes object);
+
+#endif

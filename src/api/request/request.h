@@ -1,0 +1,332 @@
+/* A request and its response, as values: what every handler needs.
+ *
+ * A handler either fills in the response, or says what it waits for and returns. Neither sends
+ * anything. Both put the request on the ready queue, from which server/driver.c takes it after the
+ * handler or callback has returned. A request therefore stays valid until then. */
+#ifndef SHOAL_API_REQUEST_REQUEST_H
+#define SHOAL_API_REQUEST_REQUEST_H
+
+#include "api_internal.h"
+#include "http1/framing.h"
+#include "http1/names.h"
+#include "model/load.h"
+
+#define PATH_PARTS_MAX 12
+/* A streaming response pauses when this much output is queued for a slow client. */
+#define WRITE_AHEAD_BYTES ((size_t)256 << 10)
+
+/* A request fails if the disk or a peer takes longer than this to respond. */
+#define REQUEST_TIMEOUT_MS 30000
+
+struct query {
+    char *name;
+    char *value;
+};
+
+/* The resource that a path under /api or /apis refers to. */
+struct resource_path {
+    const struct model_kind_info *kind;
+    const char *namespace_name; /* "" for all namespaces or a cluster-scoped kind. */
+    const char *name;           /* NULL for the whole collection. */
+    const char *subresource;    /* NULL for the object itself. */
+};
+
+/* A parsed path under /api/VERSION or /apis/GROUP/VERSION, whether or not it is served.
+ * Authorization and handlers both use it, so they cannot disagree. Missing parts are "". */
+struct resource_url {
+    const char *resource; /* For example "pods". If NULL, the other fields are unset. */
+    const char *group, *version, *namespace_name, *name, *subresource;
+};
+
+/* The state of a request that makes more than one write, or builds its own response. */
+struct write_chain {
+    /* If set, a successful `write_submit` calls this function instead of responding. */
+    void (*then)(struct api_request *request);
+    bool has_written; /* The first write has succeeded. */
+    json_t *response;
+};
+
+/* What one run of a request's handler has found. A restart clears it. */
+struct attempt {
+    bool charges_quota;      /* The write raises the usage of a ResourceQuota. */
+    bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
+    bool is_admitted;        /* See admission/admit.h. */
+    bool has_new_uid;        /* Admission has seen a new object, which must get `new_uid`. */
+    uint8_t new_uid[16];
+    bool is_harmful; /* See `respond_harm`. */
+};
+
+/* Who sent a request, as far as its transport can tell. See `struct api_transport`. */
+struct api_client {
+    bool local, needs_auth;
+    bool from_peer; /* Another agent, whose requests are never forwarded a second time. */
+    uint8_t token_key_id;
+    uint64_t token_expires_wall_s;
+    size_t (*queued_bytes)(void *context); /* NULL for a request within this process. */
+    void *context;
+};
+
+/* What a handler has produced, and the server has not sent yet. */
+struct api_response {
+    int status;               /* 0 until it is known, and for a raw response. */
+    const char *content_type; /* Static. */
+    struct buf headers;       /* Further header lines, such as warnings. */
+    struct buf raw;           /* Bytes that are sent as they are, before those of `body`. */
+    struct buf body;          /* In the chunked coding if `is_chunked`, without the final chunk. */
+    bool is_chunked;          /* The body is sent in pieces, as it is produced. */
+    bool is_truncated;        /* A chunked body ends without its final chunk. */
+    bool is_aborted;          /* The client is disconnected at once. */
+};
+
+/* How the server continues a request whose handler has returned without a complete response. Each
+ * function may be NULL. None is called once the response is complete, except for `release`. */
+struct pending {
+    void *state;
+    bool owns_state; /* See `request_suspend`. */
+    /* Frees what `state` holds and stops what it started. Called when the request ends for any
+     * reason, or restarts. */
+    void (*release)(void *state);
+    /* Without `request_suspend`: called if the request ends before its response is complete. */
+    void (*cancel)(void *state);
+    void (*writable)(void *state); /* `respond_is_full` may have become false. */
+    /* If set by a route's `begin`, receives the body in pieces. */
+    void (*body)(void *state, struct bytes data);
+    void (*body_end)(void *state);
+    /* Receives all input after a protocol upgrade. */
+    void (*input)(void *state, struct bytes data);
+    bool times_out;           /* The request fails after REQUEST_TIMEOUT_MS. */
+    void (*due)(void *state); /* Called at `due_boot_ms`. */
+    boot_ms_t due_boot_ms;
+};
+
+/* A task that spans several event loop iterations. See work.c. */
+struct work {
+    TAILQ_ENTRY(work) link;
+    void (*run)(void *state);
+    void *state;
+    bool waits;
+};
+
+/* lifecycle.c has the table of transitions. */
+enum request_state {
+    REQUEST_RECEIVING, /* Its creator is still filling it in. */
+    REQUEST_QUEUED,    /* It waits for the server to call its handler. */
+    REQUEST_RUNNING,
+    REQUEST_RESPONDED, /* The response is complete or aborted. The server has yet to take it. */
+    REQUEST_ENDED,     /* It is empty, and exists only until its callbacks have come. */
+};
+
+struct api_request {
+    struct api *api;
+    enum request_state state;
+    LIST_ENTRY(api_request) link;        /* In `api->requests`, until it has ended. */
+    TAILQ_ENTRY(api_request) ready_link; /* In `api->ready`, if `is_ready`. */
+    bool is_ready;
+    size_t awaited_count; /* Calls of `request_await` without their `request_resume`. */
+    /* The connection to which the server sends the response. If it is NULL, the server calls
+     * `on_response` with the complete response instead, and then ends the request. */
+    struct api_connection *connection;
+    void (*on_response)(void *user, const struct api_request *request);
+    void *on_response_user;
+    boot_ms_t began_boot_ms;
+    struct pending pending;
+    struct work work; /* See `request_yield`. */
+    bool pauses_input;
+    struct api_response response;
+
+    struct api_client client;
+    struct access_user user; /* The authenticated user. */
+    bool impersonating;      /* True if the client is impersonating `user`. */
+    enum http1_method method;
+    char *path; /* `parts` joined by slashes. */
+    /* Decoded path segments. None is empty, "." or "..", or contains a slash or control
+     * character. */
+    char *parts[PATH_PARTS_MAX];
+    size_t parts_count;
+    /* For a proxy subresource, the rest of the URL as the client sent it, with its query. Otherwise
+     * NULL. `fields` then holds the header lines that the pod may see. */
+    char *tail;
+    struct buf fields;
+    bool resolved; /* The following fields, through `name`, are set. */
+    struct resource_url url;
+    const struct route *route; /* NULL for a resource or an unknown path. */
+    bool other_method;         /* A route matches the path but not the method. */
+    enum access_rule rule;
+    const char *name; /* The segment that matches {name} in the route; may be NULL. */
+    struct query *queries;
+    size_t queries_count, queries_capacity;
+    struct buf content_type, accept, user_agent, host;
+    struct buf confirm;       /* MODEL_CONFIRM_HEADER (model/object/harm.h). */
+    struct buf authorization; /* The Authorization header. */
+    struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
+    struct buf upgrade, websocket_key;
+    struct buf subprotocols;      /* The subprotocols that the client offers for `upgrade`. */
+    struct buf as_user, as_group; /* Impersonation headers, from `kubectl --as`. */
+    /* The object to name in error details. `kind` is NULL if there is none. */
+    struct resource_path subject;
+    struct definition *definition; /* Keeps the kind of a custom resource alive; may be NULL. */
+    char *subject_name;            /* The name from the body, if the URL has none. */
+    struct buf body;
+    json_t *duplicates; /* Paths of the duplicate keys in the body; NULL until it is parsed. */
+    bool too_large;
+    const char *malformed; /* Why the URL is invalid, or NULL. */
+    bool keep_alive;
+    struct write_chain chain;
+    bool fetched; /* The object was missing, and its coordinator has been asked for it. */
+    bool fetched_definition; /* Likewise, for the definition of a custom resource. */
+    bool relay_failed;       /* The node that should have handled the request did not respond. */
+    bool skips_schema;       /* The write of a custom object has schemaValidation=Ignore. */
+    struct attempt attempt;
+    struct answers *answers; /* See answers.h; NULL until the request waits for one. */
+    size_t held_bytes;       /* An estimate of the objects and answers that it holds meanwhile. */
+    /* The time and the randomness for the values that the server puts into an object. Every attempt
+     * must produce the same object, or webhooks would be asked about it without end. */
+    wall_ms_t arrived_wall_ms;
+    uint64_t seed;
+};
+
+/* ---- lifecycle.c */
+/* Creates a request for the caller to fill in and pass to `request_start`. The server frees it. */
+struct api_request *request_new(struct api *api, const struct api_client *client);
+/* Asks the server to handle a request that has been received in full. */
+void request_start(struct api_request *request);
+/* Asks the server to handle the request again from the beginning. Its timeout keeps running. The
+ * previous attempt must have had no effect. */
+void request_restart(struct api_request *request);
+/* Returns true from `request_start` until the response is complete. */
+bool request_is_running(const struct api_request *request);
+/* Returns a zeroed state of this size, which the request owns and passes to the functions of
+ * `pending`. An earlier state is released first. */
+void *request_suspend(struct api_request *request, size_t state_bytes, struct pending pending);
+/* Calls `run` with the request's state in a later slice, unless it has a response by then. */
+void request_yield(struct api_request *request, void (*run)(void *state));
+/* Waits for a callback that cannot be canceled, and that may come after the request has ended.
+ * Returns `request`, which the callback must pass to `request_resume`. */
+struct api_request *request_await(struct api_request *request, bool times_out);
+/* Returns the request, or NULL if it has timed out or its client has left. */
+struct api_request *request_resume(struct api_request *request);
+/* Stops or resumes reading from the client. */
+void request_pause_input(struct api_request *request, bool paused);
+/* The remaining functions are for respond.c and the server. The first puts the request on the ready
+ * queue, and the second also does that. */
+void request_make_ready(struct api_request *request);
+void request_enter(struct api_request *request, enum request_state state);
+/* Releases the handler's state, and cancels what it has scheduled. */
+void request_drop_pending(struct api_request *request);
+/* Frees the request, or only empties it while callbacks are awaited. */
+void request_free(struct api_request *request);
+
+/* ---- work.c */
+/* Returns false once requests have used their time budget for this event loop iteration. */
+bool work_has_budget(struct api *api);
+/* Starts measuring an activity that has a budget of its own. */
+void budget_start(struct api *api, struct budget *budget);
+/* Charges the time since the start or the last charge, and returns it in microseconds. */
+uint64_t budget_charge(struct api *api, struct budget *budget);
+/* Schedules `work` for a later iteration. */
+void work_later(struct api *api, struct work *work);
+void work_cancel(struct api *api, struct work *work);
+/* Runs the oldest task. Returns false if there is none, or no time for it. */
+bool work_run_next(struct api *api);
+
+/* ---- request.c */
+/* Estimates the memory of a parsed value, which may be NULL. */
+size_t request_json_bytes(json_t *value);
+/* Frees what was parsed, and the response. */
+void request_clear(struct api_request *request);
+/* Percent-decodes text (RFC 3986 2.1); in a query, '+' is a space. The caller frees the result,
+ * which may contain any bytes and is followed by a NUL. */
+char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *ret_size_bytes);
+/* Parses the path and query of a request line. */
+void request_parse_target(struct api_request *request, const char *target);
+void request_parse_path(struct api_request *request, const char *path, size_t size_bytes);
+/* Returns NULL if the parameter is absent. */
+const char *request_query(const struct api_request *request, const char *name);
+/* Accepts true, True and 1. */
+bool request_flag(const struct api_request *request, const char *name);
+
+/* ---- respond.c. Once the response is complete, these functions have no effect. `content_type`
+ * must be static. */
+void respond(struct api_request *request, int status, const char *content_type, struct bytes body);
+/* Call it before the status is set. */
+void respond_header(struct api_request *request, const char *name, const char *value);
+/* Both take ownership of `json`. The first responds in protobuf if the client prefers it and the
+ * document has that form. */
+void respond_json(struct api_request *request, int status, json_t *json);
+void respond_json_as(struct api_request *request, int status, const char *content_type,
+                     json_t *json);
+/* Responds with a Kubernetes Status that names the request's object. Takes ownership of `causes`,
+ * which may be NULL. */
+void respond_failure(struct api_request *request, int status, const char *reason, json_t *causes,
+                     const char *format, ...) __attribute__((format(printf, 5, 6)));
+void respond_success(struct api_request *request); /* A Status with no details. */
+void respond_error(struct api_request *request, enum error_code code, const char *message);
+/* Responds with 404 in Kubernetes' wording: `deployments.apps "web" not found`. */
+void respond_not_found(struct api_request *request, const struct model_kind_info *kind,
+                       const char *name);
+/* Starts a chunked response. */
+void respond_begin(struct api_request *request, int status, const char *content_type);
+void respond_chunk(struct api_request *request, struct bytes data);
+/* Sends `json` as one line of a chunked response. Takes ownership of it. */
+void respond_line(struct api_request *request, json_t *json);
+void respond_end(struct api_request *request);
+/* Sends raw bytes of a response produced elsewhere. The connection closes after that response. */
+void respond_raw(struct api_request *request, struct bytes data);
+/* Ends a raw response, or cuts off a chunked one so that the client sees that it is incomplete. */
+void respond_raw_end(struct api_request *request);
+/* Disconnects the client, and discards what it has not read. */
+void respond_abort(struct api_request *request);
+
+/* Returns true if a stream must wait for `pending.writable` before it produces more. */
+bool respond_is_full(const struct api_request *request);
+
+/* ---- body.c. A function that returns false or NULL has responded with an error. */
+void respond_issues(struct api_request *request, int status, const char *reason,
+                    const struct model_issues *issues);
+void respond_warning(struct api_request *request, const char *text);
+/* Adds a warning whose text starts with a code from model/object/harm.h. */
+void respond_harm(struct api_request *request, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Returns false if there is such a warning, and the client wants to ask its user first. Call it
+ * before the request has any effect. */
+bool respond_allows_harm(struct api_request *request);
+void respond_warnings(struct api_request *request, const struct model_issues *issues);
+struct preconditions {
+    uint64_t hlc; /* 0 if there is no version precondition. */
+    bool has_uid;
+    uint8_t uid[16];
+};
+/* Parses the body as a single JSON, YAML or protobuf document. Returns a new reference. */
+json_t *body_document(struct api_request *request);
+/* Removes the field "shoal", which `present_object` adds. The server trusts that field, for example
+ * to skip a conversion, so it must not come from a client or a webhook. Accepts NULL. */
+void body_drop_marks(json_t *json);
+/* Parses the body, JSON or protobuf, within the limits of model/schema/limits.h. Returns a new
+ * reference, or NULL with `error`; it does not respond. */
+json_t *body_json(struct api_request *request, struct error *error);
+/* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
+ * apiVersion), and generates a name for generateName. */
+void body_complete(const struct api_request *request, const struct resource_path *path,
+                   json_t *json);
+/* Checks that the completed document names the object in the URL. */
+bool body_matches_url(struct api_request *request, const struct resource_path *path,
+                      const json_t *json);
+/* Applies defaults to `json` and validates it. */
+bool body_check(struct api_request *request, const struct resource_path *path, json_t *json,
+                struct model_object *ret_object);
+/* Reads resourceVersion and uid from metadata or DeleteOptions preconditions. `json` may be
+ * NULL. */
+bool body_preconditions(struct api_request *request, const json_t *json,
+                        struct preconditions *ret_preconditions);
+
+/* ---- relay.c */
+/* Forwards the request to another node and relays its response. After a 101 response, it also
+ * relays all traffic in both directions. `who` describes the node in errors and must outlive the
+ * request. */
+void relay(struct api_request *request, uint64_t node, const char *who);
+/* Like `relay`, for a request that may be repeated. If the node sends no response, this node runs
+ * the request again with `relay_failed` set. */
+void relay_or_restart(struct api_request *request, uint64_t node, const char *who);
+uint64_t relay_self(struct api *api);
+
+#endif

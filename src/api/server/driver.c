@@ -1,0 +1,178 @@
+/* Drives requests: calls their handlers, passes on what they produce, and times them out. */
+#include <sys/param.h>
+
+#include "auth/authorize.h"
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "connection.h"
+#include "custom/definitions.h"
+#include "request/answers.h"
+#include "route.h"
+
+/* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
+ * well below the limit of the agent's watchdog (docs/adr/0140). */
+#define DIRECT_BUDGET_US 1000000
+
+static void run(void *state)
+{
+    request_enter(state, REQUEST_RUNNING);
+    route(state);
+}
+
+/* The request of a tenant waits while other work does, or while this iteration of the event loop
+ * has no time left, because a handler can take 100 ms to run CEL rules. Other requests wait only
+ * after they have used a second of the iteration. */
+static void dispatch(struct api_request *request)
+{
+    struct api *api = request->api;
+    request_drop_pending(request);
+    if (access_tenant(request) == 0) {
+        budget_start(api, &api->direct_budget);
+        if (api->direct_budget.spent_us < DIRECT_BUDGET_US) {
+            run(request);
+            (void)budget_charge(api, &api->direct_budget);
+            return;
+        }
+    } else if (TAILQ_EMPTY(&api->work) && work_has_budget(api)) {
+        run(request);
+        return;
+    }
+    request->work = (struct work){.run = run, .state = request};
+    work_later(api, &request->work);
+}
+
+void driver_end(struct api_request *request)
+{
+    respond_abort(request);
+    request_drop_pending(request);
+    answers_free(request);
+    definitions_release(request);
+    if (request->connection != NULL)
+        request->connection->request = NULL;
+    request_free(request);
+}
+
+static void set_paused(struct api_connection *connection, bool paused)
+{
+    if (connection->is_paused != paused)
+        connection->transport.pause(connection->transport.context, paused);
+    connection->is_paused = paused;
+}
+
+/* Ends the request, and then starts the next one or closes the connection. */
+static void finish(struct api_connection *connection)
+{
+    const bool keep_alive = connection->request->keep_alive && connection->body.done;
+    driver_end(connection->request);
+    set_paused(connection, false);
+    limits_enter(connection, PHASE_IDLE);
+    if (keep_alive)
+        input_parse(connection);
+    else
+        output_close(connection);
+}
+
+/* Passes input that arrived after an upgrade request to the new protocol's handler. */
+static void pass_input(struct api_connection *connection, const struct pending *pending)
+{
+    struct buf input = connection->input;
+    buf_init(&connection->input, input.limit_bytes);
+    pending->input(pending->state, bytes_of_buf(&input));
+    buf_fini(&input);
+}
+
+/* May free the connection. */
+static void serve(struct api_connection *connection)
+{
+    struct api_request *request = connection->request;
+    const struct api_response *response = &request->response;
+    const struct pending *pending = &request->pending;
+    const bool was_full = respond_is_full(request);
+    if (response->is_aborted || response->raw.overflowed || response->body.overflowed) {
+        driver_end(request);
+        connection->closing = true;
+        connection->transport.abort(connection->transport.context);
+        return;
+    }
+    output_flush(connection);
+    if (request->state == REQUEST_RESPONDED) {
+        finish(connection);
+        return;
+    }
+    set_paused(connection, request->pauses_input);
+    /* A transport that takes everything at once does not report that it has become writable. */
+    if (was_full && !respond_is_full(request) && pending->writable != NULL)
+        pending->writable(pending->state);
+    if (request->state == REQUEST_RUNNING && pending->input != NULL &&
+        connection->input.size_bytes > 0)
+        pass_input(connection, pending);
+}
+
+void api_flush(struct api *api)
+{
+    ASSERT(!api->is_flushing);
+    api->is_flushing = true;
+    while (!TAILQ_EMPTY(&api->ready)) {
+        struct api_request *request = TAILQ_FIRST(&api->ready);
+        if (request->state == REQUEST_QUEUED && !request->work.waits)
+            dispatch(request);
+        TAILQ_REMOVE(&api->ready, request, ready_link);
+        request->is_ready = false;
+        if (request->state == REQUEST_QUEUED && !request->work.waits) {
+            request_make_ready(request); /* The handler has restarted it. */
+        } else if (request->connection != NULL) {
+            serve(request->connection);
+        } else if (request->state == REQUEST_RESPONDED) {
+            request->on_response(request->on_response_user, request);
+            driver_end(request);
+        }
+    }
+    api->is_flushing = false;
+}
+
+/* ---- Timers */
+
+static boot_ms_t timeout_of(const struct api_request *request)
+{
+    return request->pending.times_out && request->state == REQUEST_RUNNING
+               ? request->began_boot_ms + REQUEST_TIMEOUT_MS + 1
+               : BOOT_MS_NEVER;
+}
+
+static boot_ms_t due_of(const struct api_request *request)
+{
+    return request->pending.due != NULL && request->state == REQUEST_RUNNING
+               ? request->pending.due_boot_ms
+               : BOOT_MS_NEVER;
+}
+
+boot_ms_t driver_deadline(const struct api *api)
+{
+    boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->ready) ? BOOT_MS_NEVER : 0;
+    const struct api_request *request = NULL;
+    LIST_FOREACH (request, &api->requests, link) {
+        const boot_ms_t recheck_boot_ms = access_due(request);
+        deadline_boot_ms = MIN(deadline_boot_ms, recheck_boot_ms);
+        deadline_boot_ms = MIN(deadline_boot_ms, MIN(timeout_of(request), due_of(request)));
+    }
+    return deadline_boot_ms;
+}
+
+void driver_tick(struct api *api)
+{
+    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const uint64_t began_work_count = access_begin_recheck(api);
+    struct api_request *request = NULL;
+    LIST_FOREACH (request, &api->requests, link) {
+        if (now_boot_ms >= timeout_of(request)) {
+            request_drop_pending(request);
+            respond_failure(request, 504, "Timeout", NULL, "the request timed out after %d s",
+                            REQUEST_TIMEOUT_MS / 1000);
+        }
+        if (now_boot_ms >= due_of(request))
+            request->pending.due(request->pending.state);
+        if (access_lost(request))
+            respond_abort(request);
+    }
+    access_end_recheck(api, began_work_count);
+}

@@ -1,0 +1,148 @@
+/* Creates and frees the API server, and runs its periodic tasks. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admission/controllers.h"
+#include "admission/webhooks.h"
+#include "aggregation/aggregation.h"
+#include "alerts/alerter.h"
+#include "auth/authorize.h"
+#include "auth/rbac_index.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "calls/call.h"
+#include "connection.h"
+#include "custom/definitions.h"
+#include "custom/rescaler.h"
+#include "events/events.h"
+#include "events/recorder.h"
+#include "pods/deleted_pods.h"
+#include "pods/early_pods.h"
+#include "read/read.h"
+#include "volumes/review.h"
+#include "watch/change_log.h"
+#include "watch/changes.h"
+
+struct api *api_new(const struct api_host *host)
+{
+    struct api *api = MEM_NEW(struct api);
+    api->host = *host;
+    api->change_log = change_log_new(host->now(host->context));
+    host->random(host->context, api->change_log_key, sizeof(api->change_log_key));
+    api->changes = changes_new(host->now(host->context));
+    changes_know_nodes(api);
+    TAILQ_INIT(&api->ready);
+    TAILQ_INIT(&api->work);
+    TAILQ_INIT(&api->watches);
+    wire_arena_init(&api->arena, 0);
+    api->calls = calls_new();
+    api->events = events_new(api);
+    api->caches = backend_caches_new(api);
+    api->recorder = recorder_new();
+    api->definitions = definitions_new();
+    api->extensions = extensions_new();
+    api->metric_polls = metric_polls_new(api);
+    api->rescaler = rescaler_new(api);
+    api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
+    api->webhooks = webhooks_new();
+    api->volumes_review = volumes_review_new(api);
+    api->alerter = alerter_new(api);
+    rbac_index_open(api);
+    return api;
+}
+
+void api_free(struct api *api)
+{
+    if (api == NULL)
+        return;
+    ASSERT(LIST_EMPTY(&api->connections));
+    while (!LIST_EMPTY(&api->requests))
+        driver_end(LIST_FIRST(&api->requests));
+    rescaler_free(api->rescaler);
+    creations_free(api);
+    events_free(api->events);
+    backend_caches_free(api->caches);
+    recorder_free(api->recorder);
+    extensions_free(api->extensions);
+    metric_polls_free(api->metric_polls);
+    json_decref(api->local_apiservices);
+    definitions_free(api->definitions);
+    webhooks_free(api->webhooks);
+    json_decref(api->policy_bindings);
+    volumes_review_free(api->volumes_review);
+    alerter_free(api->alerter);
+    calls_free(api); /* After the owners of calls. */
+    credential_table_fini(&api->credentials);
+    changes_free(api->changes);
+    change_log_free(api->change_log);
+    json_decref(api->node_names);
+    keyset_fini(&api->endpoints);
+    wire_arena_fini(&api->arena);
+    mem_free(api->absent);
+    mem_free(api->evicted);
+    rbac_index_close(api);
+    deleted_pods_free(api);
+    early_pods_free(api);
+    mem_free(api);
+}
+
+boot_ms_t api_deadline(const struct api *api)
+{
+    const boot_ms_t deadlines[] = {driver_deadline(api),
+                                   connections_deadline(api),
+                                   watches_deadline(api),
+                                   traces_deadline(api),
+                                   events_deadline(api),
+                                   backends_deadline(api),
+                                   calls_deadline(api),
+                                   definitions_deadline(api),
+                                   webhooks_deadline(api),
+                                   extensions_deadline(api),
+                                   metric_polls_deadline(api->metric_polls),
+                                   rescaler_deadline(api->rescaler),
+                                   recorder_deadline(api),
+                                   volumes_review_deadline(api->volumes_review),
+                                   alerter_deadline(api->alerter),
+                                   early_pods_deadline(api)};
+    boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? UINT64_MAX : 0;
+    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
+        if (deadlines[i] < deadline_boot_ms)
+            deadline_boot_ms = deadlines[i];
+    return deadline_boot_ms;
+}
+
+/* Work can start reviews, which hold memory although their clients have sent nothing new. */
+static void run_work(struct api *api)
+{
+    const bool has_work = !TAILQ_EMPTY(&api->work);
+    struct api_connection *largest = NULL;
+    while (work_run_next(api))
+        api_flush(api);
+    while (has_work && (largest = limits_largest_connection(api)) != NULL)
+        largest->transport.abort(largest->transport.context);
+}
+
+void api_tick(struct api *api)
+{
+    api_flush(api);
+    driver_tick(api);
+    connections_tick(api);
+    traces_tick(api);
+    events_tick(api);
+    backends_tick(api);
+    calls_tick(api);
+    run_work(api);
+    recorder_tick(api);
+    deleted_pods_tick(api);
+    early_pods_release(api);
+    volumes_review_tick(api->volumes_review);
+    alerter_tick(api->alerter);
+    extensions_tick(api);
+    metric_polls_tick(api->metric_polls);
+    rescaler_tick(api->rescaler);
+    definitions_tick(api);
+    webhooks_tick(api);
+    watches_tick(api);
+    api_flush(api);
+}
