@@ -78,7 +78,7 @@ static void finish(struct clone *clone)
     pvc_warn(agent, clone->claim, "ProvisioningFailed", clone->error.message);
 }
 
-/* ---- Binding, as src/core/controllers/volumes/constraints.c does for the first pod of other PVCs
+/* ---- Binding, as src/core/controllers/claims/constraints.c does for the first pod of other PVCs
  */
 
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)

@@ -7,15 +7,6 @@
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 
-/* Delay that batches a workload's assignment changes. Reconciling after each change would be
- * quadratic. */
-#define ASSIGNMENTS_COALESCE_MS     5
-#define ASSIGNMENTS_COALESCE_MS_MAX 250
-/* Delay that batches membership changes. It grows with the number of pending slots, so that
- * reconciling (a microsecond per slot) takes at most 2% of the time. */
-#define MEMBERS_COALESCE_MS     50
-#define MEMBERS_COALESCE_MS_MAX 5000
-#define MEMBERS_SLOTS_PER_MS    20
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
  * quarantine. */
 #define FROZEN_RETRY_MS 5000
@@ -83,22 +74,6 @@ void control_name_changed(struct control *control, const char *key, boot_ms_t no
     workloads_schedule_by_key(control, key, now_boot_ms);
 }
 
-/* Returns how long to batch assignment changes. Larger workloads wait longer, to keep CPU usage
- * below 0.5%: reconciling costs about 1 us per slot, and each starting pod changes three times. */
-static uint64_t coalesce_ms(const struct control_workload *workload)
-{
-    uint64_t ms = ASSIGNMENTS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
-    return ms < ASSIGNMENTS_COALESCE_MS_MAX ? ms : ASSIGNMENTS_COALESCE_MS_MAX;
-}
-
-void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
-                                 boot_ms_t now_boot_ms)
-{
-    struct control_workload *workload = workload_find(control, workload_uid);
-    if (workload != NULL)
-        workload_schedule(control, workload, now_boot_ms + coalesce_ms(workload));
-}
-
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
                        boot_ms_t now_boot_ms)
 {
@@ -142,17 +117,6 @@ void control_node_changed(struct control *control, const struct store *store, ui
 {
     struct node_change node_change = {.control = control, .now_boot_ms = now_boot_ms};
     store_each_workload_of_node(store, node, schedule_workload, &node_change);
-}
-
-void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
-{
-    balance_members_changed(control, now_boot_ms);
-    uint64_t ms = workloads_unsettled_slots(control) / MEMBERS_SLOTS_PER_MS;
-    if (ms < MEMBERS_COALESCE_MS)
-        ms = MEMBERS_COALESCE_MS;
-    else if (ms > MEMBERS_COALESCE_MS_MAX)
-        ms = MEMBERS_COALESCE_MS_MAX;
-    workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 
 /* ---- Requests from peers */
@@ -237,23 +201,6 @@ void control_offered(struct control *control, const struct control_view *view,
     handle_offer(&ctx, workload, offer);
     workload_release_spec(control, workload);
     store_leave(view->store);
-}
-
-bool control_evict(struct control *control, const struct control_view *view,
-                   const uint8_t pod_uid[static 16], uint32_t grace_ms,
-                   const struct control_output *output)
-{
-    static const char reason[] = "the pod was deleted";
-    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    struct control_pod *pod = pod_find(control, pod_uid);
-    if (pod == NULL)
-        return false;
-    if (grace_ms > 0 && pod->stopping)
-        effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
-    else if (grace_ms > 0)
-        pod->grace_ms = grace_ms;
-    pod_disrupt(&ctx, pod, reason);
-    return true;
 }
 
 /* ---- Main loop */

@@ -9,23 +9,23 @@
 #include "autoscaling/usage_cache.h"
 #include "base/prng.h"
 #include "base/tree.h"
+#include "candidates/affinity.h"
+#include "claims/constraints.h"
 #include "controllers/control.h"
+#include "explain/waiting_pods.h"
+#include "kinds/controller.h"
 #include "model/decode/workload.h"
 #include "model/pod/scheduling.h"
-#include "objects/work_queue.h"
 #include "placement/eligibility.h"
 #include "placement/preference_list.h"
 #include "pods/mirrors.h"
 #include "pods/run_once.h"
 #include "pods/unreachable.h"
-#include "scheduling/affinity.h"
-#include "status/waiting_pods.h"
+#include "state/work_queue.h"
 #include "store/assignments.h"
 #include "store/objects.h"
 #include "store/quarantine.h"
-#include "volumes/constraints.h"
 #include "workload/adopted.h"
-#include "workload/controller.h"
 
 static inline uint64_t stretched_ms(const struct control_view *view, uint64_t timeout_ms)
 {
@@ -63,6 +63,9 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
 /* Maximum declines that this node remembers so that it can retract them early. Each retraction
  * costs a broadcast. */
 #define DECLINES_REMEMBERED_MAX 64
+/* Delay that batches a workload's assignment changes. Reconciling after each change would be
+ * quadratic. */
+#define ASSIGNMENTS_COALESCE_MS 5
 /* Maximum replicas per workload. `describe` reports a larger count as a problem, but the workload
  * still runs. */
 #define SLOTS_MAX 10000
@@ -236,7 +239,7 @@ struct control_pod {
     enum { GATES_UNKNOWN, GATES_OPEN, GATES_CLOSED } gates;
 };
 
-/* See pods/leases.c. */
+/* See lifecycle/leases.c. */
 struct control_lease {
     TAILQ_ENTRY(control_lease) link;
     struct control_pod *pod; /* NULL if the pod is gone and the lease is to be released. */
@@ -312,10 +315,10 @@ struct control {
     struct control_idle idle;
     size_t idle_count;
     struct control_with_rules
-        with_rules; /* Workloads with required inter-pod rules (scheduling/affinity.h). */
+        with_rules; /* Workloads with required inter-pod rules (candidates/affinity.h). */
     struct control_pods pods;
     size_t pods_count;
-    size_t waiting_pods_count; /* Of all workloads (status/waiting_pods.h). */
+    size_t waiting_pods_count; /* Of all workloads (explain/waiting_pods.h). */
     uint64_t pods_created_count;
     uint64_t reconciles_count;
     bool allocator_changed;
@@ -372,37 +375,123 @@ struct assign_options {
     size_t notify_first_count;
 };
 
-/* ---- workload/workloads.c */
+/* ---- state/assignment_order.c */
+struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
+/* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
+ * template, Ready, earliest start, rank. */
+bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
+bool pod_info_is_finished(const struct pod_info *pod_info);
+/* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
+bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment);
+/* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the
+ * remaining time, or to UINT64_MAX if waiting will not help. */
+bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_seconds,
+                           wall_ms_t now_wall_ms, uint64_t *ret_in_ms);
+
+/* ---- state/custom_resources.c */
+/* Returns the number of objects of the definition `name` in a namespace, including `added_key` if
+ * that is one of them. `added_key` may be NULL. */
+size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
+                            const char *added_key);
+/* Formats the key prefix of a definition's objects, in all namespaces if `namespace_name` is NULL.
+ * Returns false if the definition is missing or malformed. */
+bool custom_objects_prefix(const struct store_object *definition, const char *namespace_name,
+                           char ret_text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* ---- state/disk_wait.c: waiting for this node's disk */
+void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
+void pod_forget_disk(struct control *control, struct control_pod *pod);
+/* Returns true if disk writes are stalled. Waiting workloads are reconciled when writes resume. */
+bool disk_is_stuck(const struct reconcile_context *ctx);
+
+/* ---- state/members.c */
+const struct control_member *member_of(const struct control_view *view, uint64_t node);
+struct control_node node_find(const struct control_view *view, uint64_t node);
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
+/* Returns a nonzero hash of the node's labels. */
+uint32_t node_labels_hash(const struct wire_member *member);
+/* Returns this node's position in the object's preference list, at most 10. O(members). */
+uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object);
+/* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it waits forever. */
+boot_ms_t unreachable_deadline(const struct control_workload *workload,
+                               const struct control_node *node);
+/* Returns the object's coordinator, the node that runs its controllers first. O(members). */
+uint64_t object_coordinator(const struct control_view *view, const struct store_object *object);
+
+/* ---- state/owner_index.c */
+/* Returns the Namespace if it is terminating, and otherwise NULL. */
+const struct store_object *namespaces_find_terminating(const struct store *store, const char *name);
+
+/* ---- state/pods.c */
+struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);
+/* Iterate over all local pods in UID order. The caller may free a pod while iterating. */
+struct control_pod *pods_first(const struct control *control);
+struct control_pod *pods_after(const struct control *control, const uint8_t uid[static 16]);
+/* Iterate over the local pods of one workload in UID order. */
+struct control_pod *workload_pods_first(const struct control_workload *workload);
+struct control_pod *workload_pods_after(const struct control_workload *workload,
+                                        const uint8_t uid[static 16]);
+void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
+struct control_pod *pod_new(struct control *control, struct control_workload *workload,
+                            const struct wire_assignment *assignment);
+/* Publishes the assignment. Returns the disk sequence number at which it is durable. */
+uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
+                     const uint64_t *notify_first, size_t notify_first_count);
+void pods_status_flush(const struct reconcile_context *ctx);
+void pods_validate(const struct control *control, const struct control_view *view);
+/* Frees a pod that has no lease and does not wait for the disk. */
+void pod_remove(struct control *control, struct control_pod *pod);
+void pod_set_workload(struct control_pod *pod, struct control_workload *workload);
+void once_note_gone(const struct control_pod *pod);
+/* Returns false only if it is certain that no container of the pod has started. */
+bool once_may_have_run(const struct control_pod *pod);
+
+/* ---- state/slot_history.c */
+struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
+void slot_set_history(struct control_workload *workload, uint32_t ordinal,
+                      struct slot_history history);
+/* Takes the assignment's version as that of its slot, unless the slot has run a newer one. The
+ * slot may have been scaled away, but its ordinal must be below SLOTS_MAX. */
+void history_note(struct control_workload *workload, const struct wire_assignment *assignment);
+/* Calls `history_note` and persists the result. Call this before releasing the local assignment. */
+void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment);
+/* Deletes the slot history of a deleted workload. */
+void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload);
+void workload_allocate_slots(struct control_workload *workload, uint32_t count);
+
+/* ---- state/vacancies.c */
+/* Returns when the slot became vacant; BOOT_MS_NEVER if it is assigned or not reconciled yet. */
+boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
+void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
+/* Resizes the array of vacancy times. The times of new slots are unknown. */
+void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before);
+/* Frees the array of vacancy times if no slot is vacant. Returns true if a slot is vacant. */
+bool vacancies_trim(struct control_workload *workload);
+
+/* ---- state/work_queue.c */
+/* Schedules the object's controllers no later than `boot_ms`. */
+void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Removes the first task, which must be due. Returns false if its object is gone, or if the task
+ * was postponed because it is not this node's turn. */
+bool tasks_take(const struct reconcile_context *ctx, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* ---- state/workloads.c */
 struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
-struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
-                                         const char *key);
 /* Returns true, and reschedules the workload, if its slots have exceeded the work budget.
  * `run_bytes_before` is `control.run_bytes` at the start of the pass. */
 bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
                          size_t run_bytes_before);
-void workload_free(struct control *control, struct control_workload *workload);
-/* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
- * `workload_release_spec`. */
-void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Releases the spec loaded by `workload_refresh`. A settled workload's spec stays cached until
- * SPECS_IDLE_MAX other workloads have been reconciled. */
-void workload_release_spec(struct control *control, struct control_workload *workload);
 /* Returns a node that runs a pod of the workload or has not yet removed one; 0 if there is none. */
 uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload);
 /* Like `workload_holder`, but for deleted workloads that had the same name. */
 uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
                                      const struct control_workload *workload);
-/* Sets the slot count from the spec, which must be decoded. If the controller scales down in order,
- * slots that still have pods are included. O(assignments of the workload). */
-void workload_update_slot_count(const struct reconcile_context *ctx,
-                                struct control_workload *workload);
-void workload_allocate_slots(struct control_workload *workload, uint32_t count);
 /* Schedules a reconciliation no later than `boot_ms`. */
 void workload_schedule(struct control *control, struct control_workload *workload,
                        boot_ms_t boot_ms);
-void workload_unschedule(struct control *control,
-                         /* Cancels the scheduled reconciliation. */
-                         struct control_workload *workload);
+/* Cancels the scheduled reconciliation. */
+void workload_unschedule(struct control *control, struct control_workload *workload);
 struct control_workload *workloads_next_due(const struct control *control);
 /* Iterate over all workloads in key order. */
 struct control_workload *workloads_first(const struct control *control);
@@ -422,265 +511,41 @@ void workloads_schedule_by_key(struct control *control, const char *key, boot_ms
 /* Schedules the workloads that have a vacant slot, and those that have both local pods and pending
  * work. */
 void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
-/* Asserts that the workloads in `control.idle` are settled, have a spec, and do not exceed
- * SPECS_IDLE_MAX. */
-void workloads_validate(const struct control *control);
-
-/* ---- workload/vacancies.c */
-/* Returns when the slot became vacant; BOOT_MS_NEVER if it is assigned or not reconciled yet. */
-boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
-void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
-/* Resizes the array of vacancy times. The times of new slots are unknown. */
-void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before);
-/* Frees the array of vacancy times if no slot is vacant. Returns true if a slot is vacant. */
-bool vacancies_trim(struct control_workload *workload);
-
-/* ---- workload/slot_history.c */
-struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);
-void slot_set_history(struct control_workload *workload, uint32_t ordinal,
-                      struct slot_history history);
-/* Takes the assignment's version as that of its slot, unless the slot has run a newer one. The
- * slot may have been scaled away, but its ordinal must be below SLOTS_MAX. */
-void history_note(struct control_workload *workload, const struct wire_assignment *assignment);
-/* Calls `history_note` and persists the result. Call this before releasing the local assignment. */
-void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
-                     const struct wire_assignment *assignment);
-/* Deletes the slot history of a deleted workload. */
-void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload);
-
-/* ---- pods/disk_wait.c: waiting for this node's disk */
-void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
-void pod_forget_disk(struct control *control, struct control_pod *pod);
-/* Returns true if disk writes are stalled. Waiting workloads are reconciled when writes resume. */
-bool disk_is_stuck(const struct reconcile_context *ctx);
-#define DISK_STUCK_REASON "the disk is full or slow"
-
-/* ---- pods/tolerations.c */
-/* Evicts the local pods whose tolerationSeconds for a taint of this node have passed. */
-void tolerations_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-
-/* ---- pods/readiness.c */
-/* Sets the assignment's readiness from that of the pod's containers and readiness gates. */
-void readiness_apply(const struct reconcile_context *ctx, struct control_pod *pod,
-                     struct wire_assignment *assignment);
-/* Reports a changed key, which may hold the conditions of a local pod's readiness gates. */
-void readiness_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
-/* Publishes the readiness of the local pods whose gates have changed. */
-void readiness_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-
-/* ---- pods/failed.c: failed pods that give up their slots */
 /* Returns true if an assignment in `state` no longer occupies its slot. */
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
-/* Removes failed local pods. The last one of each slot stays visible for a while. */
-void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Drops the offers of slots that have a current pod, or all offers if `assignments` is NULL. */
+void offers_forget(struct control_workload *workload, const struct slot_assignments *assignments);
+void waiting_free(struct control *control, struct waiting_pods *pods);
+void workload_insert(struct control *control, struct control_workload *workload);
+void workload_remove(struct control *control, struct control_workload *workload);
+/* Reports that an autoscaler's decision for the workload with this key has changed. */
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
+bool workload_has_pods(const struct control_workload *workload);
 
-/* ---- objects/work_queue.c */
-/* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
-void tasks_run(const struct reconcile_context *ctx);
-/* Writes an object owned by `owner`, as `object_write` (objects/object_controller.h) does inside a
- * controller. */
-void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
-                         json_t *document);
-/* Schedules the object's controllers no later than `boot_ms`. */
-void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms);
-/* Returns this node's position in the object's preference list, at most 10. O(members). */
-uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object);
-
-/* ---- batch/outcomes.c */
-/* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
- * Does nothing for other workloads. Call after `workload_refresh`. O(assignments of the
- * workload). */
-void run_refresh(const struct control_view *view, struct control_workload *workload);
-void run_show(const struct control_workload *workload, struct workload_view *view);
-void run_free(struct control_workload *workload);
-/* Returns true if the slot of a run-to-completion workload will get no more pods. */
-bool run_has_ended(const struct control_workload *workload, uint32_t ordinal);
-/* Returns true if the pod was evicted rather than exiting by itself. */
-bool assignment_is_evicted(const struct wire_assignment *assignment);
-
-/* ---- kinds/rollout.c */
-
-/* If the rollout has failed, updates the Progressing condition in `status`, if there is one. */
-void rollout_status(const struct control_view *view, const struct control_workload *workload,
-                    json_t *status);
-
-/* ---- kinds/revisions.c */
-
+/* ---- templates/owners.c */
 /* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name
  * may have left revisions behind. */
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object);
-/* Fills in the status of a revision object. Returns false for any other object. */
-bool revision_status(const struct control_view *view, const struct store_object *object,
-                     json_t *status);
-
-/* ---- workload/assignments.c */
-/* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the
- * workload). */
-void workload_view_init(const struct control *control, const struct control_view *view,
+/* Returns true if the Pod with this key and UID is terminating or gone. */
+bool mirrors_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16]);
+/* Returns true if no pod may be assigned to the slot now. */
+bool mirrors_block_slot(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const struct model_workload *spec,
-                        struct workload_view *ret_view);
-void workload_view_fini(struct workload_view *view);
+                        uint32_t ordinal);
+/* Formats the key of the workload's pod with this name. Returns false if the name is invalid. */
+bool workload_pod_key(const struct control_workload *workload, struct bytes name,
+                      char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Formats the key of the record's Pod. Returns false if it has none. */
+bool gates_pod_key(const struct control_workload *workload, const struct admission_record *record,
+                   uint32_t ordinal, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Returns the request for a pod of `body` as a new reference, or NULL. Sets `ret_key`. */
+json_t *pod_build_for_admission(const struct reconcile_context *ctx,
+                                const struct control_workload *workload,
+                                const struct version *version, uint32_t ordinal,
+                                const uint8_t uid[static 16],
+                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 
-/* Returns true if the pod, whose workload has this spec, must leave `node`. */
-bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
-                         const struct model_workload *spec, uint64_t node,
-                         const uint8_t pod_uid[static 16]);
-
-/* ---- status/pending_reason.c */
-/* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
- * if it has one. Returns `text`. */
-const char *why_node(const struct control *control, const struct control_view *view,
-                     const struct control_workload *workload, const struct pod_info *pod_info,
-                     uint64_t node, char *text, size_t text_bytes_max);
-
-/* Writes why the node has no pod for the slot. Returns false if the node would accept one. */
-bool why_not(const struct control_view *view, const struct control_workload *workload,
-             const struct model_workload *spec, const struct affinity *affinity,
-             const struct wire_slot *slot, const struct control_member *member,
-             char ret_reason[static PLACE_REASON_BYTES]);
-/* Returns why the node declined the slot at the current generation; empty if there is no valid
- * decline. */
-struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
-                          const struct wire_slot *slot, uint64_t node);
-void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
-
-/* ---- workload/per_node.c: workloads with one pod on each eligible node */
-/* Sets the view's nodes, one per slot, and the index of `self` among them. */
-void per_node_init(const struct control_view *view, uint64_t self, struct workload_view *ret_view);
-/* Returns the node's slot, or `slots_count` if the node should have no pod. O(log n). */
-uint32_t per_node_slot(const struct workload_view *view, uint64_t node);
-/* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
- * NoExecute taint stops the pod; other taints do not. */
-void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,
-                       struct slot_action *action);
-/* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
- * immediately, or the node declines and retries. */
-void per_node_fill(const struct reconcile_context *ctx, struct control_workload *workload,
-                   struct candidates *candidates, const struct slot_assignments *slot,
-                   const struct slot_action *action);
-
-/* ---- workload/assignment_order.c */
-struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
-/* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
- * template, Ready, earliest start, rank. */
-bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
-bool pod_info_is_finished(const struct pod_info *pod_info);
-/* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
-bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment);
-/* Reports that an autoscaler's decision for the workload with this key has changed. */
-void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
-/* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */
-void workload_apply_autoscaling(const struct store *store, const char *key,
-                                struct model_workload *spec);
-/* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the
- * remaining time, or to UINT64_MAX if waiting will not help. */
-bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_seconds,
-                           wall_ms_t now_wall_ms, uint64_t *ret_in_ms);
-
-/* ---- pods/lifecycle.c */
-void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
-struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);
-struct control_pod *pod_new(struct control *control, struct control_workload *workload,
-                            const struct wire_assignment *assignment);
-/* Publishes the assignment. Returns the disk sequence number at which it is durable. */
-uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
-                     const uint64_t *notify_first, size_t notify_first_count);
-/* Publishes a local pod's assignment as that of slot 0 and the current version of `workload`, a
- * standalone Pod. The containers keep running. */
-void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
-                struct control_workload *workload);
-/* Copies the runtime's status report into the assignment. */
-void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
-                      struct wire_assignment *assignment, const struct wire_assignment *status);
-/* Releases the resources of a pod that succeeded or failed permanently. */
-void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod);
-/* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
- * is due and its assignment is durable. Returns false, after declining if requested, if the pod
- * does not fit or the disk is stuck. */
-bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
-                const struct version *version, uint32_t ordinal,
-                const struct assign_options *options);
-/* Like `pod_assign`, with the workload's current version. */
-bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
-                        uint32_t ordinal, const struct assign_options *options);
-void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
-               struct control_pod *pod);
-void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
-              bool replace);
-/* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
- * assignment gets this reason, which a Job's podFailurePolicy can match. */
-#define REASON_DISRUPTED "Disrupted"
-void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
-/* Like `pod_disrupt`, but also deletes a standalone Pod, as Kubernetes does. A run-once Pod fails
- * instead. */
-void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
-bool workload_has_pods(const struct control_workload *workload);
-void pods_status_flush(const struct reconcile_context *ctx);
-void pods_validate(const struct control *control, const struct control_view *view);
-void pods_free(struct control *control);
-/* Iterate over all local pods in UID order. The caller may free a pod while iterating. */
-struct control_pod *pods_first(const struct control *control);
-struct control_pod *pods_after(const struct control *control, const uint8_t uid[static 16]);
-/* Iterate over the local pods of one workload in UID order. */
-struct control_pod *workload_pods_first(const struct control_workload *workload);
-struct control_pod *workload_pods_after(const struct control_workload *workload,
-                                        const uint8_t uid[static 16]);
-
-/* ---- pods/leases.c: leases that keep two pods of one name from running at once */
-/* Returns true if the pod's leases allow it to start or keep running. */
-bool lease_allows(const struct reconcile_context *ctx, const struct control_pod *pod);
-/* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
- * UINT64_MAX if it has no lease. */
-uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
-/* Has the shim kill a started pod shortly before the first of its leases expires, including those
- * of its volumes. Does nothing if that time is unchanged or unknown. */
-void lease_limit_pod(const struct reconcile_context *ctx, struct control_pod *pod);
-/* Stops the pod gracefully before the shim would kill it for a lease that ends at this time. */
-void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod,
-                    boot_ms_t until_boot_ms, const char *reason);
-/* Restores the lease of a pod that was running when the agent started. Until the next renewal, only
- * the shim knows when the lease expires. */
-void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
-                 const struct wire_assignment *assignment);
-/* Sets whether the workload's new pods need a lease. `body` is its current version. */
-void leases_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
-                      struct bytes body);
-/* Detaches the leases of a pod that is no longer running. */
-void lease_detach(struct control *control, struct control_pod *pod);
-/* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
- * to expire. */
-void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Releases the leases of pods that are gone. O(leases). */
-void leases_release_orphaned(const struct reconcile_context *ctx);
-void leases_free(struct control *control);
-
-/* ---- pods/drain.c */
-/* Stops a terminating local pod once its clients have moved elsewhere. */
-void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
-               struct wire_assignment *assignment);
-/* Stops the workload's pods whose drain time has expired. */
-void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload);
-
-/* ---- workload/node_death_backoff.c */
-/* Returns how many nodes in a row died soon after starting a pod of the current template. */
-uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
-/* Returns the time until which no replacement pod of the current template is started. */
-boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
-/* Checks whether a slot became vacant because its node died. O(assignments of the workload). */
-void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Records that a pod assigned to this node did not survive the node's restart. Returns true if the
- * workload is paused. */
-bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,
-                     const struct wire_assignment *assignment);
-
-/* ---- workload/reconcile.c */
-/* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
- * the two never run at once. */
-bool workload_awaits_predecessor(const struct reconcile_context *ctx,
-                                 const struct control_workload *workload);
-void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-
-/* ---- workload/versions.c */
+/* ---- templates/versions.c */
 /* Returns false if there is no valid current version. Free the result with `version_fini`. */
 bool version_current(const struct control_view *view, const struct control_workload *workload,
                      struct version *ret_version);
@@ -698,5 +563,206 @@ bool version_is_stored(const struct control_view *view, const struct control_wor
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
                        uint64_t generation, uint64_t template_hash, struct version *ret_version);
 void version_fini(struct version *version);
+/* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */
+void workload_apply_autoscaling(const struct store *store, const char *key,
+                                struct model_workload *spec);
+/* Returns the body of the workload's ScaleDecision; empty if it has none. */
+struct bytes workload_decision(const struct store *store, const char *key);
+
+/* ---- workload/assignments.c */
+/* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the
+ * workload). */
+void workload_view_init(const struct control *control, const struct control_view *view,
+                        const struct control_workload *workload, const struct model_workload *spec,
+                        struct workload_view *ret_view);
+void workload_view_fini(struct workload_view *view);
+/* Returns true if the pod, whose workload has this spec, must leave `node`. */
+bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
+                         const struct model_workload *spec, uint64_t node,
+                         const uint8_t pod_uid[static 16]);
+
+/* ---- workload/node_death_backoff.c */
+/* Returns how many nodes in a row died soon after starting a pod of the current template. */
+uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
+/* Returns the time until which no replacement pod of the current template is started. */
+boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
+/* Checks whether a slot became vacant because its node died. O(assignments of the workload). */
+void deaths_note(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Records that a pod assigned to this node did not survive the node's restart. Returns true if the
+ * workload is paused. */
+bool deaths_note_own(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment);
+
+/* ---- workload/outcomes.c */
+/* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
+ * Does nothing for other workloads. Call after `workload_refresh`. O(assignments of the
+ * workload). */
+void run_refresh(const struct control_view *view, struct control_workload *workload);
+void run_show(const struct control_workload *workload, struct workload_view *view);
+void run_free(struct control_workload *workload);
+/* Returns true if the slot of a run-to-completion workload will get no more pods. */
+bool run_has_ended(const struct control_workload *workload, uint32_t ordinal);
+/* Returns true if the pod was evicted rather than exiting by itself. */
+bool assignment_is_evicted(const struct wire_assignment *assignment);
+
+/* ---- workload/specs.c */
+struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
+                                         const char *key);
+void workload_free(struct control *control, struct control_workload *workload);
+/* Sets the slot count from the spec, which must be decoded. If the controller scales down in order,
+ * slots that still have pods are included. O(assignments of the workload). */
+void workload_update_slot_count(const struct reconcile_context *ctx,
+                                struct control_workload *workload);
+/* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
+ * `workload_release_spec`. */
+void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Releases the spec loaded by `workload_refresh`. A settled workload's spec stays cached until
+ * SPECS_IDLE_MAX other workloads have been reconciled. */
+void workload_release_spec(struct control *control, struct control_workload *workload);
+/* Asserts that the workloads in `control.idle` are settled, have a spec, and do not exceed
+ * SPECS_IDLE_MAX. */
+void workloads_validate(const struct control *control);
+
+/* ---- status/pending_reason.c */
+/* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
+ * if it has one. Returns `text`. */
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct pod_info *pod_info,
+                     uint64_t node, char *text, size_t text_bytes_max);
+/* Writes why the node has no pod for the slot. Returns false if the node would accept one. */
+bool why_not(const struct control_view *view, const struct control_workload *workload,
+             const struct model_workload *spec, const struct affinity *affinity,
+             const struct wire_slot *slot, const struct control_member *member,
+             char ret_reason[static PLACE_REASON_BYTES]);
+/* Returns why the node declined the slot at the current generation; empty if there is no valid
+ * decline. */
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node);
+/* Appends a description of what a pod on the unreachable `node` is waiting for. */
+void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
+                          uint64_t node, struct buf *text);
+
+/* ---- writes/writer.c */
+/* Writes an object owned by `owner`, as `object_write` (objects/object_controller.h) does inside a
+ * controller. */
+void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
+                         json_t *document);
+
+/* ---- lifecycle/assign.c */
+/* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
+ * is due and its assignment is durable. Returns false, after declining if requested, if the pod
+ * does not fit or the disk is stuck. */
+bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                const struct version *version, uint32_t ordinal,
+                const struct assign_options *options);
+/* Like `pod_assign`, with the workload's current version. */
+bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
+                        uint32_t ordinal, const struct assign_options *options);
+
+/* ---- lifecycle/drain.c */
+/* Stops a terminating local pod once its clients have moved elsewhere. */
+void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
+               struct wire_assignment *assignment);
+/* Stops the workload's pods whose drain time has expired. */
+void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- lifecycle/leases.c: leases that keep two pods of one name from running at once */
+/* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
+ * assignment gets this reason, which a Job's podFailurePolicy can match. */
+#define REASON_DISRUPTED "Disrupted"
+
+/* Returns true if the pod's leases allow it to start or keep running. */
+bool lease_allows(const struct reconcile_context *ctx, const struct control_pod *pod);
+/* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
+ * UINT64_MAX if it has no lease. */
+uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
+/* Has the shim kill a started pod shortly before the first of its leases expires, including those
+ * of its volumes. Does nothing if that time is unchanged or unknown. */
+void lease_limit_pod(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Stops the pod gracefully before the shim would kill it for a lease that ends at this time. */
+void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod,
+                    boot_ms_t until_boot_ms, const char *reason);
+/* Restores the lease of a pod that was running when the agent started. Until the next renewal, only
+ * the shim knows when the lease expires. */
+void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
+                 const struct wire_assignment *assignment);
+/* Detaches the leases of a pod that is no longer running. */
+void lease_detach(struct control *control, struct control_pod *pod);
+/* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
+ * to expire. */
+void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+/* Releases the leases of pods that are gone. O(leases). */
+void leases_release_orphaned(const struct reconcile_context *ctx);
+void leases_free(struct control *control);
+
+/* ---- lifecycle/stop.c */
+/* Releases the slot and resources of a pod that has been removed. */
+void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod);
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
+              bool replace);
+void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
+/* Like `pod_disrupt`, but also deletes a standalone Pod, as Kubernetes does. A run-once Pod fails
+ * instead. */
+void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason);
+/* Releases the resources of a pod that succeeded or failed permanently. */
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod);
+void pods_free(struct control *control);
+
+/* ---- pods/failed.c: failed pods that give up their slots */
+/* Removes failed local pods. The last one of each slot stays visible for a while. */
+void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- pods/readiness.c */
+/* Sets the assignment's readiness from that of the pod's containers and readiness gates. */
+void readiness_apply(const struct reconcile_context *ctx, struct control_pod *pod,
+                     struct wire_assignment *assignment);
+/* Reports a changed key, which may hold the conditions of a local pod's readiness gates. */
+void readiness_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+/* Publishes the readiness of the local pods whose gates have changed. */
+void readiness_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- pods/start.c */
+void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
+               struct control_pod *pod);
+/* Publishes a local pod's assignment as that of slot 0 and the current version of `workload`, a
+ * standalone Pod. The containers keep running. */
+void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
+                struct control_workload *workload);
+/* Copies the runtime's status report into the assignment. */
+void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
+                      struct wire_assignment *assignment, const struct wire_assignment *status);
+
+/* ---- pods/tolerations.c */
+#define DISK_STUCK_REASON "the disk is full or slow"
+
+/* Evicts the local pods whose tolerationSeconds for a taint of this node have passed. */
+void tolerations_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- reconcile/objects.c */
+/* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
+void tasks_run(const struct reconcile_context *ctx);
+
+/* ---- reconcile/per_node.c: workloads with one pod on each eligible node */
+/* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
+ * NoExecute taint stops the pod; other taints do not. */
+void per_node_withdraw(const struct reconcile_context *ctx, const struct workload_view *view,
+                       struct slot_action *action);
+/* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
+ * immediately, or the node declines and retries. */
+void per_node_fill(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *slot,
+                   const struct slot_action *action);
+
+/* ---- reconcile/reconcile.c */
+/* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
+ * the two never run at once. */
+bool workload_awaits_predecessor(const struct reconcile_context *ctx,
+                                 const struct control_workload *workload);
+void workload_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- reconcile/replace_pods.c */
+void slots_advance(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct candidates *candidates, const struct slot_assignments *assignments,
+                   const struct slot_action *actions);
 
 #endif

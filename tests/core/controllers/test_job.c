@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "workload/controller.h"
+#include "kinds/controller.h"
 
 #define SLOTS 4
 #define NOW   UINT64_C(1000000)

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
-#include "objects/work_queue.h"
 #include "peers.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"

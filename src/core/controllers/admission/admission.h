@@ -9,9 +9,9 @@
 
 #include "controllers/control.h"
 #include "hooks.h"
-#include "records.h"
+#include "kinds/controller.h"
 #include "reviews.h"
-#include "workload/controller.h"
+#include "templates/records.h"
 
 struct version;
 
@@ -57,7 +57,7 @@ struct admission_need {
     bool has_fallback;  /* That template has a fresh record. */
 };
 
-/* ---- slots.c: what every node does */
+/* ---- slots.c */
 void admission_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 /* Matches the workload's decoded version against the hooks, if either has changed. Returns true if
  * its spec must be decoded again. O(1) if there are no hooks. */
@@ -67,9 +67,6 @@ bool admission_refresh(const struct reconcile_context *ctx, struct control_workl
 void admission_mutate_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                            struct bytes body);
 bool admission_is_required(const struct control_workload *workload);
-/* Holds back the actions that need a pod that is not admitted, and has those pods admitted. */
-void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
-                        const struct slot_assignments *slots, struct slot_action *actions);
 /* Finds the slot's fresh record for a template. A gated record is not fresh once its pod was
  * deleted. */
 bool admission_find_fresh(const struct control *control, const struct store *store,
@@ -97,17 +94,23 @@ bool admission_why(const struct control *control, const struct control_view *vie
 void admission_status(const struct store *store, const struct control_workload *workload,
                       json_t *status);
 void admission_free(struct control_workload *workload);
+bool admission_is_matched(const struct reconcile_context *ctx,
+                          const struct control_workload *workload, const struct version *version);
+struct admission_slot *admission_slot_at(struct workload_admission *state, uint32_t ordinal);
 
-/* ---- admitter.c: what the coordinator does */
-/* Returns the request for a pod of `body` as a new reference, or NULL. Sets `ret_key`. */
-json_t *admitter_build_pod(const struct reconcile_context *ctx,
-                           const struct control_workload *workload, const struct version *version,
-                           uint32_t ordinal, const uint8_t uid[static 16],
-                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* ---- writes/admitted_usage.c */
+/* Adds what the workload's mutated pods use beyond its template to `used`. */
+void admission_add_usage(const struct control *control, const struct store *store,
+                         const uint8_t workload_uid[static 16], const json_t *quota, json_t *used);
+json_int_t quota_amount_of(const json_t *amounts, const char *resource);
+/* Returns the usage of one pod of the workload, as a new reference. */
+json_t *quota_usage_of(const json_t *quota, struct bytes workload);
+/* Returns by how much `amounts` exceeds `base`. */
+json_int_t quota_excess_of(const json_t *amounts, const json_t *base, const char *resource);
+
+/* ---- admitter/admitter.c */
 void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,
                   const struct admission_need *needs, size_t needs_count);
-void admitter_take_response(const struct reconcile_context *ctx, const struct review *review,
-                            const struct admit_response *response);
 /* Writes `record` with a new ID. */
 bool admitter_write(const struct reconcile_context *ctx, struct control_workload *workload,
                     uint32_t ordinal, struct admission_record *record);
@@ -115,10 +118,7 @@ bool admitter_write(const struct reconcile_context *ctx, struct control_workload
 uint32_t admitter_rank(const struct reconcile_context *ctx,
                        const struct control_workload *workload);
 
-/* ---- gates.c: pods with schedulingGates */
-/* Formats the key of the record's Pod. Returns false if it has none. */
-bool gates_pod_key(const struct control_workload *workload, const struct admission_record *record,
-                   uint32_t ordinal, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* ---- admitter/gates.c */
 /* Creates the Pod of a gated record, and writes a new record once the gates are removed. */
 void gates_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                      uint32_t ordinal, const struct admission_record *record);
@@ -126,18 +126,20 @@ void gates_reconcile(const struct reconcile_context *ctx, struct control_workloa
 void gates_discard(const struct reconcile_context *ctx, const struct control_workload *workload,
                    struct record_name name);
 
-/* ---- sweep.c */
-/* Deletes the records that no pod needs. Frees the workload's state if nothing is left. */
-void admission_sweep(const struct reconcile_context *ctx, struct control_workload *workload);
-
-/* ---- quota.c */
-/* Adds what the workload's mutated pods use beyond its template to `used`. */
-void admission_add_usage(const struct control *control, const struct store *store,
-                         const uint8_t workload_uid[static 16], const json_t *quota, json_t *used);
+/* ---- admitter/quota.c */
 /* Appends a message and returns false if the mutated workload's pod does not fit the quotas. */
 bool admission_fits_quotas(const struct reconcile_context *ctx,
                            const struct control_workload *workload,
                            const struct admission_record *record, struct bytes original,
                            struct buf *message);
+
+/* ---- admitter/restrict.c */
+/* Holds back the actions that need a pod that is not admitted, and has those pods admitted. */
+void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct slot_assignments *slots, struct slot_action *actions);
+
+/* ---- admitter/sweep.c */
+/* Deletes the records that no pod needs. Frees the workload's state if nothing is left. */
+void admission_sweep(const struct reconcile_context *ctx, struct control_workload *workload);
 
 #endif

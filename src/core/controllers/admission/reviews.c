@@ -9,9 +9,7 @@
 #include "model/encoding/json_parser.h"
 
 /* A request is forgotten after this time, which is longer than several webhooks can take. */
-#define REVIEW_MS 180000
-/* An admitted object that could not be written for this long is admitted again. */
-#define RESULT_MS      30000
+#define REVIEW_MS      180000
 #define BACKOFF_MS_MIN 1000
 #define BACKOFF_MS_MAX 60000
 /* The unanswered requests of one namespace, so that its slow webhooks do not delay others. */
@@ -188,50 +186,4 @@ bool reviews_allow_object(const struct reconcile_context *ctx, struct control_wr
     if (review->is_allowed)
         write->body = bytes_of_buf(&review->mutated);
     return review->is_allowed;
-}
-
-static void take_object(const struct reconcile_context *ctx, struct review *review,
-                        const struct admit_response *response)
-{
-    const struct store_object *owner = store_object_by_uid(ctx->view->store, review->owner_uid);
-    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    review->is_allowed = owner != NULL && response->message == NULL;
-    if (!review->is_allowed || response->object.size_bytes > 0) {
-        buf_fini(&review->mutated);
-        review->mutated = (struct buf)BUF_INIT;
-    }
-    if (owner == NULL)
-        return;
-    if (review->is_allowed) {
-        buf_append(&review->mutated, response->object.data, response->object.size_bytes);
-        review->expires_boot_ms = now_boot_ms + RESULT_MS;
-    } else {
-        review->retry_boot_ms = now_boot_ms + reviews_backoff_ms(++review->failures_count);
-        effects_object_event(ctx->output->effects, owner->key, true, "FailedCreate",
-                             "Error creating: %s", response->message);
-    }
-    tasks_schedule(ctx->control, owner->key,
-                   review->is_allowed ? now_boot_ms : review->retry_boot_ms);
-}
-
-/* ---- Responses */
-
-void control_on_admit_response(struct control *control, const struct control_view *view,
-                               const struct admit_response *response,
-                               const struct control_output *output)
-{
-    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    for (size_t i = 0; i < control->reviews.count && response->ticket != 0; i++) {
-        struct review *review = control->reviews.items[i];
-        if (review->ticket != response->ticket)
-            continue;
-        review->ticket = 0;
-        if (review->pod == NULL) {
-            take_object(&ctx, review, response);
-        } else {
-            admitter_take_response(&ctx, review, response);
-            reviews_remove(&control->reviews, review);
-        }
-        return;
-    }
 }

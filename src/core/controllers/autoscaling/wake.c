@@ -9,7 +9,6 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
 #include "scale_target.h"
-#include "scheduling/scheduling.h"
 
 void autoscaler_wake(const struct reconcile_context *ctx, const struct store_object *autoscaler,
                      const struct store_object *target)

@@ -28,7 +28,7 @@ struct schedule_kind {
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
 };
 
-/* Marks a Job whose pods run only under the lease of its CronJob (pods/leases.c). */
+/* Marks a Job whose pods run only under the lease of its CronJob (lifecycle/leases.c). */
 #define SCHEDULE_ANNOTATION_LEASED "shoal.dev/forbids-concurrency"
 
 /* Returns true if `object` has concurrencyPolicy Forbid. */

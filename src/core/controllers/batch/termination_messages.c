@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 #include "model/pipeline/grid.h"
 #include "objects/object_controller.h"
 
@@ -14,6 +16,16 @@ struct ending {
     uint64_t node; /* The node of the last pod; 0 if no pod was found. */
     uint8_t pod_uid[16];
 };
+
+json_t *job_progress(const struct store *store, const struct model_key *job,
+                     const uint8_t uid[static 16])
+{
+    struct model_key key = *job;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    return object == NULL ? NULL : model_body_parse(object->body);
+}
 
 static bool note_newest(void *context, const struct store_assignment_brief *assignment)
 {

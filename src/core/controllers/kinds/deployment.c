@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "kinds/controller.h"
 #include "model/encoding/json_field.h"
-#include "workload/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

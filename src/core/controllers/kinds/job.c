@@ -3,28 +3,21 @@
  *
  * Progress is recorded in a JobProgress object. The pods of a finished Job stop only after that
  * object records the result, so that all nodes agree on it. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
-#include "batch/index_ranges.h"
 #include "control_internal.h"
+#include "kinds/job.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/object/owner.h"
-#include "objects/object_controller.h"
+#include "state/index_ranges.h"
 
 /* Initial retry delay after a pod fails, as in Kubernetes. It doubles with each failure. */
 #define RETRY_MS     10000
 #define RETRY_MS_MAX 360000
 
-/* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */
-#define RECORDED_MS 1000
 /* A surplus pod is stopped only after this age, by which time this node knows which other pods have
  * finished. */
 #define SURPLUS_MS 3000
-
-#define RESULT_COMPLETE "Complete"
 
 /* The reasons and messages of the Failed condition. */
 static const struct {
@@ -54,12 +47,6 @@ static void name_pod(const struct model_workload *spec, uint32_t ordinal,
 
 /* ---- Job state */
 
-struct run {
-    uint32_t succeeded, failures, failed_indexes;
-    const char *result; /* NULL until the Job has finished. */
-    boot_ms_t deadline_boot_ms;
-};
-
 static bool index_failed(const struct workload_view *workload, const struct slot_assignments *slot)
 {
     const struct slot_outcome *outcome = &slot->outcome;
@@ -67,7 +54,7 @@ static bool index_failed(const struct workload_view *workload, const struct slot
            (outcome->given_up || outcome->failures > workload->spec->run.retries_per_index);
 }
 
-static const char *result_of(const struct workload_view *workload, const struct run *run)
+static const char *result_of(const struct workload_view *workload, const struct job_run *run)
 {
     const struct model_job *spec = &workload->spec->run;
     bool complete = spec->any_completes ? run->succeeded > 0 && workload->pods.active == 0
@@ -85,11 +72,11 @@ static const char *result_of(const struct workload_view *workload, const struct 
     return run->deadline_boot_ms <= workload->now.boot_ms ? "DeadlineExceeded" : NULL;
 }
 
-static struct run run_of(const struct workload_view *workload)
+struct job_run job_run_of(const struct workload_view *workload)
 {
     const struct run_progress *progress = &workload->progress;
     uint64_t deadline_ms = (uint64_t)workload->spec->run.deadline_seconds * 1000;
-    struct run run = {.deadline_boot_ms = BOOT_MS_NEVER};
+    struct job_run run = {.deadline_boot_ms = BOOT_MS_NEVER};
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         run.succeeded += workload->slots[i].outcome.succeeded;
         run.failures += workload->slots[i].outcome.failures;
@@ -138,7 +125,7 @@ static const char *why_stop(const struct workload_view *workload,
     return too_many && settled ? "the Job exceeds its parallelism" : NULL;
 }
 
-static const char *why_idle(const struct workload_view *workload, const struct run *run,
+static const char *why_idle(const struct workload_view *workload, const struct job_run *run,
                             const struct slot_assignments *slot, bool too_many)
 {
     const struct model_job *spec = &workload->spec->run;
@@ -157,7 +144,7 @@ static const char *why_idle(const struct workload_view *workload, const struct r
 
 static bool is_finished(const struct workload_view *workload)
 {
-    return run_of(workload).result != NULL;
+    return job_run_of(workload).result != NULL;
 }
 
 /* ---- Gang scheduling */
@@ -226,7 +213,7 @@ static boot_ms_t apply_gang_phase(const struct workload_view *workload, struct s
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct model_job *spec = &workload->spec->run;
-    const struct run run = run_of(workload);
+    const struct job_run run = job_run_of(workload);
     boot_ms_t next_boot_ms = run.result == NULL ? run.deadline_boot_ms : BOOT_MS_NEVER;
     bool none = spec->suspended || run.result != NULL || (spec->any_completes && run.succeeded > 0);
     uint32_t before = 0; /* The number of earlier unfinished slots. */
@@ -252,7 +239,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
 
 /* ---- Status */
 
-static bool has_succeeded(const struct workload_view *workload, const struct slot_assignments *slot)
+bool job_has_succeeded(const struct workload_view *workload, const struct slot_assignments *slot)
 {
     (void)workload;
     return slot->outcome.succeeded;
@@ -285,7 +272,7 @@ static void set_end(json_t *status, const struct run_progress *progress, const c
 
 static void status(const struct workload_view *workload, json_t *status)
 {
-    const struct run run = run_of(workload);
+    const struct job_run run = job_run_of(workload);
     const struct run_progress *progress = &workload->progress;
     bool complete = strcmp(progress->result, RESULT_COMPLETE) == 0;
     bool suspended = workload->spec->run.suspended && progress->result[0] == '\0';
@@ -299,7 +286,7 @@ static void status(const struct workload_view *workload, json_t *status)
     if (complete)
         field_set_time(status, "completionTime", progress->ended_wall_ms);
     if (workload->spec->run.indexed)
-        set_indexes(status, "completedIndexes", workload, has_succeeded);
+        set_indexes(status, "completedIndexes", workload, job_has_succeeded);
     if (workload->spec->run.retries_per_index != UINT32_MAX)
         set_indexes(status, "failedIndexes", workload, index_failed);
     if (suspended)
@@ -325,103 +312,3 @@ const struct controller controller_job = {
     .name_pod = name_pod,
     .status = status,
 };
-
-/* ---- The progress object */
-
-static json_t *failures_of(const struct workload_view *workload)
-{
-    json_t *list = json_object();
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_outcome *outcome = &workload->slots[i].outcome;
-        char key[16];
-        (void)snprintf(key, sizeof(key), "%u", i);
-        if (outcome->failures > 0)
-            (void)json_object_set_new(list, key,
-                                      json_pack("[I, I, b]", (json_int_t)outcome->failures,
-                                                (json_int_t)outcome->failed_wall_ms,
-                                                outcome->given_up));
-    }
-    return list;
-}
-
-static json_t *document_of(const struct workload_view *workload, const struct run *run,
-                           const char *name)
-{
-    const struct run_progress *progress = &workload->progress;
-    wall_ms_t started = progress->started_wall_ms, ended = progress->ended_wall_ms;
-    struct buf succeeded = BUF_INIT;
-    if (workload->spec->run.suspended && run->result == NULL)
-        started = 0;
-    else if (started == 0)
-        started = workload->now.wall_ms;
-    if (run->result != NULL && ended == 0)
-        ended = workload->now.wall_ms;
-    ranges_write(workload, has_succeeded, &succeeded);
-    json_t *document =
-        json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:s, s:o}", "apiVersion", "shoal.dev/v1",
-                  "kind", "JobProgress", "metadata", "name", name, "namespace",
-                  workload->spec->namespace_name, "started", (json_int_t)started, "ended",
-                  (json_int_t)ended, "result", run->result != NULL ? run->result : "", "succeeded",
-                  buf_text(&succeeded), "failures", failures_of(workload));
-    buf_fini(&succeeded);
-    return document;
-}
-
-/* Builds the headless Service through which the pods of a gang-scheduled Job reach its first pod.
- * It includes pods that are not Ready. */
-static json_t *service_of(const struct model_workload *spec)
-{
-    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",
-                     "Service", "metadata", "name", spec->name, "namespace", spec->namespace_name,
-                     "spec", "clusterIP", "None", "publishNotReadyAddresses", 1, "selector",
-                     "batch.kubernetes.io/job-name", spec->name);
-}
-
-json_t *job_progress(const struct store *store, const struct model_key *job,
-                     const uint8_t uid[static 16])
-{
-    struct model_key key = *job;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
-    const struct store_object *object = store_object(store, model_key_format(&key, text));
-    return object == NULL ? NULL : model_body_parse(object->body);
-}
-
-static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
-{
-    const struct workload_view *workload = view->workload;
-    if (workload == NULL)
-        return BOOT_MS_NEVER;
-    const struct run run = run_of(workload);
-    int64_t ttl_seconds = workload->spec->run.ttl_seconds;
-    wall_ms_t ended_wall_ms = workload->progress.ended_wall_ms;
-    if (ended_wall_ms == 0) {
-        struct model_key key;
-        if (!model_key_parse(view->object->key, &key))
-            return BOOT_MS_NEVER;
-        const struct model_key job = key;
-        model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
-        json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
-        boot_ms_t now_boot_ms = view->now.boot_ms;
-        json_t *document = document_of(workload, &run, key.name);
-        if (run.result != NULL)
-            termination_write_last(view->store, view->object->uid,
-                                   strcmp(run.result, RESULT_COMPLETE) == 0, document);
-        if (workload->spec->run.has_results)
-            termination_write_all(view->store, &job, view->object->uid, document);
-        object_write(writer, document, false);
-        if (service != NULL)
-            object_write(writer, service, false);
-        return run.result != NULL && ttl_seconds >= 0 ? now_boot_ms + RECORDED_MS : BOOT_MS_NEVER;
-    }
-    if (ttl_seconds < 0)
-        return BOOT_MS_NEVER;
-    wall_ms_t over_wall_ms = ended_wall_ms + (uint64_t)ttl_seconds * 1000;
-    if (over_wall_ms > view->now.wall_ms)
-        return view->now.boot_ms + (over_wall_ms - view->now.wall_ms);
-    object_expire(writer);
-    return BOOT_MS_NEVER;
-}
-
-const struct object_controller object_controller_job = {.kind = &model_kind_job,
-                                                        .reconcile = reconcile};

@@ -1,5 +1,5 @@
 /* The controller for standalone Pods: one slot, whose pod has the object's name. */
-#include "workload/controller.h"
+#include "kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {
@@ -16,6 +16,7 @@ static void name_pod(const struct model_workload *spec, uint32_t ordinal,
 
 const struct controller controller_pod = {
     .kind = MODEL_KIND_POD,
+    .standalone = true,
     .has_stable_names = true,
     .failed_keeps_slot = true,
     .runs_once = true,

@@ -1,6 +1,6 @@
 /* The controller for user-created ReplicaSets and ReplicationControllers. A template change affects
  * only pods that are created later. */
-#include "workload/controller.h"
+#include "kinds/controller.h"
 
 static uint32_t slots(const struct model_workload *spec)
 {

@@ -1,6 +1,6 @@
 /* The StatefulSet controller: pods with stable names (web-0, web-1, ...), numbered by slot. The
- * engine ensures that two pods of one name never run at once (pods/leases.c). This file decides the
- * order:
+ * engine ensures that two pods of one name never run at once (lifecycle/leases.c). This file
+ * decides the order:
  *
  * - Scaling: a pod starts when all earlier pods serve. The highest surplus pod stops first, once
  *   all wanted pods serve. If it does not serve itself, it also waits for the other surplus pods.
@@ -9,7 +9,7 @@
  *
  * A pod that is not serving is replaced however many are missing, so that a new template repairs a
  * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
-#include "workload/controller.h"
+#include "kinds/controller.h"
 
 /* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000

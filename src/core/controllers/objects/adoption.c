@@ -15,8 +15,7 @@
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
 #include "object_controller.h"
-#include "owner_index.h"
-#include "scheduling/scheduling.h"
+#include "state/owner_index.h"
 
 /* Delay before a pass resumes after it has used up its budget. */
 #define PAUSE_MS 20

@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/json_text.h"
+#include "control_internal.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
@@ -47,20 +48,6 @@ void custom_objects_each_in(const struct store *store, const char *namespace_nam
     }
 }
 
-/* Formats the key prefix of a definition's objects, in all namespaces if `namespace_name` is NULL.
- * Returns false if the definition is missing or malformed. */
-static bool prefix_of(const struct store_object *definition, const char *namespace_name,
-                      char ret_text[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    char type[MODEL_KEY_TYPE_CHARS_MAX + 1];
-    struct model_kind_info info = model_kind_custom;
-    if (definition == NULL || !model_definition_key_type(definition->body, type))
-        return false;
-    info.key_type = type;
-    (void)model_key_prefix(&info, namespace_name, ret_text);
-    return true;
-}
-
 /* Is cheap for a large definition, because its metadata comes before its schemas. */
 static bool is_terminating(const struct store_object *object)
 {
@@ -76,29 +63,8 @@ void custom_objects_each_affected(const struct store *store, const char *key,
     if (store_last_deletion(store, key) != 0) /* A tombstone does not name the kind. */
         store_each_object(store, MODEL_CUSTOM_PREFIX, visit, context);
     else if (definition != NULL && is_terminating(definition) &&
-             prefix_of(definition, NULL, prefix))
+             custom_objects_prefix(definition, NULL, prefix))
         store_each_object(store, prefix, visit, context);
-}
-
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
-size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
-                            const char *added_key)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    size_t count = 0;
-    if (!model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name) ||
-        !prefix_of(store_object(store, model_key_format(&key, text)), namespace_name, prefix))
-        return 0;
-    store_each_object(store, prefix, count_object, &count);
-    return count + (added_key != NULL && string_has_prefix(added_key, prefix) &&
-                    store_object(store, added_key) == NULL);
 }
 
 size_t custom_objects_owners_of(const struct store *store, struct bytes body,
@@ -127,8 +93,8 @@ static const struct store_object *definition_of(const struct store *store,
 {
     const struct store_object *definition = store_object(store, origin->key);
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    return has_uid(definition, origin->uid) ||
-                   (prefix_of(definition, NULL, prefix) && string_has_prefix(object->key, prefix))
+    return has_uid(definition, origin->uid) || (custom_objects_prefix(definition, NULL, prefix) &&
+                                                string_has_prefix(object->key, prefix))
                ? definition
                : NULL;
 }
@@ -199,7 +165,7 @@ static boot_ms_t release_definition(const struct object_view *view,
     struct search search = {.store = view->store, .definition_key = view->object->key};
     const wall_ms_t since_wall_ms = hlc_wall_ms(view->object->version.hlc);
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (prefix_of(view->object, NULL, prefix))
+    if (custom_objects_prefix(view->object, NULL, prefix))
         store_each_object(view->store, prefix, find_object, &search);
     if (!search.found) {
         object_release(writer, MODEL_FINALIZER_CUSTOM_OBJECTS);

@@ -12,10 +12,6 @@ void custom_objects_each_in(const struct store *store, const char *namespace_nam
 /* Visits the objects that a change of the definition `key` may have condemned. */
 void custom_objects_each_affected(const struct store *store, const char *key,
                                   store_object_visit visit, void *context);
-/* Returns the number of objects of the definition `name` in a namespace, including `added_key` if
- * that is one of them. `added_key` may be NULL. */
-size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
-                            const char *added_key);
 /* Like `model_owners_of`, but also finds the custom owners that are cluster-scoped. */
 size_t custom_objects_owners_of(const struct store *store, struct bytes body,
                                 struct model_owner ret_owners[static MODEL_OWNERS_MAX]);

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "claims/duplicates.h"
 #include "control_internal.h"
 #include "controllers/pod_objects.h"
 #include "custom_objects.h"
@@ -13,7 +14,6 @@
 #include "model/object/revision.h"
 #include "namespaces.h"
 #include "object_controller.h"
-#include "volumes/duplicates.h"
 
 /* How long to wait for an unknown owner to arrive, such as from a briefly partitioned node. */
 #define UNKNOWN_OWNER_MS 60000
@@ -123,7 +123,7 @@ static bool store_pod_owner(const struct object_view *view, const struct object_
         assignment != NULL ? workload_find(view->control, assignment->slot.workload_uid) : NULL;
     struct model_key key, workload_key;
     struct buf body = BUF_INIT;
-    bool found = workload != NULL && workload->controller != &controller_pod &&
+    bool found = workload != NULL && !workload->controller->standalone &&
                  model_key_parse(owner->key, &key) &&
                  model_key_parse(workload->key, &workload_key) &&
                  strcmp(key.namespace_name, workload_key.namespace_name) == 0 &&

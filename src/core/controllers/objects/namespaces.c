@@ -15,16 +15,6 @@
 #define RECHECK_MS_MAX  2000
 #define RECHECK_DIVISOR 30
 
-const struct store_object *namespaces_find_terminating(const struct store *store, const char *name)
-{
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *namespace = model_key_set(&key, MODEL_KIND_NAMESPACE, "", name)
-                                               ? store_object(store, model_key_format(&key, text))
-                                               : NULL;
-    return namespace != NULL && model_deletion_of(namespace->body).marked ? namespace : NULL;
-}
-
 /* Returns true if the object was created in a Namespace whose deletion this node has not seen.
  * That Namespace may not have arrived yet. `terminating` may be NULL. */
 static bool is_in_other_namespace(const struct store *store, const char *namespace_key,

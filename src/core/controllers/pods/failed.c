@@ -7,11 +7,6 @@
  * `status`. */
 #define FAILED_RETENTION_MS (15 * 60 * 1000)
 
-bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state)
-{
-    return state == WIRE_ASSIGNMENT_STATE_FAILED && !workload->controller->failed_keeps_slot;
-}
-
 /* Returns true if a later pod of the same slot also failed on this node. */
 static bool is_superseded(const struct control_workload *workload, const struct control_pod *pod)
 {

@@ -1,13 +1,10 @@
 #include "mirrors.h"
 
-#include <stdio.h>
-
 #include "control_internal.h"
 #include "controllers/pod_objects.h"
-#include "model/object/adoption.h"
 #include "model/object/finalizers.h"
+#include "model/object/owner.h"
 #include "model/pod/mirror.h"
-#include "scheduling/scheduling.h"
 
 /* Time for an orphaned pod's object to reach the other nodes before its assignment refers to it. A
  * node that lacked the object would drop the pod from its endpoints. */
@@ -15,60 +12,6 @@
 #define RETRY_MS  1000
 /* A new mirror may arrive this much earlier than the record of its node. */
 #define UNKNOWN_NODE_MS 600000
-
-static bool is_standalone(const struct control_workload *workload)
-{
-    return workload->controller == &controller_pod;
-}
-
-void mirrors_note_spec(struct control_workload *workload, struct bytes body)
-{
-    const struct model_deletion deletion = model_deletion_of(body);
-    workload->is_mirror = is_standalone(workload) && model_pod_is_mirror(body);
-    workload->hold = is_standalone(workload) ? model_pod_hold_of(body) : MODEL_HOLD_NONE;
-    workload->orphans = deletion.marked && deletion.orphans &&
-                        model_can_orphan_pods(model_kind_info(workload->controller->kind));
-}
-
-/* Formats the key of the workload's pod with this name. Returns false if the name is invalid. */
-static bool pod_key(const struct control_workload *workload, struct bytes name,
-                    char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    char text[MODEL_NAME_CHARS_MAX + 1];
-    struct model_key owner, key;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)name.size_bytes, (const char *)name.data);
-    if (!model_key_parse(workload->key, &owner) ||
-        !model_key_set(&key, MODEL_KIND_POD, owner.namespace_name, text))
-        return false;
-    (void)model_key_format(&key, ret_key);
-    return true;
-}
-
-bool control_pod_mirror(const struct control *control, const struct control_view *view,
-                        const struct wire_assignment *assignment, struct buf *ret_body)
-{
-    struct buf name = BUF_INIT, node_name = BUF_INIT;
-    const struct bytes workload = control_assignment_body(control, view, assignment);
-    const struct control_node node = unreachable_find_node(view, assignment->node);
-    if (workload.size_bytes == 0 || node.name.size_bytes == 0)
-        return false;
-    buf_append(&name, assignment->pod_name.data, assignment->pod_name.size_bytes);
-    buf_append(&node_name, node.name.data, node.name.size_bytes);
-    struct model_mirror_source source = {
-        .mirror.node = assignment->node,
-        .template_hash = assignment->template_hash,
-        .place = {.name = buf_text(&name), .ordinal = assignment->slot.ordinal},
-        .node_name = buf_text(&node_name),
-        .owner = control_pod_owner(view->store, assignment),
-    };
-    memcpy(source.mirror.pod_uid, assignment->pod_uid, 16);
-    memcpy(source.mirror.workload_uid, assignment->slot.workload_uid, 16);
-    bool built = source.owner != NULL && model_pod_mirror_build(workload, &source, ret_body);
-    json_decref(source.owner);
-    buf_fini(&name);
-    buf_fini(&node_name);
-    return built;
-}
 
 /* Writes a Pod object, or deletes it if `body` is empty. Retries `workload` later on failure. */
 static bool write_pod(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -157,8 +100,7 @@ static void store_admitted(const struct reconcile_context *ctx, struct control_p
     struct model_mirror mirror;
     struct buf body = BUF_INIT;
     if (object != NULL && model_pod_mirror_read(object->body, &mirror) && mirror.node == 0)
-        model_pod_mirror_bind(object->body, self, unreachable_find_node(ctx->view, self).name,
-                              &body);
+        model_pod_mirror_bind(object->body, self, node_find(ctx->view, self).name, &body);
     else if (object == NULL)
         (void)control_pod_mirror(ctx->control, ctx->view,
                                  store_assignment(ctx->view->store, self, pod->uid), &body);
@@ -192,7 +134,8 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
     const struct wire_assignment *assignment =
         store_assignment(store, ctx->control->config.node, pod->uid);
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (pod->stopping || assignment == NULL || !pod_key(pod->workload, assignment->pod_name, key))
+    if (pod->stopping || assignment == NULL ||
+        !workload_pod_key(pod->workload, assignment->pod_name, key))
         return;
     const struct store_object *object = store_object(store, key);
     if (object != NULL && memcmp(object->uid, pod->uid, sizeof(pod->uid)) == 0)
@@ -221,7 +164,7 @@ static bool has_lost_pod(const struct reconcile_context *ctx, const struct store
         return false;
     if (mirror->node == ctx->control->config.node)
         return pod_find(ctx->control, mirror->pod_uid) == NULL;
-    enum control_presence presence = unreachable_find_node(view, mirror->node).presence;
+    enum control_presence presence = node_find(view, mirror->node).presence;
     bool is_gone =
         presence == CONTROL_NODE_REMOVED ||
         (presence == CONTROL_NODE_FORGOTTEN && !control_owns(ctx->control, object->key) &&
@@ -275,7 +218,7 @@ static void update_in_place(const struct reconcile_context *ctx, struct control_
 
 void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    if (is_standalone(workload)) {
+    if (workload->controller->standalone) {
         update_in_place(ctx, workload);
         reconcile_standalone(ctx, workload);
         return;
@@ -288,43 +231,4 @@ void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workl
         follow(ctx, pod);
         pod = workload_pods_after(workload, uid);
     }
-}
-
-bool mirrors_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16])
-{
-    const struct store_object *object = store_object_by_uid(store, uid);
-    return object != NULL ? model_deletion_of(object->body).marked
-                          : store_has_tombstone(store, key, uid);
-}
-
-/* ---- New pods */
-
-/* Returns true if the previous pod with the slot's name waits for its finalizers. */
-static bool is_name_held(const struct reconcile_context *ctx,
-                         const struct control_workload *workload, const struct model_workload *spec,
-                         uint32_t ordinal)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct buf name = BUF_INIT;
-    workload->controller->name_pod(spec, ordinal, workload->uid, &name);
-    const struct store_object *object =
-        pod_key(workload, (struct bytes){name.data, name.size_bytes}, key)
-            ? store_object(ctx->view->store, key)
-            : NULL;
-    buf_fini(&name);
-    return object != NULL && model_pod_is_mirror(object->body) &&
-           model_deletion_of(object->body).has_finalizers;
-}
-
-bool mirrors_block_slot(const struct reconcile_context *ctx,
-                        const struct control_workload *workload, const struct model_workload *spec,
-                        uint32_t ordinal)
-{
-    if (workload->is_mirror || workload->orphans || workload->hold != MODEL_HOLD_NONE)
-        return true;
-    if (!is_standalone(workload))
-        return workload->controller->has_stable_names && is_name_held(ctx, workload, spec, ordinal);
-    /* A released Pod's containers may be running here already. */
-    const struct control_pod *pod = pod_find(ctx->control, workload->uid);
-    return pod != NULL && pod->workload != workload;
 }

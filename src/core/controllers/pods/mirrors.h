@@ -13,16 +13,8 @@
 struct reconcile_context;
 struct control_workload;
 
-/* Sets `is_mirror`, `hold` and `orphans` from the workload's current version. */
-void mirrors_note_spec(struct control_workload *workload, struct bytes body);
 /* Applies the rules above to the workload's local pods, and to the workload if it is a Pod. Call
  * this before stopping unwanted pods. */
 void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Returns true if the Pod with this key and UID is terminating or gone. */
-bool mirrors_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16]);
-/* Returns true if no pod may be assigned to the slot now. */
-bool mirrors_block_slot(const struct reconcile_context *ctx,
-                        const struct control_workload *workload, const struct model_workload *spec,
-                        uint32_t ordinal);
 
 #endif

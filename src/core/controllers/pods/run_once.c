@@ -2,8 +2,7 @@
 
 #include "base/bytes.h"
 #include "control_internal.h"
-#include "permits.h"
-#include "scheduling/scheduling.h"
+#include "status/permits.h"
 
 /* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000
@@ -29,20 +28,6 @@ void once_note_status(struct control_pod *pod, const struct wire_assignment *sta
     for (size_t i = 0; i < status->containers_count; i++)
         once->has_run = once->has_run || status->containers[i].started_wall_ms != 0 ||
                         status->containers[i].last_reason.size_bytes != 0;
-}
-
-/* Returns false only if it is certain that no container of the pod has started. */
-static bool may_have_run(const struct control_pod *pod)
-{
-    if (pod->intent_until_boot_ms != BOOT_MS_NEVER)
-        return false;
-    return !pod->once.is_permitted || !pod->once.has_waited || pod->once.has_run;
-}
-
-void once_note_gone(const struct control_pod *pod)
-{
-    if (pod->once.is_permitted && !may_have_run(pod))
-        pod->workload->once.is_returned = true;
 }
 
 static void requeue_after(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -179,7 +164,7 @@ static json_t *final_status(const struct reconcile_context *ctx, const struct pe
         (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT && !pod->once.is_permitted))
         return once_status_failed(ctx->view, permit->holder, "ContainerStatusUnknown",
                                   "the node lost the pod, which may already have run");
-    bool is_stopped = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING && may_have_run(pod);
+    bool is_stopped = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING && once_may_have_run(pod);
     return pod->finished || is_stopped ? once_status_of_assignment(ctx->view, assignment) : NULL;
 }
 
@@ -255,8 +240,7 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
 static bool peers_are_returning(const struct control_view *view)
 {
     for (size_t i = 0; i < view->members_count; i++)
-        if (view->now.boot_ms <
-            unreachable_find_node(view, view->members[i].node).since_boot_ms + RETURN_MS)
+        if (view->now.boot_ms < node_find(view, view->members[i].node).since_boot_ms + RETURN_MS)
             return true;
     return false;
 }
@@ -269,7 +253,7 @@ static void watch_holder(const struct reconcile_context *ctx, struct control_wor
     const struct control_view *view = ctx->view;
     /* If the permit does not show a started pod, treat that pod's node as the holder. */
     uint64_t holder = started->present && !permit->is_used ? started->node : permit->holder;
-    const struct control_node node = unreachable_find_node(view, holder);
+    const struct control_node node = node_find(view, holder);
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     bool is_removed = node.presence == CONTROL_NODE_REMOVED;
     if (object == NULL || (!is_removed && node.presence != CONTROL_NODE_UNREACHABLE))
@@ -370,7 +354,7 @@ void once_restrict_action(const struct reconcile_context *ctx, const struct slot
     /* Editing the Pod replaces it only if it has never started, for example because of a wrong
      * image. */
     action->stop_first =
-        action->stop_first && pod != NULL && (slot->own.moves || !may_have_run(pod));
+        action->stop_first && pod != NULL && (slot->own.moves || !once_may_have_run(pod));
 }
 
 size_t once_permits_held(const struct control *control)

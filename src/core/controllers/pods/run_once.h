@@ -10,7 +10,7 @@
 #define SHOAL_CONTROLLERS_PODS_RUN_ONCE_H
 
 #include "controllers/control.h"
-#include "workload/controller.h"
+#include "kinds/controller.h"
 
 struct reconcile_context;
 struct control_workload;
@@ -46,7 +46,6 @@ bool once_may_start(const struct reconcile_context *ctx, struct control_workload
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,
                  uint64_t node);
 void once_note_status(struct control_pod *pod, const struct wire_assignment *status);
-void once_note_gone(const struct control_pod *pod);
 /* Returns the number of run-once permits that this node holds and no pod uses. O(workloads). */
 size_t once_permits_held(const struct control *control);
 

@@ -1,11 +1,11 @@
 /* Evicts pods that tolerate a NoExecute taint of this node only for a limited time. As in
  * Kubernetes, the time starts when the pod first meets such a taint, and starts again after a
- * restart of the agent. Pods that do not tolerate a taint at all move (workload/replace_pods.c). */
+ * restart of the agent. Pods that do not tolerate a taint at all move (reconcile/replace_pods.c).
+ */
 #include <string.h>
 
 #include "control_internal.h"
 #include "placement/eligibility.h"
-#include "scheduling/scheduling.h"
 
 /* Ten years, which keeps the deadline from overflowing. */
 #define TOLERATION_S_MAX (INT64_C(10) * 365 * 86400)

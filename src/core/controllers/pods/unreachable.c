@@ -1,87 +1,16 @@
 #include "unreachable.h"
 
-#include <inttypes.h>
-
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "permits.h"
-#include "scheduling/scheduling.h"
-
-/* Kubernetes' default tolerationSeconds for both taints. */
-#define ONCE_TOLERATION_S 300
+#include "status/permits.h"
 
 /* ---- Toleration time */
-
-/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
-static const struct model_toleration *find_toleration(const struct model_workload *spec,
-                                                      const char *taint)
-{
-    for (size_t i = 0; i < spec->tolerations_count; i++)
-        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
-            return &spec->tolerations[i];
-    return NULL;
-}
-
-static uint32_t toleration_of(const struct control_workload *workload)
-{
-    const struct model_toleration *toleration =
-        find_toleration(workload->spec, "node.kubernetes.io/unreachable");
-    if (toleration == NULL)
-        toleration = find_toleration(workload->spec, "node.kubernetes.io/not-ready");
-    if (workload->controller->per_node) /* No other node could replace the pod. */
-        return 0;
-    if (toleration == NULL)
-        return workload->once.applies ? ONCE_TOLERATION_S : 0;
-    if (toleration->seconds <= 0)
-        return 0;
-    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
-                                                    : TOLERATION_FOREVER;
-}
-
-void unreachable_note_spec(struct control *control, struct control_workload *workload)
-{
-    workload->toleration_s = toleration_of(workload);
-    control->may_await = control->may_await || workload->toleration_s > 0;
-}
 
 bool control_may_await(const struct control *control)
 {
     return control->may_await;
-}
-
-boot_ms_t unreachable_deadline(const struct control_workload *workload,
-                               const struct control_node *node)
-{
-    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
-        return 0;
-    return workload->toleration_s == TOLERATION_FOREVER
-               ? BOOT_MS_NEVER
-               : node->since_boot_ms + (boot_ms_t)workload->toleration_s * 1000;
-}
-
-struct control_node unreachable_find_node(const struct control_view *view, uint64_t node)
-{
-    const struct control_member *member = member_of(view, node);
-    if (view->find_node != NULL)
-        return view->find_node(view->context, node);
-    if (member == NULL)
-        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
-    return (struct control_node){.presence = CONTROL_NODE_PRESENT, .name = member->record->name};
-}
-
-void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
-                          uint64_t node, struct buf *text)
-{
-    buf_append_text(text, "waiting for unreachable node ");
-    why_name_node(view, node, text);
-    if (workload->toleration_s == TOLERATION_FOREVER)
-        buf_append_text(text, ", which the pod tolerates without a time limit");
-    else
-        buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
-                   workload->once.applies ? "fails" : "is replaced", workload->toleration_s);
-    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node remove");
 }
 
 /* ---- Pods that were deleted while their node was unreachable */
@@ -187,8 +116,7 @@ static bool is_wanted(const struct reconcile_context *ctx, const struct control_
 static bool is_awaited(const struct reconcile_context *ctx, struct control_workload *workload,
                        const struct unreachable_pod *unreachable_pod)
 {
-    const struct control_node node =
-        unreachable_find_node(ctx->view, unreachable_pod->pod_info.node);
+    const struct control_node node = node_find(ctx->view, unreachable_pod->pod_info.node);
     boot_ms_t end_boot_ms = unreachable_deadline(workload, &node);
     if (workload->deleted || workload->toleration_s == 0 || end_boot_ms == 0 ||
         !is_wanted(ctx, workload, unreachable_pod))

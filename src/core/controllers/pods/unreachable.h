@@ -14,21 +14,12 @@ struct control_workload;
 
 #define TOLERATION_FOREVER UINT32_MAX
 
-/* Sets the workload's toleration time from its spec, which must be decoded. */
-void unreachable_note_spec(struct control *control, struct control_workload *workload);
 /* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
  * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
  * unreachable nodes. */
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it waits forever. */
-boot_ms_t unreachable_deadline(const struct control_workload *workload,
-                               const struct control_node *node);
 /* Returns true if a user deleted the slot's pod while its node was unreachable. */
 bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,
                              uint32_t ordinal, const uint8_t pod_uid[static 16]);
-struct control_node unreachable_find_node(const struct control_view *view, uint64_t node);
-/* Appends a description of what a pod on the unreachable `node` is waiting for. */
-void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
-                          uint64_t node, struct buf *text);
 
 #endif

@@ -1,14 +1,13 @@
 /* Moves pods that violate inter-pod rules, after a partition or because two nodes accepted
  * conflicting pods at the same time. Each node checks only its own pods, and the younger of two
  * conflicting pods leaves. A serving pod gets `moves` set in its assignment and then counts as
- * outdated, so another node takes its slot before it stops (workload/replace_pods.c). If no node
+ * outdated, so another node takes its slot before it stops (reconcile/replace_pods.c). If no node
  * can, a pod that violates anti-affinity stops anyway, and any other pod stays.
  *
  * Later changes, such as to node labels, move nothing ("IgnoredDuringExecution"). An assignment
  * records a hash of its node's labels, and a violation counts only while those are unchanged. */
 #include <string.h>
 
-#include "base/hash.h"
 #include "control_internal.h"
 #include "scheduling.h"
 
@@ -25,17 +24,6 @@ enum violation {
     VIOLATION_AFFINITY,      /* Violates podAffinity. */
     VIOLATION_SPREAD,        /* Violates topologySpreadConstraints. */
 };
-
-uint32_t node_labels_hash(const struct wire_member *member)
-{
-    uint64_t sum = 0; /* Summing makes the hash independent of label order. */
-    for (size_t i = 0; i < member->labels_count; i++)
-        sum += hash64_pair(
-            hash64(member->labels[i].name.data, member->labels[i].name.size_bytes, 1),
-            hash64(member->labels[i].value.data, member->labels[i].value.size_bytes, 2));
-    uint32_t site = (uint32_t)(sum ^ sum >> 32);
-    return site > 0 ? site : 1;
-}
 
 /* ---- Detecting violations */
 
@@ -182,20 +170,8 @@ static enum violation check_pod(const struct reconcile_context *ctx,
 
 /* ---- Moving pods */
 
-void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
-                    uint64_t node)
-{
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
-    if (now == NULL || now->wants_move == moves)
-        return;
-    struct wire_assignment assignment = *now;
-    assignment.wants_move = moves;
-    pod_publish(ctx, &assignment, &node, node != 0);
-}
-
 /* Cancels a pod's move. Also updates `own`, so that the rest of this reconciliation does not offer
- * the slot to other nodes (workload/replace_pods.c). */
+ * the slot to other nodes (reconcile/replace_pods.c). */
 static void keep_pod(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct control_pod *pod, struct pod_info *own)
 {

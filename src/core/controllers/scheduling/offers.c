@@ -88,22 +88,6 @@ static void note_offer(struct control_workload *workload, uint32_t ordinal,
     workload->offers[ordinal] = *offer;
 }
 
-void offers_forget(struct control_workload *workload, const struct slot_assignments *assignments)
-{
-    bool out = false;
-    if (workload->offers == NULL)
-        return;
-    for (uint32_t i = 0; i < workload->slots_count && assignments != NULL; i++) {
-        if (assignments[i].current)
-            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
-        out = out || workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
-    }
-    if (out)
-        return;
-    mem_free(workload->offers);
-    workload->offers = NULL;
-}
-
 static void plan_pod(const struct reconcile_context *ctx, struct plan *plan, uint64_t node)
 {
     plan->tentative[index_of(ctx->view, node)]++;

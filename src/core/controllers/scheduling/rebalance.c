@@ -13,8 +13,6 @@
 #include "control_internal.h"
 #include "scheduling.h"
 
-/* Delay after a membership change, so that a restarted node can resume its own pods first. */
-#define BEGIN_MS 3000
 /* Interval between the pod moves that one node starts. */
 #define STEP_MS 300
 /* How long a new node receives rebalanced pods. */
@@ -26,13 +24,6 @@
 /* A move is canceled if the new pod is not Ready within this time. Each repeated attempt to spread
  * replicas doubles it, because a model server may need many minutes. */
 #define READY_MS 60000
-
-void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
-{
-    control->balance.members_changed = true;
-    if (control->balance.due_boot_ms > now_boot_ms + BEGIN_MS)
-        control->balance.due_boot_ms = now_boot_ms + BEGIN_MS;
-}
 
 /* ---- New nodes */
 
@@ -230,6 +221,18 @@ static bool is_good_target(const struct reconcile_context *ctx, struct control_w
     preference_list_fini(&whole);
     candidates_fini(&candidates);
     return good;
+}
+
+void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
+                    uint64_t node)
+{
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (now == NULL || now->wants_move == moves)
+        return;
+    struct wire_assignment assignment = *now;
+    assignment.wants_move = moves;
+    pod_publish(ctx, &assignment, &node, node != 0);
 }
 
 void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod, uint64_t node)

@@ -10,22 +10,6 @@
 #define MOVE_MS     30000
 #define MOVE_MS_MAX 600000
 
-void decline_with_message(const struct reconcile_context *ctx, struct control_workload *workload,
-                          uint32_t ordinal, struct bytes message, uint32_t hold_ms)
-{
-    size_t size_bytes = message.size_bytes;
-    if (size_bytes > WIRE_DECLINE_REASON_BYTES_MAX) {
-        size_bytes = WIRE_DECLINE_REASON_BYTES_MAX;
-        while (size_bytes > 0 && (message.data[size_bytes] & 0xc0) == 0x80)
-            size_bytes--;
-    }
-    struct buf reason = BUF_INIT;
-    buf_append(&reason, message.data, size_bytes);
-    decline_slot(ctx, workload, ordinal,
-                 size_bytes > 0 ? buf_text(&reason) : "the pod could not start", hold_ms);
-    buf_fini(&reason);
-}
-
 void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod,
                     const struct wire_assignment *status, bool rejected)
 {

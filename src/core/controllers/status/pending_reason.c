@@ -1,9 +1,10 @@
 /* Explains why a slot has no Ready pod, using only replicated state. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "control_internal.h"
-#include "scheduling/scheduling.h"
+#include "pods/unreachable.h"
 
 #define REASONS_MAX 8
 
@@ -117,13 +118,17 @@ static void describe_nodes(const struct control *control, const struct control_v
     version_fini(&version);
 }
 
-void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
+void unreachable_describe(const struct control_view *view, const struct control_workload *workload,
+                          uint64_t node, struct buf *text)
 {
-    const struct bytes name = unreachable_find_node(view, node).name;
-    if (name.size_bytes > 0)
-        buf_append(text, name.data, name.size_bytes);
+    buf_append_text(text, "waiting for unreachable node ");
+    why_name_node(view, node, text);
+    if (workload->toleration_s == TOLERATION_FOREVER)
+        buf_append_text(text, ", which the pod tolerates without a time limit");
     else
-        buf_printf(text, "node %016llx", (unsigned long long)node);
+        buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
+                   workload->once.applies ? "fails" : "is replaced", workload->toleration_s);
+    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node remove");
 }
 
 static void describe_assignment(const struct control_view *view, const struct pod_info *pod_info,

@@ -6,16 +6,15 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "constraints.h"
+#include "claims/constraints.h"
+#include "claims/duplicates.h"
+#include "claims/matching.h"
 #include "control_internal.h"
-#include "duplicates.h"
-#include "matching.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
-#include "scheduling/scheduling.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a
  * voter's limit of 256. */

@@ -13,7 +13,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
-#include "objects/namespaces.h"
 #include "objects/object_controller.h"
 
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */

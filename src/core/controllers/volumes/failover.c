@@ -11,7 +11,6 @@
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "replication.h"
-#include "scheduling/scheduling.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
  * while the lease runs out. */
@@ -71,7 +70,7 @@ void failover_choose(const struct control *control, const struct control_view *v
 
 static bool is_down(const struct control_view *view, uint64_t node)
 {
-    struct control_node found = unreachable_find_node(view, node);
+    struct control_node found = node_find(view, node);
     return found.presence != CONTROL_NODE_PRESENT &&
            view->now.boot_ms >= found.since_boot_ms + DOWN_MS;
 }

@@ -4,7 +4,6 @@
 
 #include "model/encoding/json_field.h"
 #include "replication.h"
-#include "scheduling/scheduling.h"
 
 /* A request lapses unless the client repeats it within this time. */
 #define REQUEST_MS 5000

@@ -2,9 +2,9 @@
  *
  * A node confirms that the volume is still its own by rewriting the binding's register, before it
  * starts the first pod. If the binding is `leased`, each rewrite is also a lease, and pods get a
- * deadline as in pods/leases.c. The voters report how long a value has been unchanged, so another
- * node can see that the lease has expired. Its compare-and-set then fails if the lease was renewed
- * after all.
+ * deadline as in lifecycle/leases.c. The voters report how long a value has been unchanged, so
+ * another node can see that the lease has expired. Its compare-and-set then fails if the lease was
+ * renewed after all.
  *
  * Only the volume's node changes `leased`. It sets the flag after its pods have deadlines, and
  * lifts the deadlines after it has cleared the flag.

@@ -143,8 +143,8 @@ static void add_slot(const struct control_view *view, struct volume_group *group
                      const struct mounter *mounter)
 {
     const struct control_workload *workload = mounter->workload;
-    bool is_needed = workload->controller == &controller_pod ? !workload->once.has_ended
-                                                             : mounter_needs_data(view, mounter);
+    bool is_needed = workload->controller->standalone ? !workload->once.has_ended
+                                                      : mounter_needs_data(view, mounter);
     if (!is_needed && (workload->controller->runs_to_completion || workload->once.has_ended))
         return;
     group->is_in_use = group->is_in_use || is_needed;

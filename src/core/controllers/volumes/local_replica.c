@@ -6,7 +6,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "replication.h"
-#include "scheduling/scheduling.h"
 #include "store/deleted_version.h"
 
 /* Further refreshes wait in line, except for those of a group that has begun. */

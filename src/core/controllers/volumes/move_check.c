@@ -2,9 +2,8 @@
 
 #include <string.h>
 
-#include "constraints.h"
+#include "claims/constraints.h"
 #include "controllers/volume_moves.h"
-#include "scheduling/scheduling.h"
 
 bool mounter_mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
 {

@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "constraints.h"
+#include "claims/constraints.h"
+#include "control_internal.h"
 #include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "objects/object_controller.h"
-#include "scheduling/scheduling.h"
 
 /* A pod that stops does not queue its PVCs, so the controller polls. */
 #define RECHECK_MS 500

@@ -6,7 +6,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "replication.h"
-#include "scheduling/scheduling.h"
 
 #define SURVEY_MS 5000
 /* A replica's node is replaced once it has been down for this long, which outlasts a reboot. */
@@ -56,7 +55,7 @@ static bool is_local(const struct survey *survey, const struct group_volume *vol
 /* Returns true if the node is no longer a member, and not merely down. */
 static bool is_former_member(const struct control_view *view, uint64_t node)
 {
-    enum control_presence presence = unreachable_find_node(view, node).presence;
+    enum control_presence presence = node_find(view, node).presence;
     return presence == CONTROL_NODE_REMOVED || presence == CONTROL_NODE_FORGOTTEN;
 }
 
@@ -108,7 +107,7 @@ static enum tier tier_of(const struct survey *survey, const struct candidate *ca
     const struct control_member *member = member_of(view, candidate->node);
     char reason[PLACE_REASON_BYTES];
     if (member == NULL) {
-        struct control_node node = unreachable_find_node(view, candidate->node);
+        struct control_node node = node_find(view, candidate->node);
         bool may_return = node.presence == CONTROL_NODE_UNREACHABLE &&
                           view->now.boot_ms < node.since_boot_ms + DOWN_MS;
         return may_return && candidate->has_data ? TIER_KEPT : TIER_FAILED;

@@ -3,11 +3,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "constraints.h"
+#include "claims/constraints.h"
 #include "control_internal.h"
 #include "controllers/volume_moves.h"
 #include "model/object/owner.h"
-#include "scheduling/scheduling.h"
 
 /* Limits the work of one check. Further templates and PVCs are not considered. */
 #define TEMPLATES_MAX 256

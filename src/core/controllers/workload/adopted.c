@@ -5,7 +5,7 @@
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/pod/mirror.h"
-#include "objects/owner_index.h"
+#include "state/owner_index.h"
 
 static uint32_t less(uint32_t count, uint32_t taken)
 {
@@ -28,7 +28,7 @@ void adopted_wake_parent(const struct reconcile_context *ctx,
     struct control_workload *parent =
         workload->has_parent ? workload_find(ctx->control, workload->parent_uid) : NULL;
     /* Parents are of a higher kind, so notifications cannot form a cycle. */
-    if (parent == NULL || parent->controller == &controller_pod ||
+    if (parent == NULL || parent->controller->standalone ||
         parent->controller == workload->controller)
         return;
     adopted_recount(ctx->control, parent->uid, ctx->view->now.boot_ms);

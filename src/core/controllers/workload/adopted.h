@@ -3,8 +3,8 @@
 #ifndef SHOAL_CONTROLLERS_WORKLOAD_ADOPTED_H
 #define SHOAL_CONTROLLERS_WORKLOAD_ADOPTED_H
 
-#include "controller.h"
 #include "controllers/control.h"
+#include "kinds/controller.h"
 #include "store/objects.h"
 
 struct reconcile_context;

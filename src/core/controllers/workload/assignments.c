@@ -1,9 +1,9 @@
 /* Summarizes the assignments of a workload's slots for its controller. */
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
-#include "scheduling/scheduling.h"
 
 struct collection {
     const struct control_view *world;
@@ -11,6 +11,35 @@ struct collection {
     const struct control_workload *workload;
     uint64_t self;
 };
+
+/* Returns true if the node should have a pod. This includes nodes that are too small, so that users
+ * see why the pod is pending. */
+static bool is_wanted(const struct model_workload *spec, const struct wire_member *record)
+{
+    enum place_verdict verdict = place_eligible(spec, record);
+    return verdict == PLACE_ELIGIBLE || verdict == PLACE_TOO_SMALL;
+}
+
+/* Returns the node's slot, or `slots_count` if the node should have no pod. O(log n). */
+static uint32_t per_node_slot(const struct workload_view *view, uint64_t node)
+{
+    size_t at;
+    BISECT(at, view->slots_count, view->nodes[at] < node);
+    return at < view->slots_count && view->nodes[at] == node ? (uint32_t)at : view->slots_count;
+}
+
+/* Sets the view's nodes, one per slot, and the index of `self` among them. */
+static void per_node_init(const struct control_view *view, uint64_t self,
+                          struct workload_view *ret_view)
+{
+    uint32_t count = 0;
+    ret_view->nodes = MEM_NEW_ARRAY(uint64_t, view->members_count + 1);
+    for (size_t i = 0; i < view->members_count; i++)
+        if (is_wanted(ret_view->spec, view->members[i].record))
+            ret_view->nodes[count++] = view->members[i].node;
+    ret_view->slots_count = count;
+    ret_view->first = per_node_slot(ret_view, self);
+}
 
 static void note_own(struct slot_assignments *slot, const struct pod_info *pod_info,
                      uint64_t template_hash)

@@ -172,8 +172,8 @@ static void deliver_register_response(struct core *core, const struct register_r
     control_on_register_response(core->control, &response, core->now.boot_ms);
 }
 
-/* Parses the node ID at the start of a pod lease's holder string (core/controllers/pods/leases.c).
- * Returns 0 if there is none. */
+/* Parses the node ID at the start of a pod lease's holder string
+ * (core/controllers/lifecycle/leases.c). Returns 0 if there is none. */
 static uint64_t node_of(struct bytes holder)
 {
     uint64_t node = 0;

@@ -1,6 +1,6 @@
 /* shoal.dev/v1 JobProgress: records which completions of a Job have finished, so that no node runs
  * them again. The Job controller writes it. Per-pod records also use this kind
- * (core/controllers/pods/permits.h). */
+ * (core/controllers/status/permits.h). */
 #include "kinds/common.h"
 
 static const struct model_column columns[] = {

@@ -1,0 +1,100 @@
+/* Records a Job's progress, and deletes the Job when its time to live is over. */
+#include <stdio.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "kinds/job.h"
+#include "model/object/owner.h"
+#include "objects/object_controller.h"
+#include "state/index_ranges.h"
+
+/* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */
+#define RECORDED_MS 1000
+
+static json_t *failures_of(const struct workload_view *workload)
+{
+    json_t *list = json_object();
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_outcome *outcome = &workload->slots[i].outcome;
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%u", i);
+        if (outcome->failures > 0)
+            (void)json_object_set_new(list, key,
+                                      json_pack("[I, I, b]", (json_int_t)outcome->failures,
+                                                (json_int_t)outcome->failed_wall_ms,
+                                                outcome->given_up));
+    }
+    return list;
+}
+
+static json_t *document_of(const struct workload_view *workload, const struct job_run *run,
+                           const char *name)
+{
+    const struct run_progress *progress = &workload->progress;
+    wall_ms_t started = progress->started_wall_ms, ended = progress->ended_wall_ms;
+    struct buf succeeded = BUF_INIT;
+    if (workload->spec->run.suspended && run->result == NULL)
+        started = 0;
+    else if (started == 0)
+        started = workload->now.wall_ms;
+    if (run->result != NULL && ended == 0)
+        ended = workload->now.wall_ms;
+    ranges_write(workload, job_has_succeeded, &succeeded);
+    json_t *document =
+        json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:s, s:o}", "apiVersion", "shoal.dev/v1",
+                  "kind", "JobProgress", "metadata", "name", name, "namespace",
+                  workload->spec->namespace_name, "started", (json_int_t)started, "ended",
+                  (json_int_t)ended, "result", run->result != NULL ? run->result : "", "succeeded",
+                  buf_text(&succeeded), "failures", failures_of(workload));
+    buf_fini(&succeeded);
+    return document;
+}
+
+/* Builds the headless Service through which the pods of a gang-scheduled Job reach its first pod.
+ * It includes pods that are not Ready. */
+static json_t *service_of(const struct model_workload *spec)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",
+                     "Service", "metadata", "name", spec->name, "namespace", spec->namespace_name,
+                     "spec", "clusterIP", "None", "publishNotReadyAddresses", 1, "selector",
+                     "batch.kubernetes.io/job-name", spec->name);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    const struct workload_view *workload = view->workload;
+    if (workload == NULL)
+        return BOOT_MS_NEVER;
+    const struct job_run run = job_run_of(workload);
+    int64_t ttl_seconds = workload->spec->run.ttl_seconds;
+    wall_ms_t ended_wall_ms = workload->progress.ended_wall_ms;
+    if (ended_wall_ms == 0) {
+        struct model_key key;
+        if (!model_key_parse(view->object->key, &key))
+            return BOOT_MS_NEVER;
+        const struct model_key job = key;
+        model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
+        json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
+        boot_ms_t now_boot_ms = view->now.boot_ms;
+        json_t *document = document_of(workload, &run, key.name);
+        if (run.result != NULL)
+            termination_write_last(view->store, view->object->uid,
+                                   strcmp(run.result, RESULT_COMPLETE) == 0, document);
+        if (workload->spec->run.has_results)
+            termination_write_all(view->store, &job, view->object->uid, document);
+        object_write(writer, document, false);
+        if (service != NULL)
+            object_write(writer, service, false);
+        return run.result != NULL && ttl_seconds >= 0 ? now_boot_ms + RECORDED_MS : BOOT_MS_NEVER;
+    }
+    if (ttl_seconds < 0)
+        return BOOT_MS_NEVER;
+    wall_ms_t over_wall_ms = ended_wall_ms + (uint64_t)ttl_seconds * 1000;
+    if (over_wall_ms > view->now.wall_ms)
+        return view->now.boot_ms + (over_wall_ms - view->now.wall_ms);
+    object_expire(writer);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_job = {.kind = &model_kind_job,
+                                                        .reconcile = reconcile};

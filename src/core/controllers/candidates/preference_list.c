@@ -1,0 +1,210 @@
+/* Builds a slot's preference list: the nodes that may run it, in the order they are tried
+ * (proto/placement.md). */
+#include <string.h>
+
+#include "base/memory.h"
+#include "candidates/candidates.h"
+#include "control_internal.h"
+#include "model/pod/admitted.h"
+
+/* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
+ * turn. */
+struct decliners {
+    const struct reconcile_context *ctx;
+    uint64_t generation;
+    uint64_t *nodes;
+    size_t count;
+    size_t capacity;
+    uint32_t rejections_count;
+    boot_ms_t first_until_boot_ms;
+};
+
+/* Returns true if this node issued the decline before it last freed resources. */
+static bool is_outdated(const struct control *control, const struct wire_decline *decline,
+                        boot_ms_t until_boot_ms)
+{
+    return decline->node == control->config.node && !decline_is_rejection(decline) &&
+           until_boot_ms <= control->capacity_freed_boot_ms + decline->hold_ms;
+}
+
+static bool note_decliner(void *context, const struct wire_decline *decline,
+                          boot_ms_t until_boot_ms)
+{
+    struct decliners *decliners = context;
+    if (decline->object_generation != decliners->generation ||
+        is_outdated(decliners->ctx->control, decline, until_boot_ms))
+        return true;
+    MEM_GROW(decliners->nodes, decliners->count, decliners->capacity);
+    decliners->nodes[decliners->count++] = decline->node;
+    decliners->rejections_count += decline_is_rejection(decline);
+    if (until_boot_ms < decliners->first_until_boot_ms)
+        decliners->first_until_boot_ms = until_boot_ms;
+    return true;
+}
+
+static struct decliners decliners_of(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload, uint32_t ordinal)
+{
+    struct decliners decliners = {
+        .ctx = ctx, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
+    struct wire_slot slot = {.ordinal = ordinal};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    store_each_decline_of_slot(ctx->view->store, ctx->view->now, &slot, note_decliner, &decliners);
+    return decliners;
+}
+
+static bool has_declined(const struct decliners *decliners, uint64_t node)
+{
+    for (size_t i = 0; i < decliners->count; i++)
+        if (decliners->nodes[i] == node)
+            return true;
+    return false;
+}
+
+bool slot_declined(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   uint32_t ordinal, uint64_t node)
+{
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    bool declined = has_declined(&decliners, node);
+    mem_free(decliners.nodes);
+    return declined;
+}
+
+static void move_to_front(struct preferences *preferences, uint64_t node)
+{
+    for (size_t i = 1; i < preferences->count; i++) {
+        const struct place_candidate found = preferences->nodes[i];
+        if (found.node != node)
+            continue;
+        memmove(preferences->nodes + 1, preferences->nodes, i * sizeof(found));
+        preferences->nodes[0] = found;
+        return;
+    }
+}
+
+void preference_list_sort(struct preferences *preferences, const struct control_workload *workload,
+                          uint32_t ordinal)
+{
+    const size_t preferred_count = preferences->preferred_count;
+    if (preferences->count == 0)
+        return;
+    place_sort_preference_list(workload->uid, ordinal, preferences->nodes, preferred_count);
+    place_sort_preference_list(workload->uid, ordinal, preferences->nodes + preferred_count,
+                               preferences->count - preferred_count);
+    if (ordinal == 0 && workload->warm_node != 0)
+        move_to_front(preferences, workload->warm_node);
+}
+
+bool preference_list_is_behind(const struct preferences *preferences,
+                               const struct control_workload *workload, uint32_t ordinal,
+                               uint64_t node, size_t count)
+{
+    size_t index = 0;
+    while (index < preferences->count && preferences->nodes[index].node != node)
+        index++;
+    if (index == preferences->count || preferences->preferred_count <= count ||
+        node == workload->warm_node)
+        return false;
+    return index >= preferences->preferred_count ||
+           place_rank(workload->uid, ordinal, preferences->nodes, preferences->preferred_count,
+                      index, count) == count;
+}
+
+/* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
+#define RULE_BYTES 16
+
+/* Finds the nodes of the slot's list. `whole` keeps the nodes that declined or that inter-pod rules
+ * exclude. */
+static struct preferences find_nodes(const struct reconcile_context *ctx,
+                                     const struct control_workload *workload,
+                                     const struct model_workload *spec,
+                                     struct candidates *candidates, uint32_t ordinal, bool whole)
+{
+    struct preferences preferences = {.decline_expiry_boot_ms = BOOT_MS_NEVER};
+    if (candidates->count == 0)
+        return preferences;
+    struct decliners decliners = decliners_of(ctx, workload, ordinal);
+    struct volume_constraints place;
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->affinity.count;
+    preferences.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
+    preferences.decline_expiry_boot_ms = decliners.first_until_boot_ms;
+    preferences.rejections_count = decliners.rejections_count;
+    affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
+    for (size_t i = 0; i < candidates->count; i++) {
+        const struct control_member *member = &ctx->view->members[candidates->members[i]];
+        char reason[PLACE_REASON_BYTES];
+        if (!volumes_allow(&place, member->record, reason) ||
+            (!whole && (has_declined(&decliners, member->node) ||
+                        !affinity_allows(&candidates->affinity, candidates->members[i]))))
+            continue;
+        preferences.nodes[preferences.count++] = candidate_at(candidates, i);
+        preferences.preferred_count += i < candidates->preferred_count;
+    }
+    affinity_restore(&candidates->affinity);
+    mem_free(decliners.nodes);
+    return preferences;
+}
+
+struct preferences slot_unsorted_list(const struct reconcile_context *ctx,
+                                      const struct control_workload *workload,
+                                      struct candidates *candidates, uint32_t ordinal)
+{
+    struct version own = {.spec = NULL};
+    struct candidates others = {.found = false};
+    const bool is_own = admission_slot_version(ctx, workload, ordinal, &own);
+    const struct model_workload *spec = is_own ? own.spec : workload->spec;
+    candidates_find(ctx, workload, workload->spec, candidates);
+    /* Webhooks may have sent this pod to other nodes than its siblings. */
+    if (is_own && model_admitted_placement(own.body) != workload->admission->placement) {
+        candidates = &others;
+        candidates_find(ctx, workload, spec, candidates);
+    }
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
+    ctx->control->run_bytes += others.affinity.cost_bytes;
+    candidates_fini(&others);
+    version_fini(&own);
+    return preferences;
+}
+
+struct preferences slot_preference_list(const struct reconcile_context *ctx,
+                                        const struct control_workload *workload,
+                                        struct candidates *candidates, uint32_t ordinal)
+{
+    struct preferences preferences = slot_unsorted_list(ctx, workload, candidates, ordinal);
+    preference_list_sort(&preferences, workload, ordinal);
+    return preferences;
+}
+
+struct preferences slot_full_preference_list(const struct reconcile_context *ctx,
+                                             const struct control_workload *workload,
+                                             const struct model_workload *spec,
+                                             struct candidates *candidates, uint32_t ordinal)
+{
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, true);
+    preference_list_sort(&preferences, workload, ordinal);
+    return preferences;
+}
+
+struct preferences slot_successors(const struct reconcile_context *ctx,
+                                   const struct control_workload *workload,
+                                   const struct model_workload *spec, struct candidates *candidates,
+                                   uint32_t ordinal, uint64_t node)
+{
+    size_t kept = 0;
+    candidates_count_in_zone(candidates, node, false);
+    struct preferences preferences = find_nodes(ctx, workload, spec, candidates, ordinal, false);
+    candidates_count_in_zone(candidates, node, true);
+    preference_list_sort(&preferences, workload, ordinal);
+    for (size_t i = 0; i < preferences.count; i++)
+        if (preferences.nodes[i].node != node)
+            preferences.nodes[kept++] = preferences.nodes[i];
+    preferences.count = kept;
+    return preferences;
+}
+
+void preference_list_fini(struct preferences *preferences)
+{
+    mem_free(preferences->nodes);
+    *preferences = (struct preferences){.nodes = NULL};
+}

@@ -1,0 +1,286 @@
+/* Constrains a pod to the node that has the data of its PersistentVolumeClaims. */
+#include "claims/constraints.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "claims/duplicates.h"
+#include "claims/matching.h"
+#include "control_internal.h"
+#include "controllers/volume_replicas.h"
+#include "model/object/finalizers.h"
+#include "model/object/replication.h"
+#include "model/units/quantity.h"
+#include "model/units/timestamp.h"
+
+/* The cost of reading one PVC's binding, added to `read_bytes`. */
+#define BINDING_BYTES 128
+
+const struct store_object *volumes_pvc(const struct control_view *view,
+                                       const struct model_workload *spec, size_t index,
+                                       uint32_t ordinal)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_claim_of_slot(spec, &spec->claims[index], ordinal, &key)
+               ? store_object(view->store, model_key_format(&key, text))
+               : NULL;
+}
+
+bool volumes_binding(const struct control_view *view, const struct store_object *pvc,
+                     struct model_binding *ret_binding)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *binding =
+        model_binding_key(pvc->key, pvc->uid, key) ? store_object(view->store, key) : NULL;
+    return binding != NULL && model_binding_read(binding->body, ret_binding);
+}
+
+static void forbid(struct volume_constraints *place, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static void forbid(struct volume_constraints *place, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(place->reason, sizeof(place->reason), format, arguments);
+    va_end(arguments);
+    place->nowhere = true;
+}
+
+/* Adds the constraints of a network volume. It does not pin the pod, but its PersistentVolume may
+ * restrict the nodes. */
+static void note_remote(const struct control_view *view, const struct model_binding *binding,
+                        struct volume_constraints *place)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume) && place->pv == NULL)
+        place->pv = store_object(view->store, model_key_format(&key, text));
+}
+
+static void note_binding(struct volume_constraints *place, const struct store_object *object,
+                         const struct model_binding *binding)
+{
+    const char *pvc = strrchr(object->key, '/') + 1;
+    if (binding->moving_to != 0) {
+        forbid(place, "the data of claim \"%.60s\" is being moved from %.60s to %.60s", pvc,
+               binding->node_name, binding->moving_to_name);
+        return;
+    }
+    if (place->node != 0 && place->node != binding->node) {
+        forbid(place, "the pod's claims are on different nodes: \"%.60s\" is on %.60s", pvc,
+               binding->node_name);
+        return;
+    }
+    place->node = binding->node;
+    place->pvc = object;
+    place->fails_over = binding->leased;
+    (void)snprintf(place->reason, sizeof(place->reason), "the data of claim \"%.60s\" is on %.60s",
+                   pvc, binding->node_name);
+}
+
+/* Adds the constraints of a PVC cloned from `source`. The node with the source's data copies it and
+ * binds the new PVC. */
+static void note_copy(const struct control_view *view, const struct store_object *pvc,
+                      const char *source, struct volume_constraints *place)
+{
+    struct model_key own, key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_binding binding;
+    const char *name = own.name;
+    const struct store_object *object =
+        model_key_parse(pvc->key, &own) &&
+                model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, own.namespace_name, source)
+            ? store_object(view->store, model_key_format(&key, text))
+            : NULL;
+    if (object == NULL)
+        forbid(place, "claim \"%.60s\" cannot clone \"%.60s\", which does not exist", name, source);
+    else if (!volumes_binding(view, object, &binding))
+        forbid(place, "claim \"%.60s\" cannot clone \"%.60s\", which has no data yet", name,
+               source);
+    else if (binding.anywhere)
+        forbid(place,
+               "claim \"%.60s\" cannot clone \"%.60s\", which is on a server: copy the data with a "
+               "pod that mounts both volumes",
+               name, source);
+    else
+        forbid(place, "the data of claim \"%.60s\" is being copied from \"%.60s\"", name, source);
+}
+
+/* Adds the constraints of an unbound PVC, which will get an existing or a new volume. */
+static void note_free(const struct control_view *view, const struct store_object *pvc,
+                      const char *name, struct volume_constraints *place)
+{
+    struct pv_choice choice;
+    pv_choose(view, pvc, &choice);
+    place->read_bytes += choice.read_bytes;
+    if (choice.kind == PV_COPY)
+        note_copy(view, pvc, choice.source, place);
+    else if (choice.adopts)
+        forbid(place, "claim \"%.60s\" waits for `shoal restore` or `shoal volume adopt` to finish",
+               name);
+    else if (choice.kind == PV_NONE)
+        forbid(place, "no PersistentVolume matches claim \"%.100s\"", name);
+    else if (choice.kind == PV_FOUND)
+        place->pv = choice.object;
+    else if (choice.size_bytes > place->size_bytes)
+        place->size_bytes = choice.size_bytes;
+}
+
+void volume_constraints(const struct control_view *view, const struct model_workload *spec,
+                        uint32_t ordinal, struct volume_constraints *ret_place)
+{
+    *ret_place = (struct volume_constraints){.node = 0};
+    for (size_t i = 0; i < spec->claims_count && !ret_place->nowhere; i++) {
+        struct model_binding binding;
+        struct model_key key = {.name = ""};
+        if (i > 0 && spec->claims[i].per_slot == spec->claims[i - 1].per_slot &&
+            strcmp(spec->claims[i].name, spec->claims[i - 1].name) == 0)
+            continue; /* Skip a repeated PVC; the list is sorted. */
+        const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
+        (void)model_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
+        if (pvc == NULL && view->is_plan && spec->claims[i].per_slot)
+            continue;
+        ret_place->read_bytes += pvc != NULL ? BINDING_BYTES : 0;
+        if (pvc == NULL)
+            forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found",
+                   key.name[0] != '\0' ? key.name : spec->claims[i].name);
+        else if (model_deletion_of(pvc->body).marked)
+            forbid(ret_place, "persistentvolumeclaim \"%.100s\" is being deleted", key.name);
+        else if (!volumes_binding(view, pvc, &binding) &&
+                 !duplicates_find_bound(view->store, pvc, &binding))
+            note_free(view, pvc, key.name, ret_place);
+        else if (binding.anywhere)
+            note_remote(view, &binding, ret_place);
+        else
+            note_binding(ret_place, pvc, &binding);
+    }
+}
+
+bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
+                   char reason[static PLACE_REASON_BYTES])
+{
+    uint64_t disk_bytes = member->capacity.ephemeral_bytes;
+    if (place->nowhere || (place->node != 0 && place->node != member->node)) {
+        memcpy(reason, place->reason, sizeof(place->reason));
+        return false;
+    }
+    if (place->pv != NULL && !pv_is_on_node(place->pv, member)) {
+        (void)snprintf(reason, PLACE_REASON_BYTES, "the node cannot access PersistentVolume %.60s",
+                       strchr(place->pv->key, '/') + 2);
+        return false;
+    }
+    if (disk_bytes == 0 || place->size_bytes <= disk_bytes)
+        return true;
+    char requested[MODEL_QUANTITY_TEXT_BYTES_MAX], has[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    (void)snprintf(reason, PLACE_REASON_BYTES,
+                   "the node's disk is too small: a claim requests %s, the disk has %s",
+                   model_quantity_format_whole(place->size_bytes, requested),
+                   model_quantity_format_whole(disk_bytes >> 20 << 20, has));
+    return false;
+}
+
+bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
+                     uint32_t ordinal)
+{
+    for (size_t i = 0; i < spec->claims_count; i++) {
+        struct model_binding binding;
+        const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
+        if (pvc == NULL || !volumes_binding(view, pvc, &binding) || !binding.anywhere)
+            return true;
+    }
+    return false;
+}
+
+struct replica_search {
+    const struct control_view *view;
+    /* The newest replica, the one that is withheld, and the newest orphaned volume. */
+    struct model_replica newest, withheld, orphan;
+};
+
+static bool note_replica(void *context, const struct store_object *object)
+{
+    struct replica_search *search = context;
+    struct model_replica replica;
+    if (!model_replica_read(object->body, &replica) ||
+        member_of(search->view, replica.node) == NULL)
+        return true;
+    if (replica.instant_wall_ms != 0 && model_replica_is_newer(&replica, &search->newest))
+        search->newest = replica;
+    if (replica.withheld[0] != '\0')
+        search->withheld = replica;
+    if (replica.orphan_revision > search->orphan.orphan_revision)
+        search->orphan = replica;
+    return true;
+}
+
+/* Reads what the nodes that are up have published about the PVC. */
+static void search_replicas(const struct control_view *view, const struct store_object *pvc,
+                            struct replica_search *ret_search)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    *ret_search = (struct replica_search){.view = view};
+    if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
+        store_each_object(view->store, prefix, note_replica, ret_search);
+}
+
+bool control_volume_has_newer_orphan(const struct control_view *view, const char *claim_key,
+                                     struct buf *advice)
+{
+    const struct store_object *pvc = store_object(view->store, claim_key);
+    struct replica_search search;
+    struct model_binding binding;
+    struct model_key key;
+    if (pvc == NULL)
+        return false;
+    search_replicas(view, pvc, &search);
+    if (search.orphan.node == 0 || !volumes_binding(view, pvc, &binding) ||
+        search.orphan.orphan_revision <= binding.revision || !model_key_parse(claim_key, &key))
+        return false;
+    if (advice != NULL)
+        buf_printf(advice,
+                   "%s has newer data, which the restored cluster state does not know of. Use it "
+                   "with `shoal volume adopt %s %s -n %s --node %s --replace`",
+                   search.orphan.node_name, binding.volume, key.name, key.namespace_name,
+                   search.orphan.node_name);
+    return true;
+}
+
+/* Appends what happens next to a pod whose volumes are on a node that is down. */
+static void explain_absence(const struct control_view *view, const struct volume_constraints *place,
+                            struct buf *why)
+{
+    struct replica_search search;
+    char time[TIMESTAMP_TEXT_BYTES_MAX];
+    buf_append_text(why, ", which is down; ");
+    if (control_volume_has_newer_orphan(view, place->pvc->key, why))
+        return;
+    search_replicas(view, place->pvc, &search);
+    if (search.withheld.node != 0)
+        model_replica_explain_withheld(place->pvc->key, search.withheld.withheld, why);
+    else if (search.newest.node == 0)
+        buf_append_text(why, "the pod starts there when the node returns");
+    else
+        buf_printf(
+            why, "%s has a replica from %s, which %s", search.newest.node_name,
+            timestamp_format(search.newest.instant_wall_ms, time),
+            place->fails_over
+                ? "is promoted automatically if it is recent enough and the pod may run there"
+                : "`shoal volume failover` promotes");
+}
+
+bool volumes_why(const struct control_view *view, const struct model_workload *spec,
+                 uint32_t ordinal, struct buf *why)
+{
+    struct volume_constraints place;
+    volume_constraints(view, spec, ordinal, &place);
+    bool away = place.node != 0 && member_of(view, place.node) == NULL;
+    if (!place.nowhere && !away)
+        return false;
+    buf_append_text(why, place.reason);
+    if (away)
+        explain_absence(view, &place, why);
+    return true;
+}

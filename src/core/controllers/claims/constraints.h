@@ -1,0 +1,84 @@
+/* Placement constraints from PersistentVolumeClaims, and the binding of PVCs. */
+#ifndef SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
+#define SHOAL_CONTROLLERS_CLAIMS_CONSTRAINTS_H
+
+#include "base/buf.h"
+#include "controllers/control.h"
+#include "model/decode/workload.h"
+#include "model/object/volume.h"
+#include "store/objects.h"
+
+struct control_workload;
+struct control_pod;
+struct reconcile_context;
+
+/* Returns PVC number `index` of the slot's pod, or NULL if it does not exist. */
+const struct store_object *volumes_pvc(const struct control_view *view,
+                                       const struct model_workload *spec, size_t index,
+                                       uint32_t ordinal);
+/* Reads the PVC's binding. Returns false if it is not bound yet. */
+bool volumes_binding(const struct control_view *view, const struct store_object *pvc,
+                     struct model_binding *ret_binding);
+
+/* The placement constraints that follow from one pod's PVCs. */
+struct volume_constraints {
+    /* No node qualifies, for example because a PVC is missing or two are on different nodes. */
+    bool nowhere;
+    uint64_t node; /* The node with the data of the bound PVCs; 0 if none is bound. */
+    const struct store_object *pvc; /* One of those PVCs. */
+    bool fails_over;                /* Its failover is automatic. */
+    uint64_t size_bytes;            /* Size of the largest unbound PVC. */
+    /* A PersistentVolume that one of the PVCs uses or will get, or NULL. */
+    const struct store_object *pv;
+    size_t read_bytes; /* Size of the objects that were decoded. */
+    /* Explains the constraint, if `nowhere` or `node` is set. */
+    char reason[PLACE_REASON_BYTES];
+};
+/* Computes the constraints for a slot's pod. O(PVCs * log objects). */
+void volume_constraints(const struct control_view *view, const struct model_workload *spec,
+                        uint32_t ordinal, struct volume_constraints *ret_place);
+/* Returns false, with a reason, if the pod cannot run on `member`. */
+bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
+                   char reason[static PLACE_REASON_BYTES]);
+/* Returns true if a PVC pins the pod to one node or is not bound yet. */
+bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
+                     uint32_t ordinal);
+/* Returns true, and appends the reason, if the pod's PVCs rule out every node. */
+bool volumes_why(const struct control_view *view, const struct model_workload *spec,
+                 uint32_t ordinal, struct buf *why);
+
+/* ---- binding.c */
+/* Returns true if all of the pod's PVCs are bound and usable on this node. Otherwise starts binding
+ * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
+bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
+                   struct control_pod *pod, const struct model_workload *spec);
+void volumes_fini(struct control *control);
+/* Writes the object `key`, which `pvc` owns. Takes ownership of `spec`. */
+void volumes_write_owned(const struct reconcile_context *ctx, const struct store_object *pvc,
+                         const char *key, json_t *spec);
+void volumes_publish_binding(const struct reconcile_context *ctx, const struct store_object *pvc,
+                             const struct model_binding *binding);
+
+/* ---- Replicated volumes (replication.h) */
+struct replication *replication_new(void);
+void replication_free(struct replication *replication);
+/* Reports a new version of any object. O(PVCs) for a StorageClass, and otherwise O(log n). */
+void replication_object_written(struct control *control, const struct store *store,
+                                const struct store_object *object);
+void replication_on_response(struct control *control,
+                             const struct control_register_response *response);
+void replication_run(const struct reconcile_context *ctx);
+boot_ms_t replication_deadline(const struct replication *replication);
+
+/* Records which PVCs a pod mounts, when it is started or adopted. */
+void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec);
+/* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
+void fencing_note_stop(struct control *control, const struct control_pod *pod);
+/* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
+ * and 0 if that is not known yet. */
+boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod);
+/* Returns NULL if a pod may start with this PVC, which is bound to this node. Otherwise returns the
+ * reason, which is empty if the wait is likely to be short. Ends the volume's idle period. */
+const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc);
+
+#endif

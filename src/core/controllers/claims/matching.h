@@ -1,0 +1,32 @@
+/* Chooses a PersistentVolume for an unbound PVC. */
+#ifndef SHOAL_CONTROLLERS_CLAIMS_MATCHING_H
+#define SHOAL_CONTROLLERS_CLAIMS_MATCHING_H
+
+#include "controllers/control.h"
+#include "model/kind.h"
+#include "store/objects.h"
+
+enum pv_choice_kind {
+    PV_NEW,   /* Provision a new volume of `size_bytes`. */
+    PV_FOUND, /* Use the existing volume `object`. */
+    PV_COPY,  /* Wait for the copy of the PVC `source`. */
+    PV_NONE,  /* Wait for a matching volume. */
+};
+struct pv_choice {
+    size_t read_bytes; /* Size of the objects that were decoded for this choice. */
+    enum pv_choice_kind kind;
+    bool adopts; /* For PV_NONE: the PVC waits to be given a volume. */
+    uint64_t size_bytes;
+    const struct store_object *object;
+    char source[MODEL_NAME_CHARS_MAX + 1];
+};
+/* Chooses the smallest free matching volume on a live node. Chooses a new volume if the storage
+ * class has no user-defined volumes. Every node makes the same choice. O(volumes * bindings). */
+void pv_choose(const struct control_view *view, const struct store_object *pvc,
+               struct pv_choice *ret_choice);
+/* Returns true if the volume is on a server that all nodes can reach. */
+bool pv_is_remote(const struct store_object *pv);
+/* Returns true if the volume is available on `member`. */
+bool pv_is_on_node(const struct store_object *pv, const struct wire_member *member);
+
+#endif

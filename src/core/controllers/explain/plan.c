@@ -1,0 +1,156 @@
+/* Predicts how a new workload version would change its pods and where they would run. It runs the
+ * placement code without side effects. For a workload that does not exist yet, the real nodes may
+ * differ, because its future UID breaks ties between equally suitable nodes. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "claims/constraints.h"
+#include "control_internal.h"
+#include "scheduling/scheduling.h"
+
+#define PODS_SHOWN_MAX 1000
+
+struct planning {
+    const struct reconcile_context *ctx;
+    struct control_workload *workload; /* A temporary workload that is not registered. */
+    json_t *pods;
+};
+
+static void add_entry(const struct planning *planning, uint32_t ordinal, const char *action,
+                      uint64_t node, const char *reason)
+{
+    struct buf name = BUF_INIT;
+    if (json_array_size(planning->pods) >= PODS_SHOWN_MAX)
+        return;
+    if (node != 0)
+        why_name_node(planning->ctx->view, node, &name);
+    (void)json_array_append_new(
+        planning->pods, json_pack("{s:I, s:s, s:s, s:s}", "slot", (json_int_t)ordinal, "action",
+                                  action, "node", buf_text(&name), "reason", reason));
+    buf_fini(&name);
+}
+
+static void add_waiting(const struct planning *planning, const struct candidates *candidates,
+                        uint32_t ordinal)
+{
+    const struct control_view *view = planning->ctx->view;
+    char reason[PLACE_REASON_BYTES] = "no node has enough free capacity";
+    struct buf why = BUF_INIT;
+    if (volumes_why(view, planning->workload->spec, ordinal, &why)) {
+        add_entry(planning, ordinal, "waits", 0, buf_text(&why));
+        buf_fini(&why);
+        return;
+    }
+    for (size_t i = 0; i < view->members_count; i++)
+        if (place_explain(planning->workload->spec, view->members[i].record, reason) !=
+                PLACE_ELIGIBLE ||
+            affinity_explain(&candidates->affinity, i, reason))
+            break;
+        else
+            (void)snprintf(reason, sizeof(reason), "no node has enough free capacity");
+    add_entry(planning, ordinal, "waits", 0, reason);
+}
+
+static bool add_surplus(void *context, const struct store_assignment_brief *assignment)
+{
+    const struct planning *planning = context;
+    if (assignment->ordinal >= planning->workload->slots_count &&
+        assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
+        add_entry(planning, assignment->ordinal, "stops", assignment->node, "");
+    return true;
+}
+
+/* Returns true if the plan should include a pod for the slot. This includes replicas that wait to
+ * start in order, but not the queued pods of a Job. */
+static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
+                        const struct slot_action *action)
+{
+    const struct controller *controller = workload->controller;
+    return action->idle == NULL || (!controller->runs_to_completion &&
+                                    controller_wants(controller, workload->spec, ordinal));
+}
+
+static void plan_pods(const struct planning *planning, const struct workload_view *view)
+{
+    struct control_workload *workload = planning->workload;
+    struct candidates candidates = {.found = false};
+    struct slot_action *actions = controller_actions(workload->controller, view);
+    bool *vacant = MEM_NEW_ARRAY(bool, view->slots_count + 1);
+    uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->slots_count + 1);
+    for (uint32_t i = 0; i < view->slots_count; i++)
+        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &actions[i]);
+    candidates_find(planning->ctx, workload, workload->spec, &candidates);
+    if (view->nodes != NULL)
+        memcpy(nodes, view->nodes, view->slots_count * sizeof(*nodes));
+    else
+        offers_predict(planning->ctx, workload, &candidates, vacant, nodes);
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        const struct pod_info *pod_info = &view->slots[i].best;
+        if (vacant[i] && nodes[i] != 0)
+            add_entry(planning, i, "starts", nodes[i], "");
+        else if (vacant[i])
+            add_waiting(planning, &candidates, i);
+        else if (view->slots[i].running == 0)
+            add_entry(planning, i, "is not due", 0, actions[i].idle);
+        else if (workload->spec->run.suspended && !pod_info_is_finished(pod_info))
+            add_entry(planning, i, "stops", pod_info->node, "");
+        else
+            add_entry(planning, i,
+                      pod_info->template_hash == workload->template_hash ? "stays" : "is replaced",
+                      pod_info->node, "");
+    }
+    if (view->nodes == NULL)
+        store_each_assignment_brief_of(planning->ctx->view->store, workload->uid, add_surplus,
+                                       (void *)(uintptr_t)planning);
+    candidates_fini(&candidates);
+    mem_free(actions);
+    mem_free(vacant);
+    mem_free(nodes);
+}
+
+/* Returns the UID of the existing object, or else one derived from the key. */
+static void take_uid(const struct control_view *view, const char *key, uint8_t ret_uid[static 16])
+{
+    const struct store_object *object = store_object(view->store, key);
+    const uint64_t halves[2] = {hash64(key, strlen(key), 5), hash64(key, strlen(key), 6)};
+    memcpy(ret_uid, halves, 16);
+    if (object != NULL)
+        memcpy(ret_uid, object->uid, 16);
+}
+
+json_t *control_plan(struct control *control, const struct control_view *view, const char *key,
+                     struct bytes body)
+{
+    struct control_view foreseen = *view;
+    foreseen.is_plan = true;
+    const struct reconcile_context ctx = {.control = control, .view = &foreseen};
+    struct model_workload spec;
+    struct error ignored = ERROR_INIT;
+    json_t *pods = json_array();
+    if (model_workload_decode(body, &spec, &ignored) < 0)
+        return pods;
+    workload_apply_autoscaling(view->store, key, &spec);
+    struct control_workload workload = {.key = mem_strdup(key),
+                                        .controller = controller_of(key),
+                                        .spec = &spec,
+                                        .spec_valid = true,
+                                        .generation = UINT64_MAX,
+                                        .template_hash = spec.template_hash,
+                                        .labels = spec.template_labels};
+    struct workload_view workload_view;
+    const struct planning planning = {.ctx = &ctx, .workload = &workload, .pods = pods};
+    take_uid(view, key, workload.uid);
+    uint32_t slots_count = workload.controller->slots(&spec);
+    workload.slots_count = slots_count < SLOTS_MAX ? slots_count : SLOTS_MAX;
+    workload_allocate_slots(&workload, workload.slots_count);
+    run_refresh(view, &workload);
+    workload_view_init(control, view, &workload, &spec, &workload_view);
+    plan_pods(&planning, &workload_view);
+    workload_view_fini(&workload_view);
+    run_free(&workload);
+    mem_free(workload.slots);
+    mem_free(workload.key);
+    model_workload_fini(&spec);
+    return pods;
+}

@@ -1,0 +1,34 @@
+#include "kinds/controller.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+
+static const struct controller *const controllers[] = {
+    &controller_pod,       &controller_deployment, &controller_statefulset,
+    &controller_daemonset, &controller_replicaset, &controller_replicationcontroller,
+    &controller_job};
+
+const struct controller *controller_of(const char *key)
+{
+    const struct model_kind_info *info = model_key_kind(key);
+    for (size_t i = 0; i < sizeof(controllers) / sizeof(controllers[0]) && info != NULL; i++)
+        if (controllers[i]->kind == info->kind)
+            return controllers[i];
+    return &controller_deployment;
+}
+
+struct slot_action *controller_actions(const struct controller *controller,
+                                       const struct workload_view *view)
+{
+    struct slot_action *actions = MEM_NEW_ARRAY(struct slot_action, view->slots_count + 1);
+    (void)controller->decide(view, actions);
+    return actions;
+}
+
+bool controller_wants(const struct controller *controller, const struct model_workload *spec,
+                      uint32_t ordinal)
+{
+    return controller->wants == NULL || controller->wants(spec, ordinal);
+}

@@ -1,0 +1,237 @@
+/* The interface of workload controllers. A workload has slots, each of which holds one pod. A
+ * controller decides how many slots there are, what each should run now, and what status users see.
+ * Each controller is a file of pure functions, listed in controller.c.
+ *
+ * Everything else is shared and independent of the kind: placement, failover, capacity, surplus
+ * assignments, restarts and the pod lifecycle. That engine runs on every node and acts only on
+ * local pods. A controller therefore never chooses which node acts: all nodes evaluate the same
+ * functions on the same assignments. */
+#ifndef SHOAL_CONTROLLERS_KINDS_CONTROLLER_H
+#define SHOAL_CONTROLLERS_KINDS_CONTROLLER_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+#include "model/decode/workload.h"
+#include "model/object/revision.h"
+#include "wire/wire.h"
+
+/* ---- Actual state */
+
+/* The results of a slot's pods so far, for run-to-completion workloads. */
+struct slot_outcome {
+    bool succeeded;
+    bool given_up; /* A podFailurePolicy rule has ended the slot's retries. */
+    uint32_t failures;
+    uint32_t ignored;         /* Failures seen by this node that podFailurePolicy ignores. */
+    wall_ms_t failed_wall_ms; /* When the last failed pod was created. */
+    boot_ms_t failed_boot_ms; /* When this node learned of the last failure. */
+};
+
+/* The parts of an assignment that controllers use. */
+struct pod_info {
+    bool present;
+    bool ready;
+    bool available;  /* Has been Ready for spec.minReadySeconds. */
+    bool stop_first; /* The slot's previous pod on the same node was stopped first. */
+    bool moves;      /* The pod must leave its node once another node has taken the slot. */
+    bool awaited;    /* The node is unreachable, and the slot waits for it (pods/unreachable.h). */
+    bool has_record; /* The assignment names a PodAdmission. */
+    enum wire_assignment_state state;
+    uint8_t pod_uid[16];
+    uint64_t node;
+    uint64_t template_hash;
+    uint64_t object_generation;
+    wall_ms_t created_wall_ms;
+    wall_ms_t ready_wall_ms;
+    uint32_t rank;
+};
+
+/* Placeholder node ID for pods that are on different nodes. */
+#define NODES_DIFFER UINT64_MAX
+
+/* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
+ * keeps its slot. */
+struct slot_assignments {
+    struct pod_info best;      /* The pod that keeps the slot if there are several. */
+    struct pod_info newest;    /* The pod with the newest version. */
+    struct pod_info own;       /* The best local pod that is not terminating. */
+    struct pod_info own_other; /* A second local pod, when an old and a new one run together. */
+    uint64_t own_newest;       /* Generation of the newest local pod, even if terminating. */
+    uint64_t history_template; /* Hash of the template that the slot last ran; 0 if unknown. */
+    uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
+    uint32_t running;  /* Assignments that are not terminating. */
+    uint64_t old_node; /* The node of the serving pod of an old template; 0 if none. */
+    /* Outdated pods that are neither serving nor terminating: their count, and their lowest and
+     * highest generation. */
+    uint32_t idle_count;
+    uint64_t idle_first, idle_last;
+    /* The node of the non-terminating pod of the current template; 0 if none. */
+    uint64_t current_node;
+    bool stop_first; /* The slot's previous pod was stopped before the current one started. */
+    bool old;        /* Some pod has an old template. */
+    bool current;    /* Some pod has the current template and is not terminating. */
+    bool started;    /* Some pod, of any template, has started and is not terminating. */
+    bool serves;     /* Some pod, of any template, is serving. */
+    bool done;       /* A pod of the current template serves. */
+    struct slot_outcome outcome;
+};
+
+/* Pod counts over all slots. Terminating and failed pods are excluded. */
+struct pod_counts {
+    uint32_t active;    /* Pods that have not finished. */
+    uint32_t ready;     /* Active pods that are Ready. */
+    uint32_t available; /* Active pods that are available. */
+    uint32_t updated;   /* Active pods that run the current template. */
+    uint32_t succeeded;
+    /* Container restarts in active pods; only for run-to-completion workloads. */
+    uint32_t restarts;
+};
+
+/* What a workload has adopted: Pods for a ReplicaSet, and ReplicaSets for a Deployment. */
+struct adopted {
+    bool any;
+    struct pod_counts pods;
+    uint32_t current; /* Replicas that replace the workload's own. */
+    /* Replicas of other templates, which a rollout replaces, and how many are available. */
+    uint32_t old, old_available;
+    boot_ms_t changes_boot_ms; /* When the next pod reaches minReadySeconds, or BOOT_MS_NEVER. */
+};
+
+#define RUN_RESULT_BYTES 32
+
+/* The progress of a run-to-completion workload, as recorded by its controller
+ * (kinds/job.c). */
+struct run_progress {
+    bool given_up;             /* A podFailurePolicy rule has ended the slot's retries. */
+    wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */
+    wall_ms_t ended_wall_ms;   /* When the workload finished; 0 if it has not. */
+    char result[RUN_RESULT_BYTES]; /* "Complete", the failure reason, or "" if not finished. */
+};
+
+struct workload_view {
+    const struct model_workload *spec;
+    uint64_t generation; /* metadata.generation. */
+    /* When the workload was created and last written. They are the same on all nodes. */
+    wall_ms_t created_wall_ms, written_wall_ms;
+    uint32_t slots_count;
+    struct slot_assignments *slots;
+    /* For per-node workloads only. `nodes` has each slot's node in ascending order; it is NULL for
+     * other workloads. `misplaced_count` counts pods on nodes that should have none. */
+    uint64_t *nodes;
+    uint32_t misplaced_count;
+    /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
+     * or `slots_count` if it should have no pod. */
+    uint32_t first;
+    struct pod_counts pods; /* Includes the adopted pods. */
+    struct adopted adopted;
+    struct run_progress progress;
+    struct instant now;
+    uint64_t occupancy; /* Changes when a pod is assigned, starts terminating, or disappears. */
+    /* When the next pod reaches minReadySeconds, or BOOT_MS_NEVER. */
+    boot_ms_t changes_boot_ms;
+};
+
+/* ---- Desired state */
+
+enum slot_fill {
+    SLOT_FILL, /* Fill with the current template. */
+    /* Use the slot's previous template, because the rollout has not reached this slot. */
+    SLOT_FILL_HISTORY,
+    SLOT_FILL_WAIT, /* Do not fill yet. */
+};
+
+/* The desired action for a slot. A zeroed struct means: fill the slot if it is vacant, otherwise do
+ * nothing. */
+struct slot_action {
+    enum slot_fill fill; /* What to do if the slot is vacant. */
+    const char *idle;    /* Why a vacant slot needs no pod now; NULL if it needs one. */
+    /* If the slot has only old pods, `start_first` is tried before `stop_first`, as capacity
+     * allows. */
+    bool start_first; /* Start the new pod before stopping the old one, on the same node if
+                         possible. */
+    bool stop_first;  /* Stop the old pod, then start the new one. */
+    /* If the slot has two old pods, first stop any that never served. */
+    bool prune;
+    const char *stop; /* Why the pod must stop without a replacement; NULL if it need not. */
+};
+
+struct controller {
+    enum model_kind kind;
+    bool standalone; /* The workload is a Pod. */
+    /* Pod names are stable, so a new pod waits until a deleted pod of the same name is gone. */
+    bool has_stable_names;
+    /* Two pods of one name never run at once, even during a partition. A pod runs only while its
+     * node holds a lease on the name (lifecycle/leases.c). */
+    bool leased;
+    /* A permanently failed pod keeps its slot. Otherwise it is replaced and stays visible for a
+     * while. A succeeded pod always keeps its slot. */
+    bool failed_keeps_slot;
+    /* Runs one pod on each eligible node. Each node manages only its own slot, which is number 0 in
+     * assignments. `decide` and `status` see one slot per eligible node (per_node.c). */
+    bool per_node;
+    /* Pods run to completion. A finished slot is remembered and never runs again. */
+    bool runs_to_completion;
+    /* With restartPolicy Never, the pod is started at most once (pods/run_once.h). */
+    bool runs_once;
+
+    uint32_t (*slots)(const struct model_workload *spec);
+    /* Returns true if the slot should have a pod. `decide` chooses when the pods of an unwanted
+     * slot stop. If this callback is NULL, all slots are wanted and surplus pods stop
+     * immediately. */
+    bool (*wants)(const struct model_workload *spec, uint32_t ordinal);
+    /* Fills in `actions`, which has one zeroed entry per slot. Returns when the passage of time
+     * will change them, or BOOT_MS_NEVER. */
+    boot_ms_t (*decide)(const struct workload_view *workload, struct slot_action *actions);
+    /* Returns true if a run-to-completion workload has finished. NULL if the kind never
+     * finishes. */
+    bool (*is_finished)(const struct workload_view *workload);
+    /* Returns true if assigned pods may start now. NULL if they always may. */
+    bool (*may_start)(const struct workload_view *workload);
+    void (*name_pod)(const struct model_workload *spec, uint32_t ordinal,
+                     const uint8_t uid[static 16], struct buf *name);
+    /* Fills in the object's `status`. NULL for Pods, whose status comes from the assignment. */
+    void (*status)(const struct workload_view *workload, json_t *status);
+};
+
+extern const struct controller controller_pod, controller_deployment, controller_statefulset,
+    controller_daemonset, controller_replicaset, controller_replicationcontroller, controller_job;
+
+/* Returns the controller for a workload key; never NULL. Kinds that only newer nodes know are
+ * treated as Deployments. */
+const struct controller *controller_of(const char *key);
+/* Returns true if the slot should have a pod. */
+bool controller_wants(const struct controller *controller, const struct model_workload *spec,
+                      uint32_t ordinal);
+/* Returns the desired action for each slot, to explain it to users. Free the array with
+ * `mem_free`. */
+struct slot_action *controller_actions(const struct controller *controller,
+                                       const struct workload_view *view);
+
+/* ---- Helpers for controllers */
+
+/* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused
+ * (rolling_update.c). */
+boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions);
+/* Returns true if all pods run the current template and are available, and none is surplus. */
+bool rollout_complete(const struct workload_view *workload);
+/* Returns true if the slot has a pod from a failed rollout: an outdated pod that never became
+ * available to replace its predecessor. */
+bool slot_has_failed(const struct slot_assignments *slot);
+/* Appends a name like web-7d4b9c6f5-x8k2p, from the workload name, template hash and pod UID. */
+void name_from_template(const struct model_workload *spec, uint32_t ordinal,
+                        const uint8_t uid[static 16], struct buf *name);
+/* Appends a name like web-x8k2p, from the workload name and pod UID. */
+void name_from_workload(const struct model_workload *spec, uint32_t ordinal,
+                        const uint8_t uid[static 16], struct buf *name);
+/* `name_suffix` appends "-" and five characters derived from the UID. */
+#define NAME_SUFFIX_CHARS MODEL_REVISION_POD_CHARS
+void name_suffix(const uint8_t uid[static 16], struct buf *name);
+/* Appends the workload's name, truncated so that it is a valid hostname with `more_chars` added. */
+void name_prefix(const struct model_workload *spec, size_t more_chars, struct buf *name);
+/* Appends to status.conditions, and returns the condition as a borrowed reference. */
+json_t *status_condition(json_t *status, const char *type, bool is_true, const char *reason,
+                         const char *message, wall_ms_t since_wall_ms);
+
+#endif

@@ -1,0 +1,150 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "candidates/candidates.h"
+#include "control_internal.h"
+
+/* ---- Creating pods */
+
+/* Returns the resources that the allocator reserves for a pod. `devices` holds PLACE_DEVICES_MAX
+ * entries. */
+static struct wire_resources requests_of(const struct model_workload *spec,
+                                         struct wire_device_count *devices)
+{
+    struct wire_resources requests = {
+        .cpu_milli = spec->requests.cpu_milli,
+        .memory_bytes = spec->requests.memory_bytes,
+        .ephemeral_bytes = spec->requests.ephemeral_bytes,
+        .pods = 1,
+        .devices = devices,
+    };
+    for (size_t i = 0; i < spec->requests.extended_count && i < PLACE_DEVICES_MAX; i++) {
+        const struct model_resource *extended = &spec->requests.extended[i];
+        uint32_t count = extended->count < UINT32_MAX ? (uint32_t)extended->count : UINT32_MAX;
+        devices[requests.devices_count++] =
+            (struct wire_device_count){.name = bytes_of_string(extended->name), .count = count};
+    }
+    return requests;
+}
+
+/* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
+static bool reserve(const struct reconcile_context *ctx, const struct model_workload *spec,
+                    const uint8_t pod_uid[static 16], bool force,
+                    char ret_reason[static PLACE_REASON_BYTES])
+{
+    struct control *control = ctx->control;
+    if (disk_is_stuck(ctx)) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", DISK_STUCK_REASON);
+        return false;
+    }
+    if (ctx->view->pressure != NULL) {
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", ctx->view->pressure);
+        return false;
+    }
+    if (!place_allocator_admit(&control->allocator, pod_uid, spec, force, ret_reason))
+        return false;
+    control->allocator_changed = true;
+    return true;
+}
+
+/* Returns false if the data of the pod's PVCs is on another node. */
+static bool has_volumes(const struct reconcile_context *ctx, const struct model_workload *spec,
+                        uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    struct volume_constraints place;
+    if (spec->claims_count == 0 || self == NULL)
+        return true;
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    ctx->control->run_bytes += place.read_bytes;
+    return volumes_allow(&place, self->record, ret_reason);
+}
+
+/* Returns false if webhooks have made the pod unsuitable for this node. */
+static bool is_eligible(const struct control_member *self, const struct model_workload *spec,
+                        const struct admission_record *record,
+                        char ret_reason[static PLACE_REASON_BYTES])
+{
+    return record->name.id == 0 || self == NULL ||
+           place_explain(spec, self->record, ret_reason) == PLACE_ELIGIBLE;
+}
+
+/* `record` is zeroed if the pod needs no admission. */
+static bool assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                   const struct version *version, const struct admission_record *record,
+                   uint32_t ordinal, const struct assign_options *options)
+{
+    struct control *control = ctx->control;
+    const struct model_workload *spec = version->spec;
+    struct wire_device_count devices[PLACE_DEVICES_MAX];
+    const struct control_member *self = member_of(ctx->view, control->config.node);
+    struct wire_assignment assignment = {
+        .slot.ordinal = ordinal,
+        .object_generation = version->generation,
+        .template_hash = spec->template_hash,
+        .admission = record->name.id,
+        .mutation = record->mutation,
+        .created_wall_ms = ctx->view->now.wall_ms,
+        .workload_key = bytes_of_string(workload->key),
+        .rank = options->rank,
+        .replaces_stopped = options->stop_first,
+        .node_deaths = deaths_known(workload, ctx->view->now.boot_ms),
+        .labels_hash = self != NULL ? node_labels_hash(self->record) : 0,
+        .state = WIRE_ASSIGNMENT_STATE_INTENT,
+        .message =
+            bytes_of_string(options->preempts ? "waiting for lower-priority pods to be preempted"
+                            : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
+                                              : ""),
+        .has_requests = true,
+        .requests = requests_of(spec, devices),
+    };
+    char reason[PLACE_REASON_BYTES];
+    memcpy(assignment.slot.workload_uid, workload->uid, sizeof(assignment.slot.workload_uid));
+    pod_generate_uid(control, assignment.pod_uid);
+    if (record->has_pod)
+        memcpy(assignment.pod_uid, record->pod_uid, sizeof(assignment.pod_uid));
+    control->run_bytes += workload->attempt_bytes;
+    if (mirrors_block_slot(ctx, workload, spec, ordinal))
+        return false;
+    if (!is_eligible(self, spec, record, reason) || !has_volumes(ctx, spec, ordinal, reason) ||
+        !reserve(ctx, spec, assignment.pod_uid, options->preempts, reason)) {
+        if (options->decline_if_full)
+            decline_slot(ctx, workload, ordinal, reason, DECLINE_HOLD_MS);
+        return false;
+    }
+    struct buf name = BUF_INIT;
+    workload->controller->name_pod(spec, ordinal, assignment.pod_uid, &name);
+    assignment.pod_name = bytes_of_string(buf_text(&name));
+    struct control_pod *pod = pod_new(control, workload, &assignment);
+    pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
+    pod->preempts = options->preempts;
+    pod->intent_until_boot_ms = ctx->view->now.boot_ms + (options->round ? INTENT_ROUND_MS : 0);
+    pod_await_disk(
+        control, pod,
+        pod_publish(ctx, &assignment, options->notify_first, options->notify_first_count));
+    buf_fini(&name);
+    workload_schedule(control, workload, pod->intent_until_boot_ms);
+    return true;
+}
+
+bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                const struct version *version, uint32_t ordinal,
+                const struct assign_options *options)
+{
+    struct admission_record record;
+    struct version admitted;
+    bool assigned = admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted) &&
+                    assign(ctx, workload, admitted.spec != NULL ? &admitted : version, &record,
+                           ordinal, options);
+    version_fini(&admitted);
+    return assigned;
+}
+
+bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
+                        uint32_t ordinal, const struct assign_options *options)
+{
+    struct version version;
+    return version_current(ctx->view, workload, &version) &&
+           pod_assign(ctx, workload, &version, ordinal, options);
+}

@@ -1,0 +1,110 @@
+/* Stops local pods, and releases their slots and resources. */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "control_internal.h"
+
+static void pod_free(struct control *control, struct control_pod *pod)
+{
+    pod_forget_disk(control, pod);
+    lease_detach(control, pod);
+    pod_remove(control, pod);
+}
+
+static void release_resources(struct control *control, const uint8_t pod_uid[static 16])
+{
+    if (!place_allocator_holds(&control->allocator, pod_uid))
+        return;
+    place_allocator_release(&control->allocator, pod_uid);
+    control->allocator_changed = true;
+    control->capacity_freed = true;
+}
+
+void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    struct control *control = ctx->control;
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, control->config.node, pod->uid);
+    struct control_workload *workload = pod->workload;
+    release_resources(control, pod->uid);
+    once_note_gone(pod);
+    fencing_note_stop(control, pod);
+    if (now != NULL) {
+        struct wire_assignment assignment = *now;
+        history_persist(ctx, workload, now);
+        assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+        assignment.ready = false;
+        assignment.containers = NULL;
+        assignment.containers_count = 0;
+        pod_publish(ctx, &assignment, NULL, 0);
+    }
+    bool again = pod->replace && !workload->deleted && workload->spec_valid &&
+                 pod->ordinal < workload->slots_count && !ctx->view->leaving;
+    uint32_t ordinal = pod->ordinal;
+    control_assignments_changed(control, pod->uid, ctx->view->now.boot_ms); /* For its mirror. */
+    pod_free(control, pod);
+    if (again)
+        (void)pod_assign_current(
+            ctx, workload, ordinal,
+            &(struct assign_options){.decline_if_full = true, .stop_first = true});
+}
+
+void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
+              bool replace)
+{
+    if (pod->stopping)
+        return;
+    pod->stopping = true;
+    pod->replace = replace;
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    if (pod->intent_until_boot_ms != BOOT_MS_NEVER || now == NULL) {
+        pod_gone(ctx, pod);
+        return;
+    }
+    struct wire_assignment assignment = *now;
+    assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
+    assignment.ready = false;
+    assignment.stopping_wall_ms = ctx->view->now.wall_ms;
+    assignment.grace_s = (uint32_t)(pod->grace_ms / 1000);
+    assignment.reason = bytes_of_string(pod->disrupted ? REASON_DISRUPTED : "Stopping");
+    assignment.message = bytes_of_string(reason);
+    pod_drain(ctx, pod, &assignment);
+}
+
+void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
+{
+    pod->disrupted = !pod->finished;
+    pod_stop(ctx, pod, reason, false);
+}
+
+void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
+{
+    const struct control_workload *workload = pod->workload;
+    const struct store_object *object = store_object(ctx->view->store, workload->key);
+    bool deletes = object != NULL && memcmp(object->uid, workload->uid, sizeof(object->uid)) == 0 &&
+                   model_key_kind(workload->key)->standalone && !workload->once.applies;
+    /* If the deletion cannot be written, the Pod is scheduled again. */
+    if (deletes)
+        (void)ctx->output->write_object(ctx->output->context,
+                                        &(struct control_write){.key = workload->key});
+    pod_disrupt(ctx, pod, reason);
+}
+
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    if (pod->finished)
+        return;
+    pod->finished = true;
+    fencing_note_stop(ctx->control, pod);
+    pod->finished_boot_ms = ctx->view->now.boot_ms;
+    release_resources(ctx->control, pod->uid);
+    lease_detach(ctx->control, pod);
+}
+
+void pods_free(struct control *control)
+{
+    struct control_pod *pod = NULL;
+    while ((pod = RB_ROOT(&control->pods)) != NULL)
+        pod_free(control, pod);
+}

@@ -1,0 +1,60 @@
+/* Writes the permits and verdicts of run-once Pods (status/permits.h). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "status/permits.h"
+
+static void write_record(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, uint32_t ordinal, json_t *fields)
+{
+    const struct store_object *owner = store_object_by_uid(ctx->view->store, workload->uid);
+    struct model_key key;
+    if (owner != NULL && permit_key_of(workload, ordinal, &key)) {
+        json_t *document =
+            json_pack("{s:s, s:s, s:{s:s, s:s}}", "apiVersion", "shoal.dev/v1", "kind",
+                      "JobProgress", "metadata", "name", key.name, "namespace", key.namespace_name);
+        (void)json_object_update(document, fields);
+        object_create_owned(ctx, owner, document);
+    }
+    json_decref(fields);
+}
+
+void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   uint32_t ordinal, json_t *fields)
+{
+    write_record(ctx, workload, ordinal, fields);
+}
+
+static json_t *node_json(uint64_t node)
+{
+    char text[17];
+    (void)snprintf(text, sizeof(text), "%016" PRIx64, node);
+    return json_string(text);
+}
+
+bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                  struct permit *permit)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *fields =
+        json_pack("{s:I, s:o, s:s}", "step", (json_int_t)(permit->step + 1), "holder",
+                  node_json(permit->holder), "result", field_text(permit->status, "phase"));
+    (void)json_object_set_new(fields, "incarnation",
+                              json_integer((json_int_t)ctx->control->config.generation));
+    if (permit->next != 0)
+        (void)json_object_set_new(fields, "next", node_json(permit->next));
+    if (permit->is_used)
+        (void)json_object_set_new(fields, "pod",
+                                  json_string(model_uid_format(permit->pod_uid, uid)));
+    if (permit->status != NULL)
+        (void)json_object_set(fields, "status", permit->status);
+    write_record(ctx, workload, NO_SLOT, fields);
+    struct permit written = permit_read(ctx->view->store, workload);
+    bool is_written = written.step == permit->step + 1;
+    permit_fini(&written);
+    permit->step += is_written;
+    return is_written;
+}

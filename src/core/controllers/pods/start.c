@@ -1,0 +1,105 @@
+/* Starts local pods, and moves a running pod to another workload. */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "control_internal.h"
+#include "model/pod/admitted.h"
+#include "model/pod/identity.h"
+
+/* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
+#define START_BYTES 8192
+
+void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
+               struct control_pod *pod)
+{
+    const struct wire_assignment *now =
+        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct version version;
+    if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
+        return; /* Retried when the workload object arrives. */
+    if (!version_of(ctx->view, workload, now, &version) ||
+        !admission_allows_start(ctx->view->store, workload, now, version.body)) {
+        version_fini(&version);
+        pod_stop(ctx, pod, "the pod's template is no longer in the history", true);
+        return;
+    }
+    if (!volumes_ready(ctx, workload, pod, version.spec)) {
+        version_fini(&version);
+        return;
+    }
+    /* The PVCs are now bound, so check again whether a lease is needed. It is not if a volume pins
+     * the pod to this node. */
+    workload->leased =
+        workload->leased ||
+        (workload->controller->leased && !volumes_pin_pod(ctx->view, version.spec, pod->ordinal));
+    if (!lease_allows(ctx, pod) || !once_may_start(ctx, workload, pod)) {
+        version_fini(&version);
+        return;
+    }
+    now = store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct wire_assignment assignment = *now;
+    assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
+    pod->intent_until_boot_ms = BOOT_MS_NEVER;
+    pod->needs_object = assignment.mutation != 0 && model_admitted_has_finalizers(version.body);
+    admission_note_start(workload, &assignment);
+    struct buf tag = BUF_INIT;
+    struct buf key = BUF_INIT;
+    buf_printf(&key, "%s/%.*s", version.spec->namespace_name, (int)assignment.pod_name.size_bytes,
+               (const char *)assignment.pod_name.data);
+    wire_assignment_encode(&assignment, &tag);
+    struct buf name = BUF_INIT, own = BUF_INIT;
+    buf_append(&name, assignment.pod_name.data, assignment.pod_name.size_bytes);
+    const struct model_pod_identity place = {.name = buf_text(&name), .ordinal = pod->ordinal};
+    ctx->control->run_bytes += START_BYTES + version.body.size_bytes;
+    const struct model_pod_origin origin = {workload->uid, assignment.template_hash};
+    bool individual = model_pod_individualize(version.body, &origin, &place, &own);
+    effects_pod_start(ctx->output->effects, pod->uid, buf_text(&key),
+                      (struct bytes){.data = tag.data, .size_bytes = tag.size_bytes},
+                      individual ? (struct bytes){own.data, own.size_bytes} : version.body);
+    pod->limit_boot_ms = BOOT_MS_NEVER;
+    lease_limit_pod(ctx, pod);
+    buf_fini(&name);
+    buf_fini(&own);
+    version_fini(&version);
+    pod_publish(ctx, &assignment, NULL, 0);
+    buf_fini(&tag);
+    buf_fini(&key);
+}
+
+void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
+                struct control_workload *workload)
+{
+    struct wire_assignment assignment =
+        *store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    bool had_lease = pod->lease != NULL;
+    lease_detach(ctx->control, pod);
+    if (had_lease)
+        lease_limit_pod(ctx, pod);
+    workload_schedule(ctx->control, pod->workload, ctx->view->now.boot_ms);
+    pod_set_workload(pod, workload);
+    pod->ordinal = assignment.slot.ordinal = 0;
+    pod->offered_boot_ms = pod->moves_after_boot_ms = 0;
+    memcpy(assignment.slot.workload_uid, workload->uid, sizeof(workload->uid));
+    assignment.workload_key = bytes_of_string(workload->key);
+    assignment.template_hash = workload->template_hash;
+    assignment.object_generation = workload->generation;
+    assignment.wants_move = false;
+    assignment.admission = assignment.mutation = 0;
+    pod_publish(ctx, &assignment, NULL, 0);
+}
+
+void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *pod,
+                      struct wire_assignment *assignment, const struct wire_assignment *status)
+{
+    pod->containers_ready = status->ready;
+    readiness_apply(ctx, pod, assignment);
+    if (!pod->stopping)
+        assignment->state = status->state;
+    assignment->ip = status->ip;
+    if (!pod->stopping) {
+        assignment->reason = status->reason;
+        assignment->message = status->message;
+    }
+    assignment->containers = status->containers;
+    assignment->containers_count = status->containers_count;
+}

@@ -1,0 +1,296 @@
+/* Decides which objects a change concerns, and runs their controllers. */
+#include <string.h>
+
+#include "control_internal.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "model/object/status_register.h"
+#include "model/object/volume.h"
+#include "objects/custom_objects.h"
+#include "objects/namespaces.h"
+#include "objects/status_collector.h"
+#include "scheduling/scheduling.h"
+#include "state/owner_index.h"
+#include "state/work_queue.h"
+#include "writes/writer.h"
+
+/* Maximum objects per call, so that deleting a large namespace does not stall the agent. */
+#define OBJECTS_PER_RUN 32
+
+/* Retry delay after a failed write, such as when this node's clock is ahead or the store is
+ * full. */
+#define RETRY_MS 5000
+
+/* ConfigMaps and Secrets that change within this time cause a single restart. */
+#define RELOAD_DELAY_MS 200
+
+static const struct object_controller *const controllers[] = {
+    &object_controller_garbage,       &object_controller_adoption,
+    &object_controller_revisions,     &object_controller_autoscaler,
+    &object_controller_job,           &object_controller_cronjob,
+    &object_controller_pipeline,      &object_controller_pipelinerun,
+    &object_controller_volumes,       &object_controller_claim_templates,
+    &object_controller_rollout,       &object_controller_canary,
+    &object_controller_duplicates,    &object_controller_reloader,
+    &object_controller_namespaces,    &object_controller_custom_objects,
+    &object_controller_pvc_protection};
+
+#define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
+
+struct marking {
+    struct control *control;
+    const struct store *store;
+    struct instant now;
+    bool here;
+};
+
+static bool concerns(const struct object_controller *controller, const struct object_view *view)
+{
+    return controller->kind != NULL ? model_key_kind(view->object->key) == controller->kind
+                                    : controller->concerns(view);
+}
+
+static void mark(const struct marking *marking, const struct store_object *object)
+{
+    const struct object_view view = {
+        .object = object, .store = marking->store, .now = marking->now};
+    if (status_collector_concerns(marking->store, object))
+        task_due(&marking->control->tasks, object->key, marking->now.boot_ms, false);
+    for (size_t i = 0; i < CONTROLLERS_COUNT; i++)
+        if (concerns(controllers[i], &view)) {
+            task_due(&marking->control->tasks, object->key, marking->now.boot_ms, marking->here);
+            return;
+        }
+}
+
+static bool mark_content(void *context, const struct store_object *object)
+{
+    mark(context, object);
+    return true;
+}
+
+static bool mark_condemned(void *context, const struct store_object *object)
+{
+    const struct marking *marking = context;
+    if (object_controller_custom_objects.concerns(
+            &(struct object_view){.object = object, .store = marking->store}))
+        mark(marking, object);
+    return true;
+}
+
+static void mark_key(const struct marking *marking, const char *key)
+{
+    const struct store_object *object = store_object(marking->store, key);
+    store_enter(marking->store, key);
+    if (object != NULL)
+        mark(marking, object);
+    store_leave(marking->store);
+}
+
+static void mark_related(void *context, const char *child)
+{
+    mark_key(context, child);
+}
+
+/* Queues the contents of a namespace that is terminating, or was deleted and possibly recreated. */
+static void mark_contents(struct marking *marking, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->namespaced)
+            store_each_object(marking->store, model_key_prefix(info, namespace_name, prefix),
+                              mark_content, marking);
+    }
+    custom_objects_each_in(marking->store, namespace_name, mark_content, marking);
+}
+
+/* Queues the namespace of a deleted object if it is waiting to become empty. */
+static void mark_namespace(const struct marking *marking, const char *deleted_key)
+{
+    struct model_key key;
+    const struct store_object *namespace =
+        model_key_parse(deleted_key, &key)
+            ? namespaces_find_terminating(marking->store, key.namespace_name)
+            : NULL;
+    if (namespace != NULL)
+        mark(marking, namespace);
+}
+
+static bool mark_reloaded(void *context, const struct store_object *object)
+{
+    const struct marking *marking = context;
+    if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
+        task_due(&marking->control->tasks, object->key, marking->now.boot_ms + RELOAD_DELAY_MS,
+                 true);
+    return true;
+}
+
+/* Queues the workloads that a change to this ConfigMap or Secret may restart. */
+static void mark_config_users(struct marking *marking, const char *config_key)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_parse(config_key, &key))
+        return;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->has_rollouts)
+            store_each_object(marking->store, model_key_prefix(info, key.namespace_name, prefix),
+                              mark_reloaded, marking);
+    }
+}
+
+static void mark_owners(const struct marking *marking, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    for (size_t i = 0; i < count; i++)
+        mark_key(marking, owners[i].key);
+}
+
+/* Queues an object's owners (see workload/outcomes.c) and their owners. For example, a CronJob is
+ * reconciled when its Job's progress changes. */
+static void wake_owners(const struct marking *marking, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *owner = store_object(marking->store, owners[i].key);
+        adopted_recount(marking->control, owners[i].uid, marking->now.boot_ms);
+        if (owner != NULL)
+            mark_owners(marking, owner);
+    }
+}
+
+void control_object_written(struct control *control, const struct store *store, const char *key,
+                            bool here, struct instant now)
+{
+    struct marking marking = {.control = control, .store = store, .now = now, .here = here};
+    const struct store_object *object = store_object(store, key);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t prefix_bytes = strlen(model_key_prefix(&model_kind_namespace, "", prefix));
+    const struct model_kind_info *kind = model_key_kind(key);
+    if (object == NULL) { /* Queue the owners, which may have to recreate the deleted object. */
+        owned_each_owner(&control->tasks, key, mark_related, &marking);
+        claim_templates_each_set(key, mark_related, &marking);
+        mark_namespace(&marking, key);
+    }
+    owned_note(&control->tasks, key, object);
+    readiness_key_changed(control, key, now.boot_ms);
+    if (model_decision_target(key, target)) {
+        workloads_rescaled(control, target, now.boot_ms);
+        mark_key(&marking, target);
+    }
+    if (object == NULL && kind != NULL && kind->standalone)
+        waiting_note_deletion(control, key, now.boot_ms);
+    if (kind != NULL && kind->affects_priority)
+        priorities_changed(control, now.boot_ms);
+    if (model_binding_volume_key(key, target))
+        mark_key(&marking, target);
+    if (kind != NULL && kind->affects_placement)
+        workloads_schedule_unsettled(control, now.boot_ms);
+    if (here && object != NULL && kind != NULL && kind->holds_data)
+        mark_config_users(&marking, key);
+    if (object != NULL) {
+        replication_object_written(control, store, object);
+        wake_owners(&marking, object);
+        mark(&marking, object);
+    }
+    if (kind != NULL && kind->defines_resource)
+        custom_objects_each_affected(store, key, mark_condemned, &marking);
+    bool was_deleted = store_last_deletion(store, key) != 0;
+    if (was_deleted)
+        owned_each(&control->tasks, key, mark_related, &marking);
+    if (strncmp(key, prefix, prefix_bytes) == 0 &&
+        (was_deleted || namespaces_find_terminating(store, key + prefix_bytes) != NULL))
+        mark_contents(&marking, key + prefix_bytes);
+}
+
+/* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
+ * objects. */
+static const struct workload_view *view_workload(const struct reconcile_context *ctx,
+                                                 const struct store_object *object,
+                                                 struct workload_view *ret_view)
+{
+    struct control_workload *workload = workload_find(ctx->control, object->uid);
+    if (workload == NULL || workload->controller->per_node)
+        return NULL;
+    workload_refresh(ctx, workload);
+    bool valid = workload->spec != NULL;
+    if (valid) {
+        run_refresh(ctx->view, workload);
+        workload_view_init(ctx->control, ctx->view, workload, workload->spec, ret_view);
+    }
+    return valid ? ret_view : NULL;
+}
+
+static void release_spec(const struct reconcile_context *ctx, const uint8_t uid[static 16])
+{
+    struct control_workload *workload = workload_find(ctx->control, uid);
+    if (workload != NULL)
+        workload_release_spec(ctx->control, workload);
+}
+
+static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key,
+                           struct namespace_survey *survey)
+{
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
+        struct object_outcome outcome = {.failed = false};
+        struct object_writer writer = {
+            .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
+        struct object_view view = {.object = store_object(ctx->view->store, key),
+                                   .store = ctx->view->store,
+                                   .control = ctx->control,
+                                   .cluster = ctx->view,
+                                   .now = ctx->view->now,
+                                   .lacks_majority = ctx->view->lacks_majority,
+                                   .autoscalers = &ctx->control->autoscalers,
+                                   .survey = survey};
+        if (view.object == NULL || !model_key_parse(key, &writer.key))
+            return BOOT_MS_NEVER;
+        if (!concerns(controllers[i], &view) ||
+            (!controllers[i]->finalizes && model_deletion_of(view.object->body).marked))
+            continue;
+        ctx->control->run_bytes += view.object->body.size_bytes;
+        memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
+        struct workload_view workload = {.slots = NULL};
+        view.workload = view_workload(ctx, view.object, &workload);
+        writer.run_bytes_before = ctx->control->run_bytes;
+        boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
+        workload_view_fini(&workload);
+        release_spec(ctx, writer.uid);
+        if (outcome.queues_contents)
+            mark_contents(&(struct marking){.control = ctx->control,
+                                            .store = ctx->view->store,
+                                            .now = ctx->view->now,
+                                            .here = true},
+                          writer.key.name);
+        if (outcome.lacks_quota || ((outcome.failed || object_writer_has_missed_objects(&writer)) &&
+                                    boot_ms > ctx->view->now.boot_ms + RETRY_MS))
+            boot_ms = ctx->view->now.boot_ms + RETRY_MS;
+        next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;
+    }
+    return next_boot_ms;
+}
+
+void tasks_run(const struct reconcile_context *ctx)
+{
+    struct object_tasks *tasks = &ctx->control->tasks;
+    struct namespace_survey survey = {.name = ""};
+    for (int i = 0; i < OBJECTS_PER_RUN && ctx->control->run_bytes <= RUN_BYTES_MAX &&
+                    tasks_deadline(tasks) <= ctx->view->now.boot_ms;
+         i++) {
+        char key[MODEL_KEY_TEXT_BYTES_MAX];
+        if (!tasks_take(ctx, key))
+            continue;
+        store_enter(ctx->view->store, key);
+        boot_ms_t next_boot_ms = model_status_is_key(key) ? status_collector_run(ctx, key)
+                                                          : reconcile(ctx, key, &survey);
+        store_leave(ctx->view->store);
+        if (next_boot_ms != BOOT_MS_NEVER)
+            task_due(tasks, key, next_boot_ms, false);
+    }
+}

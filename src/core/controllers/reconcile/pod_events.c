@@ -1,0 +1,130 @@
+/* Handles the runtime's reports about local pods, and requests to stop them. */
+#include <string.h>
+
+#include "control_internal.h"
+#include "controllers/control.h"
+#include "scheduling/scheduling.h"
+
+static bool has_images(const struct wire_assignment *assignment)
+{
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (assignment->containers[i].image_id.size_bytes == 0)
+            return false;
+    return assignment->containers_count > 0;
+}
+
+/* Lets the revision history record the pod's image IDs (rollouts/revisions.c). */
+static void record_images(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    const struct store_object *object = store_object_by_uid(ctx->view->store, pod->workload->uid);
+    if (object != NULL)
+        control_object_written(ctx->control, ctx->view->store, object->key, false, ctx->view->now);
+}
+
+/* Returns true if the failed pod was evicted. Always true for long-running pods, which cannot fail
+ * in any other way. */
+static bool was_evicted(const struct control_pod *pod, const struct wire_assignment *status)
+{
+    return !pod->workload->controller->runs_to_completion || assignment_is_evicted(status);
+}
+
+void control_pod_status(struct control *control, const struct control_view *view,
+                        const struct wire_assignment *status, bool rejected,
+                        const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_pod *pod = pod_find(control, status->pod_uid);
+    if (pod == NULL) {
+        if (status->state != WIRE_ASSIGNMENT_STATE_RELEASED)
+            effects_pod_stop(output->effects, status->pod_uid, 0,
+                             "the pod is not assigned to this node");
+        return;
+    }
+    once_note_status(pod, status);
+    if (!pod->stopping)
+        rejection_note(&ctx, pod, status, rejected);
+    if (status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
+        pod_gone(&ctx, pod);
+        return;
+    }
+    const struct wire_assignment *now =
+        store_assignment(view->store, control->config.node, pod->uid);
+    if (now == NULL)
+        return;
+    struct wire_assignment assignment = *now;
+    pod_apply_status(&ctx, pod, &assignment, status);
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod->finished &&
+        slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
+        decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        assignment.state == WIRE_ASSIGNMENT_STATE_FAILED)
+        pod_finish(&ctx, pod);
+    if (wire_assignment_equal(&assignment, now))
+        return;
+    bool has_new_images = has_images(&assignment) && !has_images(now);
+    pod_publish(&ctx, &assignment, NULL, 0);
+    if (has_new_images)
+        record_images(&ctx, pod);
+}
+
+size_t control_running(const struct control *control)
+{
+    size_t count = 0;
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = pods_after(control, pod->uid))
+        count += !pod->finished;
+    return count + once_permits_held(control);
+}
+
+void control_stop_all(struct control *control, const struct control_view *view,
+                      const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_pod *pod = pods_first(control);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        pod_disrupt(&ctx, pod, "the node is leaving the cluster");
+        pod = pods_after(control, uid);
+    }
+}
+
+struct control_stopping control_stop_unfinished(struct control *control,
+                                                const struct control_view *view,
+                                                const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_stopping stopping = {.pods_count = 0};
+    struct control_pod *pod = pods_first(control);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        if (!pod->finished && !pod->stopping)
+            pod_disrupt(&ctx, pod, "the node is shutting down");
+        pod = pod_find(control, uid); /* A pod that had not started is already gone. */
+        if (pod != NULL && pod->stopping) {
+            stopping.pods_count++;
+            if (pod->grace_ms > stopping.grace_ms_max)
+                stopping.grace_ms_max = pod->grace_ms;
+        }
+        pod = pods_after(control, uid);
+    }
+    return stopping;
+}
+
+bool control_evict(struct control *control, const struct control_view *view,
+                   const uint8_t pod_uid[static 16], uint32_t grace_ms,
+                   const struct control_output *output)
+{
+    static const char reason[] = "the pod was deleted";
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    struct control_pod *pod = pod_find(control, pod_uid);
+    if (pod == NULL)
+        return false;
+    if (grace_ms > 0 && pod->stopping)
+        effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
+    else if (grace_ms > 0)
+        pod->grace_ms = grace_ms;
+    pod_disrupt(&ctx, pod, reason);
+    return true;
+}

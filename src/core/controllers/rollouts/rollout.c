@@ -1,0 +1,172 @@
+/* Records the result of each Deployment rollout: "complete" once all pods run the new template and
+ * are available, or "failed" after progressDeadlineSeconds without progress. The result is stored
+ * on the revision because it cannot be derived later: a fully rolled out Deployment may lack pods
+ * for other reasons.
+ *
+ * If an annotation requests it, a failed rollout is rolled back to the newest complete template.
+ * The status reports this until the template changes or the rollback annotation is removed. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "controllers/quota_usage.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/revision.h"
+#include "model/validation/canonical.h"
+#include "objects/object_controller.h"
+#include "status/revision_status.h"
+
+static const char *annotation(const json_t *object, const char *name)
+{
+    const char *text =
+        json_string_value(json_object_get(field_at(object, "metadata.annotations"), name));
+    return text != NULL ? text : "";
+}
+
+static void annotate(json_t *object, const char *name, const char *value)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    if (annotations == NULL) {
+        annotations = json_object();
+        (void)json_object_set_new(metadata, "annotations", annotations);
+    }
+    (void)json_object_set_new(annotations, name, json_string(value));
+}
+
+/* Returns the later of two times: when the Deployment was written, and when a pod of its current
+ * template last became Ready. */
+static wall_ms_t progressed_wall_ms(const struct object_view *view)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t last_wall_ms =
+        store_written_wall_ms(view->store, view->now, view->object->version.hlc);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct pod_info *pod_info = &workload->slots[i].best;
+        if (pod_info->present && pod_info->ready &&
+            pod_info->template_hash == workload->spec->template_hash &&
+            pod_info->ready_wall_ms > last_wall_ms)
+            last_wall_ms = pod_info->ready_wall_ms;
+    }
+    return last_wall_ms;
+}
+
+/* ---- Automatic rollback */
+
+struct search {
+    const struct store *store;
+    const uint8_t *owner_uid;
+    long newest;
+    json_t *revision; /* The newest complete revision. */
+};
+
+static void find_complete(void *context, const char *key)
+{
+    struct search *search = context;
+    const struct store_object *object = store_object(search->store, key);
+    /* Users can annotate an adopted ReplicaSet, whose template the Deployment never had. */
+    if (object == NULL || model_key_kind(key) != &model_kind_replicaset ||
+        !revision_is_of(search->owner_uid, object) || !model_is_revision(key, object->body))
+        return;
+    json_t *revision = model_body_parse(object->body);
+    long number = model_revision_of(revision);
+    if (number > search->newest &&
+        strcmp(annotation(revision, MODEL_ANNOTATION_ROLLOUT), ROLLOUT_COMPLETE) == 0) {
+        json_decref(search->revision);
+        search->revision = json_incref(revision);
+        search->newest = number;
+    }
+    json_decref(revision);
+}
+
+static bool fits_quotas(const struct object_view *view, const json_t *deployment)
+{
+    size_t size_bytes = 0;
+    char *body = model_dump_generated(deployment, &size_bytes);
+    bool fits = control_quota_has_room(view->control, view->cluster, view->object->key,
+                                       (struct bytes){(const uint8_t *)body, size_bytes});
+    mem_free(body);
+    return fits;
+}
+
+/* Returns the Deployment with the template of its last complete rollout, annotated with that
+ * template's hash. Returns NULL if no rollback is requested or possible. */
+static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
+{
+    struct search search = {.store = view->store, .owner_uid = view->object->uid};
+    json_t *deployment = model_body_parse(view->object->body);
+    if (strcmp(annotation(deployment, MODEL_ANNOTATION_UNDO), "true") == 0)
+        object_each_owned(writer, find_complete, &search);
+    if (search.revision == NULL) {
+        json_decref(deployment);
+        return NULL;
+    }
+    char mark[160];
+    const char *hash = json_string_value(json_object_get(
+        field_at(search.revision, "metadata.labels"), model_kind_replicaset.revision_label));
+    (void)snprintf(mark, sizeof(mark),
+                   "%s revision %ld made no progress for %u s; rolled back to %ld",
+                   hash != NULL ? hash : "", failed,
+                   view->workload->spec->progress_deadline_seconds, search.newest);
+    annotate(deployment, MODEL_ANNOTATION_UNDONE, mark);
+    (void)json_object_set_new(json_object_get(deployment, "spec"), "template",
+                              model_revision_template(search.revision));
+    json_decref(search.revision);
+    if (fits_quotas(view, deployment))
+        return deployment;
+    object_report(writer, "cannot roll back: the earlier template would exceed a ResourceQuota");
+    json_decref(deployment);
+    return NULL;
+}
+
+/* ---- The controller */
+
+/* Returns the rollout's result, or `before` if that is unchanged. Sets `ret_next_boot_ms` to a
+ * pending progress deadline. */
+static const char *result_of(const struct object_view *view, const char *before,
+                             boot_ms_t *ret_next_boot_ms)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t due_wall_ms =
+        progressed_wall_ms(view) + (wall_ms_t)workload->spec->progress_deadline_seconds * 1000;
+    if (rollout_complete(workload))
+        return ROLLOUT_COMPLETE;
+    if (before[0] != '\0' || workload->spec->paused)
+        return before;
+    if (due_wall_ms <= view->now.wall_ms)
+        return ROLLOUT_FAILED;
+    *ret_next_boot_ms = view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
+    return before;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    if (view->workload == NULL)
+        return BOOT_MS_NEVER;
+    const struct store_object *object =
+        revision_now(view->store, view->object, view->workload->spec->template_hash);
+    if (object == NULL) /* The revision could not be written; that write is retried. */
+        return BOOT_MS_NEVER;
+    char before[sizeof(ROLLOUT_COMPLETE)];
+    (void)slice_text(slice_annotation(object->body, MODEL_ANNOTATION_ROLLOUT), before,
+                     sizeof(before));
+    const char *result = result_of(view, before, &next_boot_ms);
+    if (strcmp(result, before) != 0) {
+        json_t *revision = model_body_parse(object->body);
+        json_t *undone = strcmp(result, ROLLOUT_FAILED) == 0
+                             ? undo(view, writer, model_revision_of(revision))
+                             : NULL;
+        annotate(revision, MODEL_ANNOTATION_ROLLOUT, result);
+        if (undone != NULL)
+            object_change(writer, undone);
+        object_change(writer, revision);
+    }
+    return next_boot_ms;
+}
+
+const struct object_controller object_controller_rollout = {.kind = &model_kind_deployment,
+                                                            .reconcile = reconcile};

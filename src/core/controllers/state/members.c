@@ -1,0 +1,94 @@
+/* Looks up nodes, and ranks them for an object. */
+#include <string.h>
+
+#include "base/bisect.h"
+#include "base/hash.h"
+#include "control_internal.h"
+#include "model/object/owner.h"
+#include "pods/unreachable.h"
+
+const struct control_member *member_of(const struct control_view *view, uint64_t node)
+{
+    size_t at;
+    BISECT(at, view->members_count, view->members[at].node < node);
+    return at < view->members_count && view->members[at].node == node ? &view->members[at] : NULL;
+}
+
+struct control_node node_find(const struct control_view *view, uint64_t node)
+{
+    const struct control_member *member = member_of(view, node);
+    if (view->find_node != NULL)
+        return view->find_node(view->context, node);
+    if (member == NULL)
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+    return (struct control_node){.presence = CONTROL_NODE_PRESENT, .name = member->record->name};
+}
+
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
+{
+    const struct bytes name = node_find(view, node).name;
+    if (name.size_bytes > 0)
+        buf_append(text, name.data, name.size_bytes);
+    else
+        buf_printf(text, "node %016llx", (unsigned long long)node);
+}
+
+uint32_t node_labels_hash(const struct wire_member *member)
+{
+    uint64_t sum = 0; /* Summing makes the hash independent of label order. */
+    for (size_t i = 0; i < member->labels_count; i++)
+        sum += hash64_pair(
+            hash64(member->labels[i].name.data, member->labels[i].name.size_bytes, 1),
+            hash64(member->labels[i].value.data, member->labels[i].value.size_bytes, 2));
+    uint32_t site = (uint32_t)(sum ^ sum >> 32);
+    return site > 0 ? site : 1;
+}
+
+#define RANK_MAX 10
+
+/* Maximum owner levels followed to choose an object's coordinator. Dependents share their owner's
+ * coordinator, so a pipeline's steps follow each other without network traffic. */
+#define OWNERS_DEPTH_MAX 4
+
+static uint64_t preference_list_seed(const struct store *store, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    for (int depth = 0; depth < OWNERS_DEPTH_MAX && model_owners_of(object->body, owners) > 0;
+         depth++) {
+        const struct store_object *owner = store_object(store, owners[0].key);
+        if (owner == NULL || memcmp(owner->uid, owners[0].uid, sizeof(owner->uid)) != 0)
+            break;
+        object = owner;
+    }
+    return hash64(object->uid, sizeof(object->uid), 5);
+}
+
+uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object)
+{
+    uint64_t seed = preference_list_seed(ctx->view->store, object),
+             self = ctx->control->config.node;
+    uint64_t own = hash64_pair(seed, self);
+    uint32_t rank = 0;
+    for (size_t i = 0; i < ctx->view->members_count && rank < RANK_MAX; i++)
+        rank += hash64_pair(seed, ctx->view->members[i].node) > own;
+    return rank;
+}
+
+uint64_t object_coordinator(const struct control_view *view, const struct store_object *object)
+{
+    uint64_t seed = preference_list_seed(view->store, object), first = 0;
+    for (size_t i = 0; i < view->members_count; i++)
+        if (first == 0 || hash64_pair(seed, view->members[i].node) > hash64_pair(seed, first))
+            first = view->members[i].node;
+    return first;
+}
+
+boot_ms_t unreachable_deadline(const struct control_workload *workload,
+                               const struct control_node *node)
+{
+    if (node->presence == CONTROL_NODE_REMOVED || node->presence == CONTROL_NODE_FORGOTTEN)
+        return 0;
+    return workload->toleration_s == TOLERATION_FOREVER
+               ? BOOT_MS_NEVER
+               : node->since_boot_ms + (boot_ms_t)workload->toleration_s * 1000;
+}

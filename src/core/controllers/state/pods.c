@@ -1,0 +1,150 @@
+/* The table of this node's pods. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/object/owner.h"
+
+static int compare_pods(const struct control_pod *a, const struct control_pod *b)
+{
+    return memcmp(a->uid, b->uid, sizeof(a->uid));
+}
+
+TREE_GENERATE(control_pods, control_pod, by_uid, compare_pods)
+TREE_GENERATE(control_workload_pods, control_pod, of_workload, compare_pods)
+
+struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16])
+{
+    struct control_pod key;
+    struct control_pods pods = control->pods; /* Copy the head to drop const; RB_FIND only reads. */
+    memcpy(key.uid, uid, sizeof(key.uid));
+    return RB_FIND(control_pods, &pods, &key);
+}
+
+struct control_pod *pods_first(const struct control *control)
+{
+    struct control_pods pods = control->pods;
+    return RB_MIN(control_pods, &pods);
+}
+
+/* Computes the next higher UID. Returns false on overflow. */
+static bool uid_after(const uint8_t uid[static 16], uint8_t ret_uid[static 16])
+{
+    memcpy(ret_uid, uid, 16);
+    for (int i = 15; i >= 0; i--)
+        if (++ret_uid[i] != 0)
+            return true;
+    return false;
+}
+
+struct control_pod *pods_after(const struct control *control, const uint8_t uid[static 16])
+{
+    struct control_pods pods = control->pods;
+    struct control_pod key;
+    return uid_after(uid, key.uid) ? RB_NFIND(control_pods, &pods, &key) : NULL;
+}
+
+struct control_pod *workload_pods_first(const struct control_workload *workload)
+{
+    struct control_workload_pods pods = workload->pods;
+    return RB_MIN(control_workload_pods, &pods);
+}
+
+struct control_pod *workload_pods_after(const struct control_workload *workload,
+                                        const uint8_t uid[static 16])
+{
+    struct control_workload_pods pods = workload->pods;
+    struct control_pod key;
+    return uid_after(uid, key.uid) ? RB_NFIND(control_workload_pods, &pods, &key) : NULL;
+}
+
+/* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
+void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16])
+{
+    const uint64_t words[] = {control->config.node, control->config.generation,
+                              control->pods_created_count++, prng_next(&control->prng)};
+    model_uid_generate(words, 1, ret_uid);
+}
+
+struct control_pod *pod_new(struct control *control, struct control_workload *workload,
+                            const struct wire_assignment *assignment)
+{
+    struct control_pod *pod = MEM_NEW(struct control_pod);
+    memcpy(pod->uid, assignment->pod_uid, sizeof(pod->uid));
+    pod->workload = workload;
+    pod->ordinal = assignment->slot.ordinal;
+    pod->intent_until_boot_ms = pod->drained_boot_ms = BOOT_MS_NEVER;
+    RB_INSERT(control_pods, &control->pods, pod);
+    RB_INSERT(control_workload_pods, &workload->pods, pod);
+    control->pods_count++;
+    return pod;
+}
+
+void pod_remove(struct control *control, struct control_pod *pod)
+{
+    ASSERT(control->pods_count > 0 && pod->sequence == 0);
+    RB_REMOVE(control_pods, &control->pods, pod);
+    RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
+    control->pods_count--;
+    buf_fini(&pod->claim_keys);
+    mem_free(pod);
+}
+
+void pod_set_workload(struct control_pod *pod, struct control_workload *workload)
+{
+    RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
+    RB_INSERT(control_workload_pods, &workload->pods, pod);
+    pod->workload = workload;
+}
+
+uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
+                     const uint64_t *notify_first, size_t notify_first_count)
+{
+    return ctx->output->publish_assignment(ctx->output->context, assignment, notify_first,
+                                           notify_first_count);
+}
+
+void pods_status_flush(const struct reconcile_context *ctx)
+{
+    if (!ctx->control->allocator_changed)
+        return;
+    ctx->control->allocator_changed = false;
+    struct wire_resources allocated;
+    struct wire_device_count devices[PLACE_DEVICES_MAX];
+    place_allocator_allocated(&ctx->control->allocator, &allocated, devices);
+    ctx->output->publish_status(ctx->output->context, &allocated);
+}
+
+size_t control_pods_count(const struct control *control)
+{
+    return control->pods_count;
+}
+
+void pods_validate(const struct control *control, const struct control_view *view)
+{
+    size_t count = 0;
+    for (struct control_pod *pod = pods_first(control); pod != NULL;
+         pod = RB_NEXT(control_pods, NULL, pod)) {
+        count++;
+        ASSERT(pod->finished || place_allocator_holds(&control->allocator, pod->uid));
+        ASSERT(store_assignment(view->store, control->config.node, pod->uid) != NULL);
+        ASSERT(workload_find(control, pod->workload->uid) == pod->workload);
+        struct control_workload_pods pods = pod->workload->pods;
+        ASSERT(RB_FIND(control_workload_pods, &pods, pod) == pod);
+    }
+    ASSERT(count == control->pods_count);
+}
+
+bool once_may_have_run(const struct control_pod *pod)
+{
+    if (pod->intent_until_boot_ms != BOOT_MS_NEVER)
+        return false;
+    return !pod->once.is_permitted || !pod->once.has_waited || pod->once.has_run;
+}
+
+void once_note_gone(const struct control_pod *pod)
+{
+    if (pod->once.is_permitted && !once_may_have_run(pod))
+        pod->workload->once.is_returned = true;
+}

@@ -1,0 +1,126 @@
+/* Remembers which version each slot last ran. Nearly all slots share a version, so it is stored
+ * once and slots refer to it by number. This saves 1.5 MiB of the 25 MiB budget at 100,000 slots
+ * (proto/state.md 8). Unreferenced versions are dropped when the list is full. The version that a
+ * slot ran on this node stays on disk as long as the workload exists. Otherwise, after a power
+ * loss, the node could fill the slot with an older version from a dead peer's assignment
+ * (docs/adr/0027). */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "control_internal.h"
+
+#define HISTORIES_MIN 1
+
+void workload_allocate_slots(struct control_workload *workload, uint32_t count)
+{
+    uint32_t allocated_before = workload->slots_allocated_count;
+    ASSERT(count <= SLOTS_MAX);
+    if (count <= allocated_before)
+        return;
+    workload->slots = mem_realloc(workload->slots, count, sizeof(*workload->slots));
+    for (uint32_t i = allocated_before; i < count; i++)
+        workload->slots[i] = (struct control_slot){.history = 0};
+    workload->slots_allocated_count = count;
+    vacancies_resize(workload, allocated_before);
+}
+
+struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal)
+{
+    uint32_t number = workload->slots[ordinal].history;
+    return number == 0 ? (struct slot_history){.generation = 0} : workload->histories[number - 1];
+}
+
+/* Drops unreferenced versions and resizes the list to twice the remaining count. */
+static void compact(struct control_workload *workload)
+{
+    uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->histories_count + 1);
+    uint32_t kept_count = 0;
+    for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
+        numbers[workload->slots[i].history] = 1;
+    numbers[0] = 0;
+    for (uint32_t i = 1; i <= workload->histories_count; i++) {
+        if (numbers[i] == 0)
+            continue;
+        workload->histories[kept_count] = workload->histories[i - 1];
+        numbers[i] = ++kept_count;
+    }
+    for (uint32_t i = 0; i < workload->slots_allocated_count; i++)
+        workload->slots[i].history = (uint16_t)numbers[workload->slots[i].history];
+    mem_free(numbers);
+    workload->histories_count = kept_count;
+    workload->histories_capacity = kept_count * 2 < HISTORIES_MIN ? HISTORIES_MIN : kept_count * 2;
+    workload->histories = mem_realloc(workload->histories, workload->histories_capacity,
+                                      sizeof(workload->histories[0]));
+}
+
+static bool is_same_history(struct slot_history a, struct slot_history b)
+{
+    return a.generation == b.generation && a.template_hash == b.template_hash &&
+           a.has_record == b.has_record;
+}
+
+void slot_set_history(struct control_workload *workload, uint32_t ordinal,
+                      struct slot_history history)
+{
+    uint32_t number = workload->histories_count;
+    if (is_same_history(slot_history(workload, ordinal), history))
+        return;
+    while (number > 0 && !is_same_history(workload->histories[number - 1], history))
+        number--;
+    if (number == 0) {
+        if (workload->histories_count == workload->histories_capacity)
+            compact(workload);
+        workload->histories[workload->histories_count++] = history;
+        number = workload->histories_count;
+    }
+    ASSERT(number <= 2 * SLOTS_MAX); /* Guaranteed by `compact`. */
+    workload->slots[ordinal].history = (uint16_t)number;
+}
+
+void history_note(struct control_workload *workload, const struct wire_assignment *assignment)
+{
+    const uint32_t ordinal = assignment->slot.ordinal;
+    ASSERT(ordinal < SLOTS_MAX);
+    workload_allocate_slots(workload, ordinal + 1);
+    if (assignment->object_generation > slot_history(workload, ordinal).generation)
+        slot_set_history(workload, ordinal,
+                         (struct slot_history){.generation = assignment->object_generation,
+                                               .template_hash = assignment->template_hash,
+                                               .has_record = assignment->admission != 0});
+}
+
+void history_persist(const struct reconcile_context *ctx, struct control_workload *workload,
+                     const struct wire_assignment *assignment)
+{
+    uint32_t ordinal = assignment->slot.ordinal;
+    if (workload->deleted || ordinal >= SLOTS_MAX)
+        return;
+    /* Reconciliation skips slots that were scaled away, and their pods exit in any order. */
+    history_note(workload, assignment);
+    const struct slot_history known = slot_history(workload, ordinal);
+    struct wire_assignment history = {
+        .slot = assignment->slot,
+        .object_generation = known.generation,
+        .template_hash = known.template_hash,
+        .admission = known.has_record ? 1 : 0, /* The record's ID is not kept. */
+        .node = assignment->node,
+        .node_generation = assignment->node_generation,
+        .seq = assignment->seq,
+        .workload_key = assignment->workload_key,
+        .pod_name = assignment->pod_name,
+        .state = WIRE_ASSIGNMENT_STATE_RELEASED,
+    };
+    memcpy(history.pod_uid, assignment->pod_uid, sizeof(history.pod_uid));
+    workload->slots[ordinal].history_persisted = true;
+    ctx->output->persist_history(ctx->output->context, &history.slot, &history);
+}
+
+void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload)
+{
+    struct wire_slot slot = {.ordinal = 0};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    for (; slot.ordinal < workload->slots_allocated_count; slot.ordinal++)
+        if (workload->slots[slot.ordinal].history_persisted)
+            ctx->output->persist_history(ctx->output->context, &slot, NULL);
+}

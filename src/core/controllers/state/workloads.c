@@ -1,0 +1,279 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "controllers/control.h"
+#include "explain/waiting_pods.h"
+
+/* Delay per unit of the UID's first byte, which staggers the workloads with affinity rules over one
+ * second. */
+#define WITH_RULES_SPREAD_MS 4
+
+/* Delay after a membership change, so that a restarted node can resume its own pods first. */
+#define BALANCE_BEGIN_MS 3000
+
+static int compare_uids(const struct control_workload *a, const struct control_workload *b)
+{
+    return memcmp(a->uid, b->uid, sizeof(a->uid));
+}
+
+static int compare_names(const struct control_workload *a, const struct control_workload *b)
+{
+    int order = strcmp(a->key, b->key);
+    return order != 0 ? order : compare_uids(a, b);
+}
+
+static int compare_due(const struct control_workload *a, const struct control_workload *b)
+{
+    if (a->due_boot_ms != b->due_boot_ms)
+        return a->due_boot_ms < b->due_boot_ms ? -1 : 1;
+    return compare_uids(a, b);
+}
+
+TREE_GENERATE(control_workloads, control_workload, by_uid, compare_uids)
+TREE_GENERATE(control_names, control_workload, by_key, compare_names)
+TREE_GENERATE(control_due, control_workload, by_due, compare_due)
+
+struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16])
+{
+    struct control_workload key;
+    struct control_workloads workloads =
+        control->workloads; /* Copy the head to drop const; RB_FIND only reads. */
+    memcpy(key.uid, uid, sizeof(key.uid));
+    return RB_FIND(control_workloads, &workloads, &key);
+}
+
+void workload_schedule(struct control *control, struct control_workload *workload,
+                       boot_ms_t boot_ms)
+{
+    if (boot_ms >= workload->due_boot_ms)
+        return;
+    workload_unschedule(control, workload);
+    workload->due_boot_ms = boot_ms;
+    RB_INSERT(control_due, &control->due, workload);
+}
+
+bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
+                         size_t run_bytes_before)
+{
+    if (ctx->control->run_bytes - run_bytes_before <= RUN_BYTES_MAX)
+        return false;
+    workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + SLOTS_PAUSE_MS);
+    return true;
+}
+
+void workload_unschedule(struct control *control, struct control_workload *workload)
+{
+    if (workload->due_boot_ms != BOOT_MS_NEVER)
+        RB_REMOVE(control_due, &control->due, workload);
+    workload->due_boot_ms = BOOT_MS_NEVER;
+}
+
+void workload_insert(struct control *control, struct control_workload *workload)
+{
+    ASSERT(RB_INSERT(control_workloads, &control->workloads, workload) == NULL);
+    ASSERT(RB_INSERT(control_names, &control->names, workload) == NULL);
+}
+
+void workload_remove(struct control *control, struct control_workload *workload)
+{
+    RB_REMOVE(control_workloads, &control->workloads, workload);
+    RB_REMOVE(control_names, &control->names, workload);
+    workload_unschedule(control, workload);
+}
+
+struct control_workload *workloads_next_due(const struct control *control)
+{
+    struct control_due due = control->due;
+    return RB_MIN(control_due, &due);
+}
+
+uint64_t workloads_unsettled_slots(const struct control *control)
+{
+    uint64_t count = 0;
+    struct control_workload *workload = NULL;
+    struct control_workloads workloads = control->workloads;
+    RB_FOREACH (workload, control_workloads, &workloads)
+        if (!workload->settled)
+            count += workload->slots_count;
+    return count;
+}
+
+void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms)
+{
+    struct control_workload *workload = NULL;
+    RB_FOREACH (workload, control_workloads, &control->workloads)
+        if (!workload->settled)
+            workload_schedule(control, workload, boot_ms);
+        else if (workload->has_rules) /* Not urgent, so stagger these reconciliations. */
+            workload_schedule(control, workload,
+                              boot_ms + (boot_ms_t)WITH_RULES_SPREAD_MS * workload->uid[0]);
+}
+
+struct control_workload *workloads_from(const struct control *control, const char *key)
+{
+    struct control_workload first = {.uid = {0}};
+    struct control_names names = control->names;
+    memcpy(&first.key, &key, sizeof(first.key)); /* Drops const; the search does not write. */
+    return RB_NFIND(control_names, &names, &first);
+}
+
+void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms)
+{
+    struct control_workload *workload = workloads_from(control, key);
+    for (; workload != NULL && strcmp(workload->key, key) == 0;
+         workload = RB_NEXT(control_names, &control->names, workload))
+        workload_schedule(control, workload, boot_ms);
+}
+
+struct control_workload *workloads_first(const struct control *control)
+{
+    struct control_names names = control->names;
+    return RB_MIN(control_names, &names);
+}
+
+struct control_workload *workloads_after(const struct control_workload *workload)
+{
+    struct control_workload *next = NULL;
+    memcpy(&next, &workload, sizeof(next)); /* Drops const; RB_NEXT does not write. */
+    return RB_NEXT(control_names, NULL, next);
+}
+
+struct control_workload *workloads_from_uid(const struct control *control,
+                                            const uint8_t uid[static 16])
+{
+    struct control_workload key;
+    struct control_workloads workloads = control->workloads;
+    memcpy(key.uid, uid, sizeof(key.uid));
+    return RB_NFIND(control_workloads, &workloads, &key);
+}
+
+struct control_workload *workloads_after_uid(const struct control_workload *workload)
+{
+    struct control_workload *next = NULL;
+    memcpy(&next, &workload, sizeof(next)); /* Drops const; RB_NEXT does not write. */
+    return RB_NEXT(control_workloads, NULL, next);
+}
+
+struct holder_search {
+    uint64_t node; /* A node with a pod of the workload; 0 if none. */
+};
+
+static bool find_holder(void *context, const struct store_assignment_brief *assignment)
+{
+    struct holder_search *search = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    if (!pod_info_is_finished(&pod_info))
+        search->node = assignment->node;
+    return search->node == 0;
+}
+
+uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload)
+{
+    struct holder_search search = {.node = 0};
+    store_each_assignment_brief_of(view->store, workload->uid, find_holder, &search);
+    return search.node;
+}
+
+uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
+                                     const struct control_workload *workload)
+{
+    struct control_workload *other = workloads_from(control, workload->key);
+    uint64_t node = 0;
+    for (; other != NULL && node == 0 && strcmp(other->key, workload->key) == 0;
+         other = RB_NEXT(control_names, NULL, other))
+        if (other != workload && other->deleted)
+            node = workload_holder(view, other);
+    return node;
+}
+
+bool workload_has_pods(const struct control_workload *workload)
+{
+    return !RB_EMPTY(&workload->pods);
+}
+
+void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms)
+{
+    struct control_workload *workload = NULL;
+    RB_FOREACH (workload, control_workloads, &control->workloads)
+        if (vacancies_trim(workload) || (!workload->settled && workload_has_pods(workload)))
+            workload_schedule(control, workload, boot_ms);
+}
+
+void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms)
+{
+    struct control_workload *workload = workloads_from(control, key);
+    for (; workload != NULL && strcmp(workload->key, key) == 0;
+         workload = RB_NEXT(control_names, &control->names, workload)) {
+        workload->rescaled = true;
+        workload_schedule(control, workload, boot_ms);
+    }
+}
+
+bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state)
+{
+    return state == WIRE_ASSIGNMENT_STATE_FAILED && !workload->controller->failed_keeps_slot;
+}
+
+#define ASSIGNMENTS_COALESCE_MS_MAX 250
+
+/* Delay that batches membership changes. It grows with the number of pending slots, so that
+ * reconciling (a microsecond per slot) takes at most 2% of the time. */
+#define MEMBERS_COALESCE_MS     50
+#define MEMBERS_COALESCE_MS_MAX 5000
+#define MEMBERS_SLOTS_PER_MS    20
+
+/* Returns how long to batch assignment changes. Larger workloads wait longer, to keep CPU usage
+ * below 0.5%: reconciling costs about 1 us per slot, and each starting pod changes three times. */
+static uint64_t coalesce_ms(const struct control_workload *workload)
+{
+    uint64_t ms = ASSIGNMENTS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
+    return ms < ASSIGNMENTS_COALESCE_MS_MAX ? ms : ASSIGNMENTS_COALESCE_MS_MAX;
+}
+
+void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
+                                 boot_ms_t now_boot_ms)
+{
+    struct control_workload *workload = workload_find(control, workload_uid);
+    if (workload != NULL)
+        workload_schedule(control, workload, now_boot_ms + coalesce_ms(workload));
+}
+
+void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
+{
+    control->balance.members_changed = true;
+    if (control->balance.due_boot_ms > now_boot_ms + BALANCE_BEGIN_MS)
+        control->balance.due_boot_ms = now_boot_ms + BALANCE_BEGIN_MS;
+    uint64_t ms = workloads_unsettled_slots(control) / MEMBERS_SLOTS_PER_MS;
+    if (ms < MEMBERS_COALESCE_MS)
+        ms = MEMBERS_COALESCE_MS;
+    else if (ms > MEMBERS_COALESCE_MS_MAX)
+        ms = MEMBERS_COALESCE_MS_MAX;
+    workloads_schedule_unsettled(control, now_boot_ms + ms);
+}
+
+void offers_forget(struct control_workload *workload, const struct slot_assignments *assignments)
+{
+    bool out = false;
+    if (workload->offers == NULL)
+        return;
+    for (uint32_t i = 0; i < workload->slots_count && assignments != NULL; i++) {
+        if (assignments[i].current)
+            workload->offers[i].offered_boot_ms = BOOT_MS_NEVER;
+        out = out || workload->offers[i].offered_boot_ms != BOOT_MS_NEVER;
+    }
+    if (out)
+        return;
+    mem_free(workload->offers);
+    workload->offers = NULL;
+}
+
+void waiting_free(struct control *control, struct waiting_pods *pods)
+{
+    for (size_t i = 0; i < pods->count; i++)
+        mem_free(pods->items[i].key);
+    control->waiting_pods_count -= pods->count;
+    mem_free(pods->items);
+    *pods = (struct waiting_pods){.items = NULL};
+}

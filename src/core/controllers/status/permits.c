@@ -1,0 +1,149 @@
+#include "status/permits.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+
+/* Maximum length of the name prefix, leaving room for a UID and a slot number. */
+#define NAME_CHARS_MAX 200
+
+bool permit_key_of(const struct control_workload *workload, uint32_t ordinal,
+                   struct model_key *ret_key)
+{
+    if (!model_key_parse(workload->key, ret_key))
+        return false;
+    ret_key->name[NAME_CHARS_MAX] = '\0';
+    model_progress_key(ret_key, MODEL_KIND_JOBPROGRESS, workload->uid);
+    size_t chars = strlen(ret_key->name);
+    if (ordinal != NO_SLOT)
+        (void)snprintf(ret_key->name + chars, sizeof(ret_key->name) - chars, ".%" PRIu32, ordinal);
+    return true;
+}
+
+json_t *verdict_read(const struct store *store, const struct control_workload *workload,
+                     uint32_t ordinal)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    const struct store_object *object = permit_key_of(workload, ordinal, &key)
+                                            ? store_object(store, model_key_format(&key, text))
+                                            : NULL;
+    return object != NULL ? model_body_parse(object->body) : NULL;
+}
+
+/* ---- Permits */
+
+static uint64_t node_in(const json_t *json, const char *name)
+{
+    uint64_t node = 0;
+    (void)model_node_id_parse(field_text(json, name), SIZE_MAX, &node);
+    return node;
+}
+
+/* The stored versions of a run-once permit, newest first. */
+struct versions {
+    struct permit_version {
+        json_t *json;
+        uint64_t writer;
+    } * items;
+    size_t count, capacity;
+};
+
+static bool note_version(void *context, const struct store_object *object)
+{
+    struct versions *versions = context;
+    MEM_GROW(versions->items, versions->count, versions->capacity);
+    versions->items[versions->count++] =
+        (struct permit_version){model_body_parse(object->body), object->version.node};
+    return true;
+}
+
+/* Returns true if the node that wrote `version` wrote another one after restarting. A write can
+ * reach peers even though its writer lost it in a crash. */
+static bool is_superseded(const struct versions *versions, const struct permit_version *version)
+{
+    for (size_t i = 0; i < versions->count; i++)
+        if (versions->items[i].writer == version->writer &&
+            field_number(versions->items[i].json, "incarnation", 0) >
+                field_number(version->json, "incarnation", 0))
+            return true;
+    return false;
+}
+
+/* Chooses the version with the highest `step`. The newest version can be wrong, because a restarted
+ * node may repeat an old handover. */
+static struct permit choose_version(const struct versions *versions)
+{
+    struct permit permit = {.is_recorded = false};
+    for (size_t i = 0; i < versions->count; i++) {
+        const json_t *json = versions->items[i].json;
+        int64_t step = field_number(json, "step", 0);
+        if (step <= (int64_t)permit.step || is_superseded(versions, &versions->items[i]))
+            continue;
+        json_decref(permit.status);
+        permit = (struct permit){.is_recorded = true,
+                                 .is_stale = i > 0,
+                                 .step = (uint64_t)step,
+                                 .holder = node_in(json, "holder"),
+                                 .next = node_in(json, "next"),
+                                 .status = json_incref(json_object_get(json, "status"))};
+        permit.is_used = model_uid_parse(field_text(json, "pod"), permit.pod_uid);
+    }
+    return permit;
+}
+
+struct creator_search {
+    const uint8_t *uid;
+    uint64_t node;
+};
+
+static bool note_writer(void *context, const struct store_object *object)
+{
+    struct creator_search *search = context;
+    if (memcmp(object->uid, search->uid, sizeof(object->uid)) == 0)
+        search->node = object->version.node;
+    return true;
+}
+
+/* Returns the Pod's creator, taken to be the writer of the oldest known version. */
+static uint64_t creator_of(const struct store *store, const struct control_workload *workload)
+{
+    const struct store_object *object = store_object_by_uid(store, workload->uid);
+    struct creator_search search = {workload->uid, object != NULL ? object->version.node : 0};
+    store_each_version(store, workload->key, note_writer, &search);
+    return search.node;
+}
+
+struct permit permit_read(const struct store *store, const struct control_workload *workload)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct permit permit = {.is_recorded = false};
+    if (!permit_key_of(workload, NO_SLOT, &key))
+        return permit;
+    const struct store_object *object = store_object(store, model_key_format(&key, text));
+    if (object != NULL) {
+        struct versions versions = {.items = NULL};
+        (void)note_version(&versions, object);
+        store_each_version(store, text, note_version, &versions);
+        permit = choose_version(&versions);
+        for (size_t i = 0; i < versions.count; i++)
+            json_decref(versions.items[i].json);
+        mem_free(versions.items);
+    } else if (store_raw_object(store, text) == NULL) {
+        permit.is_deleted = store_last_deletion(store, text) != 0;
+        permit.holder = creator_of(store, workload);
+    }
+    return permit;
+}
+
+void permit_fini(struct permit *permit)
+{
+    json_decref(permit->status);
+    permit->status = NULL;
+}

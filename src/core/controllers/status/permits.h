@@ -1,0 +1,49 @@
+/* Replicated records about single pods (proto/placement.md 13). Both kinds are JobProgress objects
+ * that the workload owns, so they are deleted with it.
+ *
+ * - A permit records which node may start a run-once Pod, whether it has, and how the pod finished.
+ *   Only the permit's holder writes it.
+ * - A verdict records that the cluster has given up on a slot's pod on an unreachable node. Any
+ *   node may write it. */
+#ifndef SHOAL_CONTROLLERS_STATUS_PERMITS_H
+#define SHOAL_CONTROLLERS_STATUS_PERMITS_H
+
+#include "control_internal.h"
+#include "controllers/control.h"
+
+struct reconcile_context;
+struct control_workload;
+
+struct permit {
+    bool is_recorded; /* A permit object exists. If not, the Pod's creator holds the permit. */
+    bool is_stale;    /* A delayed older write has overwritten the newest permit. */
+    bool is_deleted;  /* The Pod was deleted, but its tombstone has not arrived. */
+    uint64_t step;    /* Increases with each write. */
+    uint64_t holder;
+    uint64_t next; /* The node to which the holder has promised the permit; 0 if none. */
+    bool is_used;  /* `pod_uid` was started, or is about to be. */
+    uint8_t pod_uid[16];
+    json_t *status; /* Owned. The Pod's final status, or NULL until it has finished. */
+};
+
+/* Free the result with permit_fini. O(log objects). */
+struct permit permit_read(const struct store *store, const struct control_workload *workload);
+/* Increments `permit->step` and writes the permit. Returns false, with `step` unchanged, if the
+ * store rejects the write. */
+bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                  struct permit *permit);
+void permit_fini(struct permit *permit);
+
+/* Returns a new reference to the record that the slot's unreachable pod was abandoned, or NULL. */
+json_t *verdict_read(const struct store *store, const struct control_workload *workload,
+                     uint32_t ordinal);
+/* Takes ownership of `fields`. The write may be rejected; check with verdict_read. */
+void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   uint32_t ordinal, json_t *fields);
+
+#define NO_SLOT UINT32_MAX
+/* Builds the key: "NAME.UID" for the permit, "NAME.UID.SLOT" for a verdict. */
+bool permit_key_of(const struct control_workload *workload, uint32_t ordinal,
+                   struct model_key *ret_key);
+
+#endif

@@ -1,0 +1,115 @@
+/* The status of a revision, and what a rollout adds to the status of its workload. */
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_text.h"
+#include "control_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+#include "status/revision_status.h"
+
+void revision_copy_hash(const struct model_kind_info *workload, struct bytes revision,
+                        char hash[static MODEL_REVISION_HASH_BYTES])
+{
+    struct bytes labels = slice_member(slice_from_member(revision, "metadata"), "labels");
+    (void)slice_text(slice_member(labels, workload->revisions->revision_label), hash,
+                     MODEL_REVISION_HASH_BYTES);
+}
+
+struct revision_use {
+    const struct model_kind_info *workload;
+    char hash[MODEL_REVISION_HASH_BYTES];
+    uint32_t min_ready_seconds;
+    wall_ms_t now_wall_ms;
+    json_int_t all, ready, available;
+};
+
+static bool count_pod(void *context, const struct store_assignment_brief *assignment)
+{
+    struct revision_use *use = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    char hash[MODEL_REVISION_HASH_BYTES];
+    uint64_t in_ms;
+    if (strcmp(model_revision_hash(use->workload, assignment->template_hash, hash), use->hash) !=
+            0 ||
+        pod_info_is_finished(&pod_info) || pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    use->all++;
+    use->ready += pod_info.ready;
+    use->available +=
+        pod_info_is_available(&pod_info, use->min_ready_seconds, use->now_wall_ms, &in_ms);
+    return true;
+}
+
+bool revision_status(const struct control_view *view, const struct store_object *object,
+                     json_t *status)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (object == NULL || !model_is_revision(object->key, object->body))
+        return false;
+    (void)model_owners_of(object->body, owners);
+    const struct model_kind_info *workload = model_key_kind(owners[0].key);
+    json_t *json =
+        slice_parse(slice_member(slice_from_member(object->body, "spec"), "minReadySeconds"));
+    struct revision_use use = {.workload = workload,
+                               .now_wall_ms = view->now.wall_ms,
+                               .min_ready_seconds = (uint32_t)json_integer_value(json)};
+    revision_copy_hash(workload, object->body, use.hash);
+    json_decref(json);
+    store_each_assignment_brief_of(view->store, owners[0].uid, count_pod, &use);
+    json_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
+                               use.ready, "availableReplicas", use.available, "observedGeneration",
+                               (json_int_t)object->generation);
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+    return true;
+}
+
+const struct store_object *revision_now(const struct store *store,
+                                        const struct store_object *workload, uint64_t template_hash)
+{
+    struct model_key key, revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(workload->key, &key) ||
+        !model_revision_key(&key, template_hash, &revision))
+        return NULL;
+    const struct store_object *object = store_object(store, model_key_format(&revision, text));
+    return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
+}
+
+void rollout_status(const struct control_view *view, const struct control_workload *workload,
+                    json_t *status)
+{
+    json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
+    if (progressing == NULL)
+        return; /* This kind has no Progressing condition. */
+    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *now =
+        object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
+    if (now == NULL)
+        return;
+    /* The API turns this field into the revision annotation. */
+    (void)json_object_set_new(status, "revision", json_integer(model_revision_of_body(now->body)));
+    json_t *undone = slice_parse(slice_annotation(object->body, MODEL_ANNOTATION_UNDONE));
+    json_t *result = slice_parse(slice_annotation(now->body, MODEL_ANNOTATION_ROLLOUT));
+    char hash[MODEL_REVISION_HASH_BYTES];
+    const char *mark = json_text(undone);
+    const char *message = NULL;
+    (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
+    if (string_has_prefix(mark, hash) && mark[strlen(hash)] == ' ')
+        message = mark + strlen(hash) + 1;
+    else if (strcmp(json_text(result), ROLLOUT_FAILED) == 0)
+        message = "no new pod became Ready within progressDeadlineSeconds";
+    if (message != NULL) {
+        (void)json_object_set_new(progressing, "status", json_string("False"));
+        (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));
+        (void)json_object_set_new(progressing, "message", json_string(message));
+        /* Both a failure and a rollback write the revision. */
+        field_set_time(progressing, "lastTransitionTime", hlc_wall_ms(now->version.hlc));
+        field_set_time(progressing, "lastUpdateTime", hlc_wall_ms(now->version.hlc));
+    }
+    json_decref(result);
+    json_decref(undone);
+}

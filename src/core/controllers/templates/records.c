@@ -1,0 +1,262 @@
+#include "templates/records.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/pod/admitted.h"
+#include "model/validation/canonical.h"
+#include "objects/object_controller.h"
+
+/* A record is named UID.TEMPLATE.SLOT.ID, and a failure UID.refused.NODE, where UID is that of the
+ * workload. The other parts have 16 hex digits. */
+#define PREFIX     "podadmissions.shoal.dev/"
+#define FAILURE    "refused."
+#define HEX        "%016" PRIx64
+#define PART_CHARS 17
+
+struct key {
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t prefix_chars; /* Up to and including the dot after the UID. */
+};
+
+static struct key prefix_of(const struct control_workload *workload)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct model_key owner = {.namespace_name = ""};
+    struct key key;
+    (void)model_key_parse(workload->key, &owner);
+    key.prefix_chars = (size_t)snprintf(key.text, sizeof(key.text), PREFIX "%s/%s.",
+                                        owner.namespace_name, model_uid_format(workload->uid, uid));
+    return key;
+}
+
+/* Without an ID, the result is the prefix of the slot's records. */
+static struct key key_of(const struct control_workload *workload, struct record_name name)
+{
+    struct key key = prefix_of(workload);
+    char *parts = key.text + key.prefix_chars;
+    (void)snprintf(parts, 3 * PART_CHARS, HEX "." HEX "." HEX, name.template_hash, name.slot,
+                   name.id);
+    if (name.id == 0)
+        parts[2 * PART_CHARS] = '\0';
+    return key;
+}
+
+static struct key failure_key(const struct control_workload *workload, uint64_t node)
+{
+    struct key key = prefix_of(workload);
+    char *parts = key.text + key.prefix_chars;
+    (void)snprintf(parts, sizeof(FAILURE) + PART_CHARS, FAILURE HEX,
+                   records_slot(workload, 0, node));
+    if (node == 0)
+        parts[strlen(FAILURE)] = '\0';
+    return key;
+}
+
+static bool parse_name(const char *parts, struct record_name *ret_name)
+{
+    return strlen(parts) == 3 * PART_CHARS - 1 &&
+           model_node_id_parse(parts, 16, &ret_name->template_hash) == 16 &&
+           model_node_id_parse(parts + PART_CHARS, 16, &ret_name->slot) == 16 &&
+           model_node_id_parse(parts + 2 * PART_CHARS, 16, &ret_name->id) == 16;
+}
+
+uint64_t records_slot(const struct control_workload *workload, uint32_t ordinal, uint64_t node)
+{
+    return workload->controller->per_node ? node : ordinal;
+}
+
+struct record_name records_name_of(const struct control_workload *workload,
+                                   const struct wire_assignment *assignment)
+{
+    return (struct record_name){assignment->template_hash,
+                                records_slot(workload, assignment->slot.ordinal, assignment->node),
+                                assignment->admission};
+}
+
+bool records_workload_of(const char *key, uint8_t ret_uid[static 16])
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!string_has_prefix(key, PREFIX))
+        return false;
+    (void)snprintf(uid, sizeof(uid), "%.36s", strrchr(key, '/') + 1);
+    return model_uid_parse(uid, ret_uid);
+}
+
+/* ---- Reading */
+
+static bool note_last(void *context, const struct store_object *object)
+{
+    *(const struct store_object **)context = object;
+    return true;
+}
+
+static bool note_first(void *context, const struct store_object *object)
+{
+    return !note_last(context, object);
+}
+
+bool records_find(const struct store *store, const struct control_workload *workload,
+                  struct record_name name, struct admission_record *ret_record)
+{
+    const struct key key = key_of(workload, name);
+    const struct store_object *object = NULL;
+    char text[MODEL_UID_TEXT_BYTES];
+    store_each_object(store, key.text, note_last, &object);
+    *ret_record = (struct admission_record){.mutation = 0};
+    if (object == NULL || !parse_name(object->key + key.prefix_chars, &ret_record->name))
+        return false;
+    const struct bytes spec = slice_member(object->body, "spec");
+    if (slice_text(slice_member(spec, "mutation"), text, sizeof(text))) {
+        (void)model_node_id_parse(text, 16, &ret_record->mutation);
+        ret_record->workload = slice_member(object->body, "version");
+        ret_record->is_gated =
+            slice_equal(slice_member(spec, "result"), bytes_of_string("\"Gated\""));
+    }
+    (void)slice_text(slice_member(spec, "digest"), ret_record->digest, sizeof(ret_record->digest));
+    ret_record->has_pod = slice_text(slice_member(spec, "pod"), text, sizeof(text)) &&
+                          model_uid_parse(text, ret_record->pod_uid);
+    return true;
+}
+
+struct walk {
+    size_t prefix_chars;
+    void (*visit)(void *context, struct record_name name);
+    void *context;
+};
+
+static bool visit_name(void *context, const struct store_object *object)
+{
+    const struct walk *walk = context;
+    struct record_name name;
+    if (parse_name(object->key + walk->prefix_chars, &name))
+        walk->visit(walk->context, name);
+    return true;
+}
+
+void records_each(const struct store *store, const struct control_workload *workload,
+                  void (*visit)(void *context, struct record_name name), void *context)
+{
+    const struct key key = prefix_of(workload);
+    store_each_object(store, key.text, visit_name,
+                      &(struct walk){key.prefix_chars, visit, context});
+}
+
+/* ---- Writing */
+
+/* Takes ownership of `spec` and `version`. Deletes the object if `spec` is NULL. */
+static bool put(const struct reconcile_context *ctx, const struct control_workload *workload,
+                const struct key *key, json_t *spec, json_t *version)
+{
+    struct control_write write = {.key = key->text, .creator_key = workload->key};
+    struct model_key owner;
+    char *body = NULL;
+    if (spec != NULL && model_key_parse(workload->key, &owner)) {
+        (void)json_object_set_new(
+            spec, "workload",
+            json_sprintf("%s/%s", model_kind_info(owner.kind)->singular, owner.name));
+        json_t *json = json_pack("{s:s, s:s, s:{s:s, s:s, s:[o]}, s:O, s:O*}", "apiVersion",
+                                 model_kind_podadmission.api_version, "kind",
+                                 model_kind_podadmission.name, "metadata", "name",
+                                 strrchr(key->text, '/') + 1, "namespace", owner.namespace_name,
+                                 "ownerReferences", model_owner_reference(&owner, workload->uid),
+                                 "spec", spec, "version", version);
+        body = model_dump_generated(json, &write.body.size_bytes);
+        write.body.data = (const uint8_t *)body;
+        object_derive_uid(workload->uid, key->text,
+                          store_last_deletion(ctx->view->store, key->text), write.uid);
+        json_decref(json);
+    }
+    json_decref(spec);
+    json_decref(version);
+    ctx->control->run_bytes += workload->attempt_bytes + write.body.size_bytes;
+    bool written = ctx->output->write_object(ctx->output->context, &write);
+    mem_free(body);
+    return written;
+}
+
+bool records_write(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   const struct admission_record *record)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    const struct key key = key_of(workload, record->name);
+    const struct bytes template = model_admitted_template(record->workload);
+    const bool is_gated = model_admitted_is_gated(record->workload);
+    json_t *spec = json_pack("{s:s}", "result",
+                             is_gated                  ? "Gated"
+                             : template.size_bytes > 0 ? "Mutated"
+                                                       : "Unchanged");
+    if (template.size_bytes > 0)
+        (void)json_object_set_new(
+            spec, "mutation", json_sprintf(HEX, hash64(template.data, template.size_bytes, 0) | 1));
+    if (record->digest[0] != '\0')
+        (void)json_object_set_new(spec, "digest", json_string(record->digest));
+    if (record->has_pod)
+        (void)json_object_set_new(spec, "pod", json_string(model_uid_format(record->pod_uid, uid)));
+    return put(ctx, workload, &key, spec, slice_parse(record->workload));
+}
+
+void records_delete(const struct reconcile_context *ctx, const struct control_workload *workload,
+                    struct record_name name)
+{
+    const struct key key = key_of(workload, name);
+    (void)put(ctx, workload, &key, NULL, NULL);
+}
+
+/* ---- Failures */
+
+const struct store_object *records_failure(const struct store *store,
+                                           const struct control_workload *workload, uint64_t node)
+{
+    const struct store_object *object = NULL;
+    store_each_object(store, failure_key(workload, node).text, note_first, &object);
+    return object;
+}
+
+void records_failure_message(const struct store_object *failure, struct buf *message)
+{
+    json_t *text = slice_parse(slice_member(slice_from_member(failure->body, "spec"), "message"));
+    buf_append_text(message, json_text(text));
+    json_decref(text);
+}
+
+void records_set_failure(const struct reconcile_context *ctx,
+                         const struct control_workload *workload, uint64_t node,
+                         const char *message)
+{
+    const struct key key = failure_key(workload, node);
+    (void)put(ctx, workload, &key,
+              message != NULL ? json_pack("{s:s, s:s}", "result", "Failed", "message", message)
+                              : NULL,
+              NULL);
+}
+
+struct abandoned_search {
+    const struct control_view *view;
+    uint64_t node;
+};
+
+static bool find_abandoned(void *context, const struct store_object *object)
+{
+    struct abandoned_search *search = context;
+    uint64_t node = 0;
+    (void)model_node_id_parse(strrchr(object->key, '.') + 1, 16, &node);
+    search->node = member_of(search->view, node) == NULL ? node : 0;
+    return search->node == 0;
+}
+
+uint64_t records_abandoned_failure(const struct reconcile_context *ctx,
+                                   const struct control_workload *workload)
+{
+    struct abandoned_search search = {.view = ctx->view};
+    store_each_object(ctx->view->store, failure_key(workload, 0).text, find_abandoned, &search);
+    return search.node;
+}

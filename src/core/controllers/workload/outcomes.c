@@ -1,0 +1,257 @@
+/* Tracks the slot results of run-to-completion workloads (Jobs). A finished pod's assignment
+ * disappears with its node, but finished work must not be repeated. Every node therefore remembers
+ * the results, and the controller writes them to a replicated object (kinds/job.c) for
+ * restarted and new nodes. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "state/index_ranges.h"
+
+struct control_run {
+    struct slot_outcome *slots;
+    uint32_t slots_count;
+    struct run_progress progress;
+    uint64_t progress_hlc; /* The version of the progress object that was last read. */
+    uint32_t restarts;
+};
+
+void run_free(struct control_workload *workload)
+{
+    if (workload->run != NULL)
+        mem_free(workload->run->slots);
+    mem_free(workload->run);
+    workload->run = NULL;
+}
+
+static void resize(struct control_run *run, uint32_t slots_count)
+{
+    if (slots_count <= run->slots_count)
+        return;
+    run->slots = mem_realloc(run->slots, slots_count, sizeof(run->slots[0]));
+    memset(run->slots + run->slots_count, 0,
+           (slots_count - run->slots_count) * sizeof(run->slots[0]));
+    run->slots_count = slots_count;
+}
+
+/* ---- From the progress object */
+
+struct merging {
+    struct control_run *run;
+    const struct model_job *spec;
+    const struct store *store;
+    boot_ms_t now_boot_ms;
+    bool node_is_dead; /* The visited assignments are on dead nodes, and failover is allowed. */
+};
+
+static void note_done(void *context, uint32_t ordinal)
+{
+    struct merging *merging = context;
+    merging->run->slots[ordinal].succeeded = true;
+}
+
+static void merge_failures(struct merging *merging, json_t *failures)
+{
+    struct control_run *run = merging->run;
+    const char *key;
+    json_t *value;
+    json_object_foreach(failures, key, value)
+    {
+        uint32_t ordinal = 0;
+        const char *digit = key; /* Use a copy, because the outer loop needs `key` unchanged. */
+        for (; *digit >= '0' && *digit <= '9' && ordinal < run->slots_count; digit++)
+            ordinal = ordinal * 10 + (uint32_t)(*digit - '0');
+        uint32_t count = (uint32_t)json_integer_value(json_array_get(value, 0));
+        if (*digit != '\0' || ordinal >= run->slots_count || run->slots[ordinal].failures >= count)
+            continue;
+        run->slots[ordinal].failures = count;
+        run->slots[ordinal].given_up = json_is_true(json_array_get(value, 2));
+        run->slots[ordinal].failed_wall_ms =
+            (wall_ms_t)json_integer_value(json_array_get(value, 1));
+        run->slots[ordinal].failed_boot_ms = merging->now_boot_ms;
+    }
+}
+
+static void merge_object(struct merging *merging, const struct control_workload *workload)
+{
+    struct control_run *run = workload->run;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_key_parse(workload->key, &key))
+        return;
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);
+    const struct store_object *object = store_object(merging->store, model_key_format(&key, text));
+    if (object == NULL || object->version.hlc == run->progress_hlc)
+        return;
+    run->progress_hlc = object->version.hlc;
+    json_t *json = model_body_parse(object->body);
+    const char *result = json_string_value(json_object_get(json, "result"));
+    const char *succeeded = json_string_value(json_object_get(json, "succeeded"));
+    run->progress.started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started"));
+    run->progress.ended_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "ended"));
+    (void)snprintf(run->progress.result, sizeof(run->progress.result), "%s",
+                   result != NULL ? result : "");
+    if (succeeded != NULL)
+        ranges_read(succeeded, run->slots_count, note_done, merging);
+    merge_failures(merging, json_object_get(json, "failures"));
+    json_decref(json);
+}
+
+/* ---- From assignments */
+
+bool assignment_is_evicted(const struct wire_assignment *assignment)
+{
+    return bytes_equal_string(assignment->reason, "Evicted");
+}
+
+/* Returns true if the pod was lost when its node restarted, for example after a power failure. */
+static bool was_lost(const struct wire_assignment *assignment)
+{
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (bytes_equal_string(assignment->containers[i].reason, "ContainerStatusUnknown"))
+            return true;
+    return false;
+}
+
+static bool is_listed(const struct model_failure_rule *rule, int64_t code)
+{
+    for (size_t i = 0; i < rule->codes_count; i++)
+        if (rule->codes[i] == code)
+            return true;
+    return false;
+}
+
+static bool fits(const struct model_failure_rule *rule, const struct wire_assignment *assignment)
+{
+    if (rule->on_disruption)
+        return assignment_is_evicted(assignment);
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        const struct wire_container_status *container = &assignment->containers[i];
+        bool meant =
+            rule->container[0] == '\0' || bytes_equal_string(container->name, rule->container);
+        if (meant && container->exit_code != 0 &&
+            is_listed(rule, container->exit_code) != rule->others)
+            return true;
+    }
+    return false;
+}
+
+static enum model_failure_action failure_action(const struct model_job *spec,
+                                                const struct wire_assignment *assignment)
+{
+    for (size_t i = 0; i < spec->rules_count; i++)
+        if (fits(&spec->rules[i], assignment))
+            return spec->rules[i].action;
+    return MODEL_FAILURE_COUNT;
+}
+
+/* Returns the podFailurePolicy action for a disrupted pod. By default the disruption is ignored
+ * (docs/adr/0049). */
+static enum model_failure_action disruption_action(const struct model_job *spec)
+{
+    for (size_t i = 0; i < spec->rules_count; i++)
+        if (spec->rules[i].on_disruption)
+            return spec->rules[i].action;
+    return MODEL_FAILURE_IGNORE;
+}
+
+static bool is_disrupted(const struct merging *merging, const struct wire_assignment *assignment)
+{
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
+        return was_lost(assignment);
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return bytes_equal_string(assignment->reason, REASON_DISRUPTED);
+    return merging->node_is_dead && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
+}
+
+static void note_failure(const struct merging *merging,
+                         const struct store_assignment_brief *assignment,
+                         enum model_failure_action action)
+{
+    struct slot_outcome *slot = &merging->run->slots[assignment->ordinal];
+    /* A failure must not be counted twice. */
+    ASSERT(assignment->created_wall_ms > slot->failed_wall_ms);
+    slot->failed_wall_ms = assignment->created_wall_ms;
+    slot->failed_boot_ms = merging->now_boot_ms;
+    slot->failures += action != MODEL_FAILURE_IGNORE;
+    slot->ignored += action == MODEL_FAILURE_IGNORE;
+    slot->given_up = slot->given_up || action == MODEL_FAILURE_FAIL_INDEX;
+    merging->run->progress.given_up |= action == MODEL_FAILURE_FAIL_JOB;
+}
+
+static bool note_assignment(void *context, const struct store_assignment_brief *brief)
+{
+    const struct merging *merging = context;
+    if (brief->ordinal >= merging->run->slots_count)
+        return true;
+    struct slot_outcome *slot = &merging->run->slots[brief->ordinal];
+    slot->succeeded = slot->succeeded || brief->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
+    enum model_failure_action on_disruption = disruption_action(merging->spec);
+    bool failed = brief->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    bool disruption_counts = on_disruption != MODEL_FAILURE_IGNORE && !slot->succeeded;
+    if ((!failed && !disruption_counts) || brief->created_wall_ms <= slot->failed_wall_ms)
+        return true;
+    const struct wire_assignment *assignment =
+        store_assignment(merging->store, brief->node, brief->pod_uid);
+    if (assignment == NULL)
+        return true;
+    bool disrupted = is_disrupted(merging, assignment);
+    if (disrupted && disruption_counts)
+        note_failure(merging, brief, on_disruption);
+    else if (failed && !disrupted)
+        note_failure(merging, brief, failure_action(merging->spec, assignment));
+    return true;
+}
+
+static bool count_restarts(void *context, const struct wire_assignment *assignment)
+{
+    struct control_run *run = context;
+    bool ended = assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+                 assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
+    for (size_t i = 0; i < assignment->containers_count && !ended; i++)
+        run->restarts += assignment->containers[i].restarts;
+    return true;
+}
+
+void run_refresh(const struct control_view *view, struct control_workload *workload)
+{
+    if (!workload->controller->runs_to_completion || workload->spec == NULL)
+        return;
+    if (workload->run == NULL)
+        workload->run = MEM_NEW(struct control_run);
+    struct merging merging = {.run = workload->run,
+                              .spec = &workload->spec->run,
+                              .store = view->store,
+                              .now_boot_ms = view->now.boot_ms};
+    resize(workload->run, workload->slots_count);
+    merge_object(&merging, workload);
+    store_each_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
+    merging.node_is_dead = view->may_heal;
+    store_each_stale_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
+    workload->run->restarts = 0;
+    if (workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE)
+        store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
+}
+
+bool run_has_ended(const struct control_workload *workload, uint32_t ordinal)
+{
+    const struct control_run *run = workload->run;
+    return run != NULL && ordinal < run->slots_count &&
+           (run->slots[ordinal].succeeded || run->slots[ordinal].given_up);
+}
+
+void run_show(const struct control_workload *workload, struct workload_view *view)
+{
+    const struct control_run *run = workload->run;
+    if (run == NULL)
+        return;
+    view->progress = run->progress;
+    view->pods.restarts = run->restarts;
+    for (uint32_t i = 0; i < view->slots_count && i < run->slots_count; i++)
+        view->slots[i].outcome = run->slots[i];
+}

@@ -1,0 +1,363 @@
+/* Creates and frees workloads, and keeps their specs decoded. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "batch/cron.h"
+#include "control_internal.h"
+#include "controllers/priority.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/adoption.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "model/pod/mirror.h"
+#include "pods/unreachable.h"
+
+/* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
+ * ATTEMPT_BYTES_MIN for the resulting assignment or decline. */
+#define ATTEMPT_SHARE     32
+#define ATTEMPT_BYTES_MIN 256
+
+struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
+                                         const char *key)
+{
+    struct control_workload *workload = workload_find(control, uid);
+    if (workload != NULL)
+        return workload;
+    workload = MEM_NEW(struct control_workload);
+    memcpy(workload->uid, uid, sizeof(workload->uid));
+    workload->key = mem_strdup(key);
+    workload->controller = controller_of(key);
+    workload->leased = workload->controller->leased;
+    workload->due_boot_ms = BOOT_MS_NEVER;
+    RB_INIT(&workload->pods);
+    workload_insert(control, workload);
+    return workload;
+}
+
+static void remove_from_idle(struct control *control, struct control_workload *workload)
+{
+    if (!workload->is_idle)
+        return;
+    TAILQ_REMOVE(&control->idle, workload, idle);
+    ASSERT(control->idle_count > 0);
+    control->idle_count--;
+    workload->is_idle = false;
+}
+
+static void free_spec(struct control *control, struct control_workload *workload)
+{
+    remove_from_idle(control, workload);
+    affinity_note_spec(control, workload, NULL);
+    if (workload->spec == NULL)
+        return;
+    model_workload_fini(workload->spec);
+    mem_free(workload->spec);
+    workload->spec = NULL;
+}
+
+void workload_free(struct control *control, struct control_workload *workload)
+{
+    ASSERT(!workload_has_pods(workload));
+    workload_remove(control, workload);
+    free_spec(control, workload);
+    run_free(workload);
+    waiting_free(control, &workload->waiting_pods);
+    admission_free(workload);
+    affinity_free_labels(workload);
+    mem_free(workload->slots);
+    mem_free(workload->vacant_since_boot_ms);
+    mem_free(workload->histories);
+    mem_free(workload->offers);
+    mem_free(workload->cron_lease);
+    mem_free(workload->key);
+    mem_free(workload);
+}
+
+/* Changes the slot count. A slot that is removed and added again forgets its template. It keeps its
+ * generation, so that it never runs an older version. */
+static void resize_slots(struct control_workload *workload, uint32_t slots_count)
+{
+    workload_allocate_slots(workload, slots_count);
+    for (uint32_t i = workload->slots_count; i < slots_count; i++) {
+        slot_set_vacant_since(workload, i, BOOT_MS_NEVER);
+        workload->slots[i].was_assigned = false;
+        slot_set_history(workload, i,
+                         (struct slot_history){.generation = slot_history(workload, i).generation});
+    }
+    workload->slots_count = slots_count;
+}
+
+static bool note_ordinal(void *context, const struct store_assignment_brief *assignment)
+{
+    uint32_t *slots_count = context;
+    if (assignment->ordinal >= *slots_count && assignment->ordinal < SLOTS_MAX)
+        *slots_count = assignment->ordinal + 1;
+    return true;
+}
+
+void workload_update_slot_count(const struct reconcile_context *ctx,
+                                struct control_workload *workload)
+{
+    bool runs_to_completion = workload->spec->terminating;
+    uint32_t slots_count = runs_to_completion ? 0 : workload->controller->slots(workload->spec);
+    if (workload->controller->wants != NULL && !runs_to_completion)
+        store_each_assignment_brief_of(ctx->view->store, workload->uid, note_ordinal, &slots_count);
+    if (!runs_to_completion)
+        slots_count = adopted_limit_slots(ctx, workload, slots_count);
+    if (slots_count > SLOTS_MAX)
+        slots_count = SLOTS_MAX;
+    if (slots_count == workload->slots_count)
+        return;
+    offers_forget(workload, NULL);
+    resize_slots(workload, slots_count);
+}
+
+/* Sets `is_mirror`, `hold` and `orphans` from the workload's current version. */
+static void mirrors_note_spec(struct control_workload *workload, struct bytes body)
+{
+    const struct model_deletion deletion = model_deletion_of(body);
+    workload->is_mirror = workload->controller->standalone && model_pod_is_mirror(body);
+    workload->hold = workload->controller->standalone ? model_pod_hold_of(body) : MODEL_HOLD_NONE;
+    workload->orphans = deletion.marked && deletion.orphans &&
+                        model_can_orphan_pods(model_kind_info(workload->controller->kind));
+}
+
+/* Kubernetes' default tolerationSeconds for both taints. */
+#define ONCE_TOLERATION_S 300
+
+/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
+static const struct model_toleration *find_toleration(const struct model_workload *spec,
+                                                      const char *taint)
+{
+    for (size_t i = 0; i < spec->tolerations_count; i++)
+        if (model_toleration_matches(&spec->tolerations[i], taint, "", MODEL_TAINT_NO_EXECUTE))
+            return &spec->tolerations[i];
+    return NULL;
+}
+
+static uint32_t toleration_of(const struct control_workload *workload)
+{
+    const struct model_toleration *toleration =
+        find_toleration(workload->spec, "node.kubernetes.io/unreachable");
+    if (toleration == NULL)
+        toleration = find_toleration(workload->spec, "node.kubernetes.io/not-ready");
+    if (workload->controller->per_node) /* No other node could replace the pod. */
+        return 0;
+    if (toleration == NULL)
+        return workload->once.applies ? ONCE_TOLERATION_S : 0;
+    if (toleration->seconds <= 0)
+        return 0;
+    return toleration->seconds < TOLERATION_FOREVER ? (uint32_t)toleration->seconds
+                                                    : TOLERATION_FOREVER;
+}
+
+/* Sets the workload's toleration time from its spec, which must be decoded. */
+static void unreachable_note_spec(struct control *control, struct control_workload *workload)
+{
+    workload->toleration_s = toleration_of(workload);
+    control->may_await = control->may_await || workload->toleration_s > 0;
+}
+
+/* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
+static char *cron_lease_of(struct bytes body)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (model_owners_of(body, owners) == 0 || model_key_kind(owners[0].key) != &model_kind_cronjob)
+        return NULL;
+    json_t *json = model_body_parse(body);
+    bool leased =
+        json_object_get(field_at(json, "metadata.annotations"), SCHEDULE_ANNOTATION_LEASED) != NULL;
+    struct buf name = BUF_INIT;
+    buf_printf(&name, "cronjobs%s", strchr(owners[0].key, '/'));
+    char *text = leased ? mem_strdup(buf_text(&name)) : NULL;
+    buf_fini(&name);
+    json_decref(json);
+    return text;
+}
+
+/* Sets whether the workload's new pods need a lease. `body` is its current version. */
+static void leases_note_spec(const struct reconcile_context *ctx, struct control_workload *workload,
+                             struct bytes body)
+{
+    if (workload->controller->runs_to_completion && workload->cron_lease == NULL)
+        workload->cron_lease = cron_lease_of(body);
+    workload->runs_parallel = workload->cron_lease != NULL && workload->spec->run.parallelism > 1;
+    workload->leased =
+        workload->cron_lease != NULL ||
+        (workload->controller->leased && !volumes_pin_pod(ctx->view, workload->spec, 0));
+}
+
+struct default_search {
+    struct model_priority priority;
+    bool found;
+};
+
+/* Finds the default PriorityClass. If there are several, the lowest applies, as in Kubernetes. */
+static bool note_default(void *context, const struct store_object *object)
+{
+    struct default_search *search = context;
+    if (!model_priority_is_default(object->body))
+        return true;
+    struct model_priority priority = model_priority_read(object->body);
+    if (!search->found || priority.value < search->priority.value) {
+        search->priority = priority;
+        search->found = true;
+    }
+    return true;
+}
+
+struct model_priority control_priority(const struct store *store, const char *class_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct default_search search = {.priority = {.value = 0, .preempts = true}};
+    size_t builtin = model_priority_builtin_find(class_name);
+    if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
+        return (struct model_priority){.value = model_priority_builtins[builtin].value,
+                                       .preempts = true};
+    const struct store_object *object =
+        class_name[0] != '\0' && model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, class_name)
+            ? store_object(store, model_key_format(&key, text))
+            : NULL;
+    if (object != NULL)
+        return model_priority_read(object->body);
+    store_each_object(store, model_key_prefix(&model_kind_priorityclass, NULL, text), note_default,
+                      &search);
+    return search.priority;
+}
+
+/* Sets the workload's priority from its spec. */
+static void priority_take(struct control *control, const struct store *store,
+                          struct control_workload *workload)
+{
+    const struct model_priority priority = control_priority(store, workload->spec->priority_class);
+    workload->priority = priority.value;
+    workload->preempts = priority.preempts;
+    control->has_priorities = control->has_priorities || priority.value != 0;
+}
+
+static void decode_spec(const struct reconcile_context *ctx, struct control_workload *workload,
+                        struct bytes body)
+{
+    struct error error = ERROR_INIT;
+    struct model_workload spec;
+    free_spec(ctx->control, workload);
+    ctx->control->run_bytes += body.size_bytes;
+    workload->attempt_bytes = (uint32_t)(ATTEMPT_BYTES_MIN + body.size_bytes / ATTEMPT_SHARE);
+    workload->spec_valid = model_workload_decode(body, &spec, &error) == 0;
+    if (!workload->spec_valid)
+        return;
+    workload->spec = MEM_NEW(struct model_workload);
+    *workload->spec = spec;
+    workload->template_hash = spec.template_hash;
+    (void)admission_refresh(ctx, workload, body);
+    admission_mutate_spec(ctx, workload, body);
+    workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
+    workload->warm_node = model_decided_node(workload_decision(ctx->view->store, workload->key));
+    workload->terminating = spec.terminating;
+    mirrors_note_spec(workload, body);
+    adopted_note_spec(ctx, workload, body);
+    workload->once.applies = workload->controller->runs_once && !workload->is_mirror &&
+                             spec.restart_policy == MODEL_RESTART_NEVER;
+    unreachable_note_spec(ctx->control, workload);
+    leases_note_spec(ctx, workload, body);
+    affinity_note_spec(ctx->control, workload, workload->spec);
+    priority_take(ctx->control, ctx->view->store, workload);
+}
+
+/* Returns true if this version is already loaded. Compares the writer too, because concurrent
+ * writes can share an HLC. */
+static bool is_known(const struct control_workload *workload, const struct wire_version *version)
+{
+    return version->hlc == workload->hlc && version->node == workload->writer;
+}
+
+static void take_version(const struct reconcile_context *ctx, struct control_workload *workload,
+                         const struct store_object *object)
+{
+    workload->hooks_epoch = 0;
+    decode_spec(ctx, workload, object->body);
+    workload->rescaled = false;
+    workload->hlc = object->version.hlc;
+    workload->writer = object->version.node;
+    workload->written_wall_ms =
+        store_written_wall_ms(ctx->view->store, ctx->view->now, object->version.hlc);
+    /* Use the version's HLC, which always increases, as a slot requires. metadata.generation can
+     * decrease when a concurrent edit wins (docs/adr/0006). */
+    workload->generation = object->version.hlc;
+    if (!workload->spec_valid)
+        return;
+    workload_update_slot_count(ctx, workload);
+    offers_forget(workload, NULL);
+}
+
+/* Returns true if the workload must not be reconciled because it, its progress object or its
+ * autoscaler decision is quarantined. Otherwise a Job would repeat work, or the workload would
+ * shrink. */
+static bool is_frozen(const struct store *store, const struct control_workload *workload)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    const struct store_object *object =
+        store_has_quarantines(store) ? store_raw_object(store, workload->key) : NULL;
+    if (object == NULL || memcmp(object->uid, workload->uid, sizeof(workload->uid)) != 0 ||
+        !model_key_parse(workload->key, &key))
+        return false;
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, workload->uid);
+    return store_is_quarantined(store, &object->version) ||
+           store_quarantined_object(store, model_key_format(&key, text)) != NULL ||
+           (model_decision_key(workload->key, text) &&
+            store_quarantined_object(store, text) != NULL);
+}
+
+/* A workload whose name is known but has no object with this UID counts as deleted. If even the
+ * name is unknown, as after a disk loss, its pods keep running. */
+void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct control *control = ctx->control;
+    const struct store *store = ctx->view->store;
+    workload->frozen = is_frozen(store, workload);
+    const struct store_object *object =
+        workload->frozen ? NULL : store_object_by_uid(store, workload->uid);
+    bool was_known = workload->deleted || workload->hlc != 0;
+    workload->deleted = object == NULL && !workload->frozen &&
+                        (was_known || store_name_known(store, workload->key));
+    store_enter(store, workload->key);
+    if (object == NULL) {
+        free_spec(control, workload);
+        workload->spec_valid = false;
+        workload->hlc = 0; /* Forces a reload if the object reappears. */
+    } else if (!is_known(workload, &object->version) || workload->rescaled) {
+        take_version(ctx, workload, object);
+    } else if (workload->spec_valid &&
+               (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
+        decode_spec(ctx, workload, object->body);
+    }
+    store_leave(store);
+    remove_from_idle(control, workload);
+}
+
+void workload_release_spec(struct control *control, struct control_workload *workload)
+{
+    if (!workload->settled || workload->spec == NULL || workload->has_rules)
+        return;
+    remove_from_idle(control, workload);
+    TAILQ_INSERT_TAIL(&control->idle, workload, idle);
+    workload->is_idle = true;
+    if (++control->idle_count > SPECS_IDLE_MAX)
+        free_spec(control, TAILQ_FIRST(&control->idle));
+}
+
+void workloads_validate(const struct control *control)
+{
+    size_t count = 0;
+    const struct control_workload *workload = NULL;
+    TAILQ_FOREACH (workload, &control->idle, idle) {
+        ASSERT(workload->is_idle && workload->settled && workload->spec != NULL);
+        count++;
+    }
+    ASSERT(count == control->idle_count && count <= SPECS_IDLE_MAX);
+}

@@ -1,0 +1,323 @@
+/* The writes of object controllers (objects/object_controller.h). */
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "controllers/quota_usage.h"
+#include "model/encoding/json_field.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/validation/canonical.h"
+#include "state/owner_index.h"
+#include "writes/writer.h"
+
+/* The work budget for writing one Pod, besides its size; see RUN_BYTES_MAX. */
+#define POD_WRITE_BYTES 2048
+
+bool object_writer_has_missed_objects(const struct object_writer *writer)
+{
+    return store_hidden_count(writer->ctx->view->store) != writer->hidden_count;
+}
+
+void object_submit(const struct object_writer *writer, const struct control_write *write)
+{
+    const struct control_output *output = writer->ctx->output;
+    const struct model_kind_info *kind = model_key_kind(write->key);
+    if (kind != NULL && kind->standalone)
+        writer->ctx->control->run_bytes += POD_WRITE_BYTES + write->body.size_bytes;
+    if (object_writer_has_missed_objects(writer) || !output->write_object(output->context, write))
+        writer->outcome->failed = true;
+}
+
+static bool is_own(const struct object_writer *writer, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(object->body, owners);
+    return count > 0 && memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0;
+}
+
+/* Returns true for a revision of an earlier workload of the same name. If that workload's deletion
+ * was lost, nothing else would remove the revision. */
+static bool is_left_over(const struct object_writer *writer, const struct store_object *object)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_kind(object->key) == model_kind_info(writer->key.kind)->revisions &&
+           model_owners_of(object->body, owners) > 0 &&
+           strcmp(owners[0].key, model_key_format(&writer->key, text)) == 0;
+}
+
+/* Returns false if the write creates a Job that has to wait for a quota. The check is expensive, so
+ * only the owner's coordinator makes it, and only until a Job does not fit. */
+static bool quotas_admit(const struct object_writer *writer, const struct control_write *write)
+{
+    const struct reconcile_context *ctx = writer->ctx;
+    const struct store *store = ctx->view->store;
+    const struct model_kind_info *kind = model_key_kind(write->key);
+    bool is_job = kind->pod_keys != NULL && !kind->standalone &&
+                  kind != model_kind_info(writer->key.kind)->revisions;
+    size_t cost_bytes = is_job ? control_quota_cost_bytes(store, writer->key.namespace_name) : 0;
+    if (cost_bytes == 0)
+        return true;
+    const struct store_object *owner = store_object_by_uid(store, writer->uid);
+    if (!writer->outcome->lacks_quota && owner != NULL &&
+        object_coordinator(ctx->view, owner) == ctx->control->config.node) {
+        ctx->control->run_bytes += cost_bytes;
+        if (control_quota_has_room(ctx->control, ctx->view, write->key, write->body))
+            return true;
+        object_report(writer, "cannot create a Job yet: it would exceed a ResourceQuota");
+    }
+    writer->outcome->lacks_quota = true;
+    return false;
+}
+
+/* Returns false if the creation has to wait for webhooks or policies, which may mutate it. */
+static bool hooks_admit(const struct object_writer *writer, struct control_write *write)
+{
+    const bool is_allowed = reviews_allow_object(writer->ctx, write);
+    writer->outcome->failed = writer->outcome->failed || !is_allowed;
+    return is_allowed;
+}
+
+static void put(const struct object_writer *writer, const char *key, struct bytes body,
+                bool never_again)
+{
+    const struct reconcile_context *ctx = writer->ctx;
+    const struct store_object *current = store_object(ctx->view->store, key);
+    char creator_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct control_write write = {
+        .key = key, .body = body, .creator_key = model_key_format(&writer->key, creator_key)};
+    object_derive_uid(writer->uid, key,
+                      never_again ? 0 : store_last_deletion(ctx->view->store, key), write.uid);
+    /* Only its creation is admitted, so a Job is never replaced. That would undo a mutation, and a
+     * user could create a harmless Job for the controller to overwrite. */
+    if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
+        object_report(writer, "cannot create a dependent: a user's object has the same name");
+    else if (current != NULL ? !model_key_kind(key)->runs_to_completion
+                             : !store_has_tombstone(ctx->view->store, key, write.uid) &&
+                                   hooks_admit(writer, &write) && quotas_admit(writer, &write))
+        object_submit(writer, &write);
+}
+
+/* Returns the canonical body and sets `ret_key`, or reports the problem and returns NULL. Takes
+ * ownership of `document`. Free the result with `mem_free`. */
+static char *canonicalize(const struct object_writer *writer, json_t *document,
+                          char ret_key[static MODEL_KEY_TEXT_BYTES_MAX], size_t *ret_size_bytes)
+{
+    const json_t *metadata = json_object_get(document, "metadata");
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    struct model_key key;
+    char *body = NULL;
+    struct error error = ERROR_INIT;
+    if (info == NULL)
+        object_report(writer, "cannot build the object to be created");
+    else if (!model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                            field_text(metadata, "name")))
+        object_report(writer, "cannot create a dependent: its name is too long");
+    else if (info->schema == NULL || info == model_kind_info(writer->key.kind)->revisions)
+        /* Its contents are already canonical. */
+        body = model_dump_generated(document, ret_size_bytes);
+    else if (model_canonicalize(document, &body, ret_size_bytes, &error) < 0)
+        object_report(writer, error.message);
+    if (body != NULL) {
+        writer->ctx->control->run_bytes += *ret_size_bytes;
+        (void)model_key_format(&key, ret_key);
+    }
+    json_decref(document);
+    return body;
+}
+
+void object_write(const struct object_writer *writer, json_t *document, bool never_again)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    (void)json_object_set_new(json_object_get(document, "metadata"), "ownerReferences",
+                              json_pack("[o]", model_owner_reference(&writer->key, writer->uid)));
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    if (body != NULL)
+        put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
+    mem_free(body);
+}
+
+void object_write_once(const struct object_writer *writer, json_t *document)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    /* Derive the UID from the name and the Namespace's UID alone. A node that has not seen the
+     * object yet then creates the same object, which keeps its data. */
+    struct object_writer nobody = *writer;
+    const struct store *store = writer->ctx->view->store;
+    uint8_t uid[16];
+    memset(nobody.uid, 0, sizeof(nobody.uid));
+    if (body != NULL && store_object(store, key) == NULL) {
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        const uint8_t *namespace_uid =
+            store_namespace_uid(store, model_key_format(&writer->key, text));
+        if (namespace_uid != NULL && model_key_kind(key)->namespaced)
+            memcpy(nobody.uid, namespace_uid, sizeof(nobody.uid));
+        /* If the name-derived UID is taken, derive one from the writer's UID too. A tenant can
+         * craft a colliding name, but cannot choose that UID. */
+        object_derive_uid(nobody.uid, key, store_last_deletion(store, key), uid);
+        put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
+            (struct bytes){(const uint8_t *)body, size_bytes}, false);
+    }
+    mem_free(body);
+}
+
+void object_create_owned(const struct reconcile_context *ctx, const struct store_object *owner,
+                         json_t *document)
+{
+    struct object_outcome outcome = {.failed = false};
+    struct object_writer writer = {
+        .ctx = ctx, .outcome = &outcome, .hidden_count = store_hidden_count(ctx->view->store)};
+    memcpy(writer.uid, owner->uid, sizeof(writer.uid));
+    if (model_key_parse(owner->key, &writer.key))
+        object_write(&writer, document, false);
+    else
+        json_decref(document);
+}
+
+void object_writer_charge(const struct object_writer *writer, size_t cost_bytes)
+{
+    writer->ctx->control->run_bytes += cost_bytes;
+}
+
+bool object_writer_is_spent(const struct object_writer *writer)
+{
+    return writer->ctx->control->run_bytes - writer->run_bytes_before > RUN_BYTES_MAX;
+}
+
+void object_report(const struct object_writer *writer, const char *message)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (object_writer_has_missed_objects(writer))
+        return;
+    effects_trace(writer->ctx->output->effects, "%s: %s", model_key_format(&writer->key, text),
+                  message);
+}
+
+void object_track(const struct object_writer *writer)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    effects_track(writer->ctx->output->effects, model_key_format(&writer->key, text));
+}
+
+void object_delete(const struct object_writer *writer, const char *key)
+{
+    object_submit(writer, &(struct control_write){.key = key});
+}
+
+void object_queue_contents(const struct object_writer *writer)
+{
+    writer->outcome->queues_contents = true;
+}
+
+void object_expire(const struct object_writer *writer)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    object_submit(writer, &(struct control_write){.key = model_key_format(&writer->key, text),
+                                                  .by_name = true});
+}
+
+void object_change(const struct object_writer *writer, json_t *document)
+{
+    const json_t *metadata = json_object_get(document, "metadata");
+    const struct model_kind_info *info =
+        model_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    bool named = info != NULL &&
+                 model_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                               field_text(metadata, "name"));
+    if (!named) {
+        object_report(writer, "the stored object has no kind or name");
+        json_decref(document);
+        return;
+    }
+    char *body = model_dump_generated(document, &size_bytes);
+    object_submit(writer, &(struct control_write){.key = model_key_format(&key, text),
+                                                  .body = {(const uint8_t *)body, size_bytes}});
+    mem_free(body);
+    json_decref(document);
+}
+
+void object_own(const struct object_writer *writer, const char *key, bool owns)
+{
+    const struct store_object *object = store_object(writer->ctx->view->store, key);
+    struct buf body = BUF_INIT;
+    if (object == NULL)
+        return;
+    if (owns)
+        model_add_owner(object->body, &writer->key, writer->uid, &body);
+    else
+        model_remove_owner(object->body, writer->uid, &body);
+    object_submit(writer,
+                  &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
+    buf_fini(&body);
+}
+
+void object_each_owned(const struct object_writer *writer,
+                       void (*visit)(void *context, const char *key), void *context)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    owned_each(&writer->ctx->control->tasks, model_key_format(&writer->key, text), visit, context);
+}
+
+void object_release(const struct object_writer *writer, const char *finalizer)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        store_object(writer->ctx->view->store, model_key_format(&writer->key, text));
+    struct buf body = BUF_INIT;
+    if (object != NULL) {
+        model_deletion_release(object->body, finalizer, &body);
+        object_submit(writer,
+                      &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
+    }
+    buf_fini(&body);
+}
+
+struct children {
+    char **keys;
+    size_t count, capacity;
+};
+
+static void note_child(void *context, const char *child)
+{
+    struct children *children = context;
+    MEM_GROW(children->keys, children->count, children->capacity);
+    children->keys[children->count++] = mem_strdup(child);
+}
+
+/* An autoscaler's decision and a PodAdmission are never orphaned. No user could delete them, and a
+ * decision would keep overriding the replicas. */
+static bool stays_with(const char *owner_key, const char *key)
+{
+    const struct model_kind_info *owner = model_key_kind(owner_key), *kind = model_key_kind(key);
+    uint8_t uid[16];
+    return records_workload_of(key, uid) ||
+           (owner != NULL && owner->autoscales && kind != NULL && !kind->writable);
+}
+
+void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
+                    const uint8_t owner_uid[static 16], const struct control_output *output)
+{
+    struct children children = {.keys = NULL};
+    owned_each(&control->tasks, owner_key, note_child, &children);
+    for (size_t i = 0; i < children.count; i++) {
+        const struct store_object *object = store_object(view->store, children.keys[i]);
+        struct buf body = BUF_INIT;
+        if (object != NULL && !stays_with(owner_key, object->key)) {
+            model_remove_owner(object->body, owner_uid, &body);
+            (void)output->write_object(
+                output->context, &(struct control_write){.key = children.keys[i],
+                                                         .body = {body.data, body.size_bytes}});
+        }
+        buf_fini(&body);
+        mem_free(children.keys[i]);
+    }
+    mem_free(children.keys);
+}

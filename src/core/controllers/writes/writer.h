@@ -1,0 +1,26 @@
+/* The handle through which an object controller writes. */
+#ifndef SHOAL_CONTROLLERS_WRITES_WRITER_H
+#define SHOAL_CONTROLLERS_WRITES_WRITER_H
+
+#include "control_internal.h"
+
+/* What a controller's writes leave for its caller to do. */
+struct object_outcome {
+    bool failed;          /* A write failed, so the controller must run again. */
+    bool lacks_quota;     /* A Job has to wait for a quota. */
+    bool queues_contents; /* See `object_queue_contents`. */
+};
+
+struct object_writer {
+    const struct reconcile_context *ctx;
+    struct model_key key; /* The object being reconciled. */
+    uint8_t uid[16];
+    size_t run_bytes_before; /* `control.run_bytes` when the controller was called. */
+    struct object_outcome *outcome;
+    uint64_t hidden_count; /* The value of `store_hidden_count` when the controller was called. */
+};
+/* Returns true if the controller's reads skipped a quarantined object. Its writes must then be
+ * dropped. */
+bool object_writer_has_missed_objects(const struct object_writer *writer);
+
+#endif
