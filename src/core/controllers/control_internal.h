@@ -190,6 +190,15 @@ struct control_workload {
     uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
 };
 
+/* The transitions are in state/pods.c. A pod can be removed in any state. */
+enum control_pod_state {
+    POD_ASSIGNED, /* The slot is taken, but the runtime has not been asked to start the pod. */
+    POD_STARTED,
+    POD_FINISHED, /* Succeeded or failed permanently; holds no resources. */
+    POD_STOPPING, /* Draining, and then being stopped. */
+    POD_REMOVING, /* Both finished and stopping. */
+};
+
 struct control_pod {
     RB_ENTRY(control_pod) by_uid;
     RB_ENTRY(control_pod) of_workload;
@@ -197,18 +206,16 @@ struct control_pod {
     uint8_t uid[16];
     uint32_t ordinal;
     uint64_t grace_ms;
-    /* Earliest start of the pod; BOOT_MS_NEVER once it has started. */
-    boot_ms_t intent_until_boot_ms;
+    enum control_pod_state state;
+    boot_ms_t intent_until_boot_ms; /* In POD_ASSIGNED, the earliest start. */
     /* The pod starts once this disk write is durable, and with it the pod's assignment and workload
      * version. 0 if there is nothing to wait for. */
     uint64_t sequence;
     /* Links the pod into `control.waiting` while `sequence` is not 0. */
     TAILQ_ENTRY(control_pod) waiting;
-    bool stopping;
     bool disrupted; /* Stopped by `pod_disrupt`. */
     /* When the drain ends and the pod is stopped; BOOT_MS_NEVER if not draining. */
     boot_ms_t drained_boot_ms;
-    bool finished;              /* Succeeded or failed permanently; holds no resources. */
     boot_ms_t rejected_boot_ms; /* When the runtime rejected the pod; 0 if it has not. */
     boot_ms_t finished_boot_ms;
     /* When the slot was offered to another node (scheduling/rebalance.c); 0 if it was not. */
@@ -238,6 +245,22 @@ struct control_pod {
     /* The cached state of the readiness gates (pods/readiness.c). */
     enum { GATES_UNKNOWN, GATES_OPEN, GATES_CLOSED } gates;
 };
+
+static inline bool pod_is_finished(const struct control_pod *pod)
+{
+    return pod->state == POD_FINISHED || pod->state == POD_REMOVING;
+}
+
+static inline bool pod_is_stopping(const struct control_pod *pod)
+{
+    return pod->state == POD_STOPPING || pod->state == POD_REMOVING;
+}
+
+/* Returns true if the pod is neither finished nor stopping. */
+static inline bool pod_is_active(const struct control_pod *pod)
+{
+    return pod->state == POD_ASSIGNED || pod->state == POD_STARTED;
+}
 
 /* See lifecycle/leases.c. */
 struct control_lease {
@@ -445,6 +468,7 @@ void pod_set_workload(struct control_pod *pod, struct control_workload *workload
 void once_note_gone(const struct control_pod *pod);
 /* Returns false only if it is certain that no container of the pod has started. */
 bool once_may_have_run(const struct control_pod *pod);
+void pod_set_state(struct control_pod *pod, enum control_pod_state state);
 
 /* ---- state/slot_history.c */
 struct slot_history slot_history(const struct control_workload *workload, uint32_t ordinal);

@@ -274,7 +274,7 @@ START_TEST(a_volume_is_not_idle_while_a_finished_pod_has_a_running_sidecar)
     struct wire_assignment assignment = *store_assignment(view.store, 1, pod->uid);
     struct store_change change;
     buf_append(&pod->claim_keys, volume->claim.key, strlen(volume->claim.key) + 1);
-    pod->finished = true;
+    pod_set_state(pod, POD_FINISHED);
     pod->finished_boot_ms = view.now.boot_ms;
     assignment.containers = &sidecar;
     assignment.containers_count = 1;

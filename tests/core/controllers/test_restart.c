@@ -1,4 +1,5 @@
 /* Tests node restarts at arbitrary points (proto/placement.md 7). */
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -323,6 +324,14 @@ START_TEST(assignments_carry_devices)
 }
 END_TEST
 
+START_TEST(a_pod_that_has_ended_never_starts_again)
+{
+    const enum control_pod_state ended[] = {POD_FINISHED, POD_STOPPING, POD_REMOVING};
+    struct control_pod pod = {.state = ended[_i]};
+    pod_set_state(&pod, POD_STARTED);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/restart");
@@ -341,6 +350,7 @@ int main(void)
     tcase_add_test(tcase, an_unknown_version_is_replaced_by_the_current_one);
     tcase_add_test(tcase, an_assignment_that_no_longer_fits_is_released);
     tcase_add_test(tcase, assignments_carry_devices);
+    tcase_add_loop_test_raise_signal(tcase, a_pod_that_has_ended_never_starts_again, SIGABRT, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -41,7 +41,7 @@ static void visit_pods(const struct search *search, const struct scale_target *t
         if (pod == NULL || !add_metric(search->visited, target->workloads[i]->key, hash))
             continue;
         for (; pod != NULL; pod = workload_pods_after(workload, pod->uid))
-            if (!pod->stopping && !pod->finished)
+            if (pod_is_active(pod))
                 search->visit(search->context, pod->uid, identifier, hash);
     }
 }

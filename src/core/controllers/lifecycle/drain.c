@@ -12,7 +12,7 @@ static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment)
 {
     struct buf reason = BUF_INIT;
-    ASSERT(pod->stopping);
+    ASSERT(pod_is_stopping(pod));
     pod->drained_boot_ms = BOOT_MS_NEVER;
     buf_append(&reason, assignment->message.data, assignment->message.size_bytes);
     effects_pod_stop(ctx->output->effects, pod->uid, pod->grace_ms, buf_text(&reason));
@@ -24,7 +24,7 @@ static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
 static bool has_clients(const struct control_view *view, const struct control_pod *pod,
                         const struct wire_assignment *assignment)
 {
-    bool served = assignment->ready_wall_ms != 0 || (assignment->adopted && !pod->finished);
+    bool served = assignment->ready_wall_ms != 0 || (assignment->adopted && !pod_is_finished(pod));
     return served && view->has_clients != NULL && view->has_clients(view->context, assignment);
 }
 

@@ -196,7 +196,7 @@ bool lease_allows(const struct reconcile_context *ctx, const struct control_pod 
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
     if (pod->lease == NULL)
         return !pod->workload->leased;
-    bool is_early = pod->intent_until_boot_ms != BOOT_MS_NEVER &&
+    bool is_early = pod->state == POD_ASSIGNED &&
                     (now_boot_ms < pod->lease->start_boot_ms ||
                      (pod->run_lease != NULL && now_boot_ms < pod->run_lease->start_boot_ms));
     return !is_early && now_boot_ms + LEASE_STOP_MS < until_of(pod);
@@ -344,7 +344,7 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
         store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
     if (assignment == NULL)
         return;
-    bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
+    bool started = pod->state != POD_ASSIGNED;
     if (started) /* The pod may have started before its workload required leases. */
         lease_adopt(ctx, pod, assignment);
     if (pod->lease == NULL)
@@ -361,7 +361,7 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
         return;
     }
     lease_limit_pod(ctx, pod);
-    if (pod->stopping)
+    if (pod_is_stopping(pod))
         return; /* Keep renewing the lease until the pod has exited. */
     if (lease_allows(ctx, pod))
         workload_schedule(ctx->control, pod->workload, until_of(pod) - LEASE_STOP_MS);
@@ -378,9 +378,9 @@ void leases_reconcile(const struct reconcile_context *ctx, struct control_worklo
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        bool begun = pod->intent_until_boot_ms == BOOT_MS_NEVER ||
+        bool begun = pod->state != POD_ASSIGNED ||
                      (pod->sequence == 0 && pod->intent_until_boot_ms <= ctx->view->now.boot_ms);
-        if (begun && !pod->finished && (workload->leased || pod->lease != NULL))
+        if (begun && !pod_is_finished(pod) && (workload->leased || pod->lease != NULL))
             reconcile_pod(ctx, pod);
         pod = workload_pods_after(workload, uid);
     }

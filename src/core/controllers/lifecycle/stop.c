@@ -52,16 +52,16 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod)
 void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,
               bool replace)
 {
-    if (pod->stopping)
+    if (pod_is_stopping(pod))
         return;
-    pod->stopping = true;
     pod->replace = replace;
     const struct wire_assignment *now =
         store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
-    if (pod->intent_until_boot_ms != BOOT_MS_NEVER || now == NULL) {
+    if (pod->state == POD_ASSIGNED || now == NULL) {
         pod_gone(ctx, pod);
         return;
     }
+    pod_set_state(pod, pod_is_finished(pod) ? POD_REMOVING : POD_STOPPING);
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
     assignment.ready = false;
@@ -74,7 +74,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
 
 void pod_disrupt(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason)
 {
-    pod->disrupted = !pod->finished;
+    pod->disrupted = !pod_is_finished(pod);
     pod_stop(ctx, pod, reason, false);
 }
 
@@ -93,9 +93,9 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
 
 void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    if (pod->finished)
+    if (pod_is_finished(pod))
         return;
-    pod->finished = true;
+    pod_set_state(pod, pod_is_stopping(pod) ? POD_REMOVING : POD_FINISHED);
     fencing_note_stop(ctx->control, pod);
     pod->finished_boot_ms = ctx->view->now.boot_ms;
     release_resources(ctx->control, pod->uid);

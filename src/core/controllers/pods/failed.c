@@ -12,7 +12,7 @@ static bool is_superseded(const struct control_workload *workload, const struct 
 {
     for (const struct control_pod *other = workload_pods_first(workload); other != NULL;
          other = workload_pods_after(workload, other->uid))
-        if (other != pod && other->ordinal == pod->ordinal && other->finished && !other->stopping &&
+        if (other != pod && other->ordinal == pod->ordinal && other->state == POD_FINISHED &&
             other->finished_boot_ms > pod->finished_boot_ms)
             return true;
     return false;
@@ -25,7 +25,7 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
         boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_RETENTION_MS;
-        bool failed = pod->finished && !pod->stopping && !workload->controller->failed_keeps_slot;
+        bool failed = pod->state == POD_FINISHED && !workload->controller->failed_keeps_slot;
         /* With stable names, remove the pod now, because its replacement needs the name. */
         bool over = (ctx->view->now.boot_ms >= until_boot_ms &&
                      !workload->controller->runs_to_completion) ||

@@ -122,7 +122,7 @@ static void follow_object(const struct reconcile_context *ctx, struct control_po
     } else if ((workload->deleted || workload->terminating) && !workload->controller->leased &&
                has_other_owner(ctx->view->store, object->body, workload->uid)) {
         release(ctx, pod, key, object->body, workload->uid);
-    } else if (pod->intent_until_boot_ms == BOOT_MS_NEVER) {
+    } else if (pod->state != POD_ASSIGNED) {
         store_admitted(ctx, pod, key, object);
     }
 }
@@ -134,7 +134,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
     const struct wire_assignment *assignment =
         store_assignment(store, ctx->control->config.node, pod->uid);
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (pod->stopping || assignment == NULL ||
+    if (pod_is_stopping(pod) || assignment == NULL ||
         !workload_pod_key(pod->workload, assignment->pod_name, key))
         return;
     const struct store_object *object = store_object(store, key);
@@ -146,7 +146,7 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
         orphan_unstored(ctx, pod, key);
     else if (object == NULL && pod->needs_object)
         store_admitted(ctx, pod, key, NULL);
-    else if (object != NULL && pod->intent_until_boot_ms == BOOT_MS_NEVER &&
+    else if (object != NULL && pod->state != POD_ASSIGNED &&
              pod->workload->controller->has_stable_names && model_pod_is_mirror(object->body))
         /* This pod has replaced one of the same name, whose node is unreachable. */
         (void)write_pod(ctx, pod->workload, key, &(struct buf)BUF_INIT);
@@ -204,7 +204,7 @@ static void update_in_place(const struct reconcile_context *ctx, struct control_
         const struct store *store = ctx->view->store;
         const struct wire_assignment *assignment =
             store_assignment(store, ctx->control->config.node, pod->uid);
-        if (pod->stopping || assignment == NULL ||
+        if (pod_is_stopping(pod) || assignment == NULL ||
             assignment->template_hash == workload->template_hash ||
             assignment->object_generation > workload->generation)
             continue;

@@ -59,7 +59,7 @@ void readiness_apply(const struct reconcile_context *ctx, struct control_pod *po
             pod->gates = are_gates_open(ctx, pod, body) ? GATES_OPEN : GATES_CLOSED;
     }
     bool is_ready = pod->containers_ready && pod->gates != GATES_CLOSED;
-    assignment->ready = is_ready && !pod->stopping;
+    assignment->ready = is_ready && !pod_is_stopping(pod);
     if (assignment->ready && assignment->ready_wall_ms == 0)
         assignment->ready_wall_ms = ctx->view->now.wall_ms;
     else if (!is_ready) /* A terminating pod is not Ready, but keeps serving briefly. */
@@ -86,7 +86,7 @@ void readiness_reconcile(const struct reconcile_context *ctx, struct control_wor
 {
     struct control_pod *pod = workload_pods_first(workload);
     for (; pod != NULL; pod = workload_pods_after(workload, pod->uid)) {
-        if (pod->gates != GATES_UNKNOWN || !pod->containers_ready || pod->stopping)
+        if (pod->gates != GATES_UNKNOWN || !pod->containers_ready || pod_is_stopping(pod))
             continue;
         const struct wire_assignment *now =
             store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);

@@ -53,9 +53,10 @@ static struct control_workload *ensure_workload_of(const struct reconcile_contex
 }
 
 /* Reserves resources for a pod from before the restart, using the version in its assignment.
- * Returns NULL if the pod no longer fits. */
+ * Returns NULL if the pod no longer fits, unless it is still running. */
 static struct control_pod *reserve_recovered(const struct reconcile_context *ctx,
-                                             const struct wire_assignment *assignment, bool force)
+                                             const struct wire_assignment *assignment,
+                                             bool is_running)
 {
     struct control *control = ctx->control;
     struct control_workload *workload = ensure_workload_of(ctx, assignment);
@@ -69,12 +70,16 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     const struct model_workload *spec = version.spec != NULL ? version.spec : &bare;
     struct control_pod *pod = NULL;
     if (is_finished(assignment) ||
-        place_allocator_admit(&control->allocator, assignment->pod_uid, spec, force, reason)) {
+        place_allocator_admit(&control->allocator, assignment->pod_uid, spec, is_running, reason)) {
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)
             pod = pod_new(control, workload, assignment);
-        pod->finished = is_finished(assignment);
+        /* What the disk and the runtime report is input, and so not a transition. */
+        if (!pod_is_stopping(pod))
+            pod->state = is_finished(assignment) ? POD_FINISHED
+                         : is_running            ? POD_STARTED
+                                                 : POD_ASSIGNED;
         pod->finished_boot_ms = ctx->view->now.boot_ms;
         pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
         if (version.spec != NULL)
@@ -162,7 +167,7 @@ void control_resume(struct control *control, const struct control_view *view,
     bool gives_up = !is_finished(assignment) && (deaths_note_own(&ctx, workload, assignment) ||
                                                  is_superseded(workload, assignment));
     struct control_pod *pod = gives_up ? NULL : reserve_recovered(&ctx, assignment, false);
-    if (pod == NULL || !pod->finished) {
+    if (pod == NULL || !pod_is_finished(pod)) {
         resumed.state = WIRE_ASSIGNMENT_STATE_INTENT;
         resumed.ready = false;
         resumed.ready_wall_ms = 0;
@@ -175,7 +180,7 @@ void control_resume(struct control *control, const struct control_view *view,
         history_persist(&ctx, workload, assignment);
         stop_superseded(&ctx, workload, assignment);
         resumed.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    } else if (!pod->finished) {
+    } else if (!pod_is_finished(pod)) {
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
         resumed.reason = bytes_of_string("Restarting");
         resumed.message = bytes_of_string("the node restarted");

@@ -165,7 +165,8 @@ static json_t *final_status(const struct reconcile_context *ctx, const struct pe
         return once_status_failed(ctx->view, permit->holder, "ContainerStatusUnknown",
                                   "the node lost the pod, which may already have run");
     bool is_stopped = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING && once_may_have_run(pod);
-    return pod->finished || is_stopped ? once_status_of_assignment(ctx->view, assignment) : NULL;
+    return pod_is_finished(pod) || is_stopped ? once_status_of_assignment(ctx->view, assignment)
+                                              : NULL;
 }
 
 /* Updates `permit` to match the state of the pods. Returns true if it changed. */
@@ -298,7 +299,7 @@ static void stop_others(const struct reconcile_context *ctx,
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        if (!pod->finished && (kept_uid == NULL || memcmp(kept_uid, uid, sizeof(uid)) != 0))
+        if (!pod_is_finished(pod) && (kept_uid == NULL || memcmp(kept_uid, uid, sizeof(uid)) != 0))
             pod_stop(ctx, pod, "the Pod has already run or failed and will not run again", false);
         pod = workload_pods_after(workload, uid);
     }
@@ -309,7 +310,7 @@ static bool is_live(const struct reconcile_context *ctx, const struct permit *pe
 {
     const struct control_pod *pod = pod_find(ctx->control, permit->pod_uid);
     return permit->status == NULL && pod != NULL &&
-           (pod->once.is_permitted || pod->intent_until_boot_ms == BOOT_MS_NEVER);
+           (pod->once.is_permitted || pod->state != POD_ASSIGNED);
 }
 
 bool once_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)

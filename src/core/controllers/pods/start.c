@@ -39,7 +39,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     now = store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
-    pod->intent_until_boot_ms = BOOT_MS_NEVER;
+    pod_set_state(pod, POD_STARTED);
     pod->needs_object = assignment.mutation != 0 && model_admitted_has_finalizers(version.body);
     admission_note_start(workload, &assignment);
     struct buf tag = BUF_INIT;
@@ -93,10 +93,10 @@ void pod_apply_status(const struct reconcile_context *ctx, struct control_pod *p
 {
     pod->containers_ready = status->ready;
     readiness_apply(ctx, pod, assignment);
-    if (!pod->stopping)
+    if (!pod_is_stopping(pod))
         assignment->state = status->state;
     assignment->ip = status->ip;
-    if (!pod->stopping) {
+    if (!pod_is_stopping(pod)) {
         assignment->reason = status->reason;
         assignment->message = status->message;
     }

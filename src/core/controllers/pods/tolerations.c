@@ -21,7 +21,7 @@ void tolerations_reconcile(const struct reconcile_context *ctx, struct control_w
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        if (seconds > TOLERATION_S_MAX || pod->stopping || pod->finished) {
+        if (seconds > TOLERATION_S_MAX || !pod_is_active(pod)) {
             pod->tainted_boot_ms = 0;
         } else {
             if (pod->tainted_boot_ms == 0)

@@ -51,7 +51,7 @@ static void stop_deleted(const struct reconcile_context *ctx,
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        if (!pod->stopping &&
+        if (!pod_is_stopping(pod) &&
             unreachable_was_deleted(ctx->view->store, workload, pod->ordinal, uid))
             pod_disrupt(ctx, pod, "the pod was deleted");
         pod = workload_pods_after(workload, uid);

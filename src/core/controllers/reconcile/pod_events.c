@@ -41,7 +41,7 @@ void control_pod_status(struct control *control, const struct control_view *view
         return;
     }
     once_note_status(pod, status);
-    if (!pod->stopping)
+    if (!pod_is_stopping(pod))
         rejection_note(&ctx, pod, status, rejected);
     if (status->state == WIRE_ASSIGNMENT_STATE_RELEASED) {
         pod_gone(&ctx, pod);
@@ -53,7 +53,7 @@ void control_pod_status(struct control *control, const struct control_view *view
         return;
     struct wire_assignment assignment = *now;
     pod_apply_status(&ctx, pod, &assignment, status);
-    if (assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod->finished &&
+    if (assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod_is_finished(pod) &&
         slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
         decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
     if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
@@ -72,7 +72,7 @@ size_t control_running(const struct control *control)
     size_t count = 0;
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = pods_after(control, pod->uid))
-        count += !pod->finished;
+        count += !pod_is_finished(pod);
     return count + once_permits_held(control);
 }
 
@@ -99,10 +99,10 @@ struct control_stopping control_stop_unfinished(struct control *control,
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        if (!pod->finished && !pod->stopping)
+        if (pod_is_active(pod))
             pod_disrupt(&ctx, pod, "the node is shutting down");
         pod = pod_find(control, uid); /* A pod that had not started is already gone. */
-        if (pod != NULL && pod->stopping) {
+        if (pod != NULL && pod_is_stopping(pod)) {
             stopping.pods_count++;
             if (pod->grace_ms > stopping.grace_ms_max)
                 stopping.grace_ms_max = pod->grace_ms;
@@ -121,7 +121,7 @@ bool control_evict(struct control *control, const struct control_view *view,
     struct control_pod *pod = pod_find(control, pod_uid);
     if (pod == NULL)
         return false;
-    if (grace_ms > 0 && pod->stopping)
+    if (grace_ms > 0 && pod_is_stopping(pod))
         effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
     else if (grace_ms > 0)
         pod->grace_ms = grace_ms;

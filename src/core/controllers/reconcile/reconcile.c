@@ -90,7 +90,7 @@ static struct control_pod *pod_due_to_start(const struct reconcile_context *ctx,
     if (!slot->own.present || slot->own.state != WIRE_ASSIGNMENT_STATE_INTENT)
         return NULL;
     struct control_pod *pod = pod_find(ctx->control, slot->own.pod_uid);
-    if (pod == NULL || pod->stopping || pod->intent_until_boot_ms == BOOT_MS_NEVER)
+    if (pod == NULL || pod->state != POD_ASSIGNED)
         return NULL;
     if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
         return NULL; /* The controller schedules the next attempt. */

@@ -29,7 +29,7 @@ static void stop_old(const struct reconcile_context *ctx, struct control_workloa
                      const struct slot_assignments *slot)
 {
     struct control_pod *pod = pod_find(ctx->control, slot->own.pod_uid);
-    if (pod == NULL || pod->stopping)
+    if (pod == NULL || pod_is_stopping(pod))
         return;
     if (pod->edited_boot_ms == 0 && model_kind_info(workload->controller->kind)->standalone)
         pod->edited_boot_ms = ctx->view->now.boot_ms;

@@ -252,7 +252,7 @@ static void settle_moves(const struct reconcile_context *ctx, struct control_wor
         struct slot_assignments *slot = &view->slots[view->first + i];
         struct control_pod *pod =
             slot->own.present ? pod_find(ctx->control, slot->own.pod_uid) : NULL;
-        if (pod == NULL || pod->stopping)
+        if (pod == NULL || pod_is_stopping(pod))
             continue;
         bool stays = pod->offered_boot_ms != 0
                          ? balance_timed_out(ctx, workload, pod, slot->running > 1)
@@ -282,7 +282,7 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
         struct pod_info *own = &slot->own;
         struct control_pod *pod = own->present ? pod_find(ctx->control, own->pod_uid) : NULL;
         bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
-        if (pod == NULL || pod->stopping || pod_info_is_finished(own) || is_followed ||
+        if (pod == NULL || pod_is_stopping(pod) || pod_info_is_finished(own) || is_followed ||
             pod->offered_boot_ms != 0 || own->template_hash != workload->template_hash ||
             pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid))
             continue;

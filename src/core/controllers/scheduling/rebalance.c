@@ -251,7 +251,7 @@ static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *p
     const uint64_t node = loads->least->node;
     const struct wire_assignment *assignment =
         store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
-    if (pod->stopping || pod->finished || pod->offered_boot_ms != 0 || !workload->settled ||
+    if (!pod_is_active(pod) || pod->offered_boot_ms != 0 || !workload->settled ||
         assignment == NULL || !assignment->ready)
         return false;
     workload_refresh(ctx, workload);

@@ -3,8 +3,23 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/state_table.h"
 #include "control_internal.h"
 #include "model/object/owner.h"
+
+static const struct state_row pod_states[] = {
+    /* The runtime's report that a pod has finished is input, and can arrive in any state. */
+    [POD_ASSIGNED] = {"assigned", STATE_BIT(POD_STARTED) | STATE_BIT(POD_FINISHED)},
+    [POD_STARTED] = {"started", STATE_BIT(POD_FINISHED) | STATE_BIT(POD_STOPPING)},
+    [POD_FINISHED] = {"finished", STATE_BIT(POD_REMOVING)},
+    [POD_STOPPING] = {"stopping", STATE_BIT(POD_REMOVING)},
+    [POD_REMOVING] = {"removing", 0},
+};
+
+void pod_set_state(struct control_pod *pod, enum control_pod_state state)
+{
+    STATE_SET(pod_states, pod->state, state);
+}
 
 static int compare_pods(const struct control_pod *a, const struct control_pod *b)
 {
@@ -74,7 +89,7 @@ struct control_pod *pod_new(struct control *control, struct control_workload *wo
     memcpy(pod->uid, assignment->pod_uid, sizeof(pod->uid));
     pod->workload = workload;
     pod->ordinal = assignment->slot.ordinal;
-    pod->intent_until_boot_ms = pod->drained_boot_ms = BOOT_MS_NEVER;
+    pod->drained_boot_ms = BOOT_MS_NEVER;
     RB_INSERT(control_pods, &control->pods, pod);
     RB_INSERT(control_workload_pods, &workload->pods, pod);
     control->pods_count++;
@@ -127,7 +142,8 @@ void pods_validate(const struct control *control, const struct control_view *vie
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = RB_NEXT(control_pods, NULL, pod)) {
         count++;
-        ASSERT(pod->finished || place_allocator_holds(&control->allocator, pod->uid));
+        ASSERT(pod->drained_boot_ms == BOOT_MS_NEVER || pod_is_stopping(pod));
+        ASSERT(pod_is_finished(pod) || place_allocator_holds(&control->allocator, pod->uid));
         ASSERT(store_assignment(view->store, control->config.node, pod->uid) != NULL);
         ASSERT(workload_find(control, pod->workload->uid) == pod->workload);
         struct control_workload_pods pods = pod->workload->pods;
@@ -138,7 +154,7 @@ void pods_validate(const struct control *control, const struct control_view *vie
 
 bool once_may_have_run(const struct control_pod *pod)
 {
-    if (pod->intent_until_boot_ms != BOOT_MS_NEVER)
+    if (pod->state == POD_ASSIGNED)
         return false;
     return !pod->once.is_permitted || !pod->once.has_waited || pod->once.has_run;
 }

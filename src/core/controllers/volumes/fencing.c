@@ -58,7 +58,7 @@ static bool mounts(const struct control_pod *pod, const struct tracked_volume *v
 {
     const char *keys = (const char *)pod->claim_keys.data;
     if (!pod->knows_claims)
-        return pod->intent_until_boot_ms == BOOT_MS_NEVER &&
+        return pod->state != POD_ASSIGNED &&
                keys_share_namespace(volume->claim.key, pod->workload->key);
     for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
         if (strcmp(keys + at, volume->claim.key) == 0)
@@ -70,7 +70,7 @@ bool fencing_has_pods(const struct control *control, const struct tracked_volume
 {
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = pods_after(control, pod->uid))
-        if (!pod->finished && mounts(pod, volume))
+        if (!pod_is_finished(pod) && mounts(pod, volume))
             return true;
     return false;
 }
@@ -143,9 +143,9 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
                                "fail over to another node";
     for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
         next = pods_after(control, pod->uid);
-        if (pod->finished || !mounts(pod, volume))
+        if (pod_is_finished(pod) || !mounts(pod, volume))
             continue;
-        if (pod->intent_until_boot_ms != BOOT_MS_NEVER) {
+        if (pod->state == POD_ASSIGNED) {
             if (has_written)
                 workload_schedule(control, pod->workload, now_boot_ms);
             continue;
@@ -176,7 +176,7 @@ static bool may_be_written(const struct reconcile_context *ctx, const struct tra
 {
     for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
          pod = pods_after(ctx->control, pod->uid))
-        if (mounts(pod, volume) && (!pod->finished || has_stopping_sidecar(ctx, pod)))
+        if (mounts(pod, volume) && (!pod_is_finished(pod) || has_stopping_sidecar(ctx, pod)))
             return true;
     return false;
 }
