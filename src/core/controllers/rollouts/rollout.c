@@ -148,7 +148,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (view->workload == NULL)
         return BOOT_MS_NEVER;
     const struct store_object *object =
-        revision_now(view->store, view->object, view->workload->spec->template_hash);
+        revision_find(view->store, view->object, view->workload->spec->template_hash);
     if (object == NULL) /* The revision could not be written; that write is retried. */
         return BOOT_MS_NEVER;
     char before[sizeof(ROLLOUT_COMPLETE)];

@@ -67,8 +67,9 @@ bool revision_status(const struct control_view *view, const struct store_object 
     return true;
 }
 
-const struct store_object *revision_now(const struct store *store,
-                                        const struct store_object *workload, uint64_t template_hash)
+const struct store_object *revision_find(const struct store *store,
+                                         const struct store_object *workload,
+                                         uint64_t template_hash)
 {
     struct model_key key, revision;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -87,7 +88,7 @@ void rollout_status(const struct control_view *view, const struct control_worklo
         return; /* This kind has no Progressing condition. */
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     const struct store_object *now =
-        object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
+        object != NULL ? revision_find(view->store, object, workload->template_hash) : NULL;
     if (now == NULL)
         return;
     /* The API turns this field into the revision annotation. */

@@ -17,8 +17,8 @@ void revision_copy_hash(const struct model_kind_info *workload, struct bytes rev
 void rollout_status(const struct control_view *view, const struct control_workload *workload,
                     json_t *status);
 /* Returns the revision of the workload's current template, or NULL if there is none yet. */
-const struct store_object *revision_now(const struct store *store,
-                                        const struct store_object *workload,
-                                        uint64_t template_hash);
+const struct store_object *revision_find(const struct store *store,
+                                         const struct store_object *workload,
+                                         uint64_t template_hash);
 
 #endif
