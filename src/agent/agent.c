@@ -201,6 +201,7 @@ static int open_core(struct agent *agent, struct error *error)
     self->public_key =
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
+    memcpy(config->cluster_id, agent->cluster_id, sizeof(config->cluster_id));
     config->profile = agent->options->profile;
     config->safe_mode = agent->options->safe_mode;
     config->objects_max = agent->options->objects_max;

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "agent_internal.h"
+#include "api/alerts.h"
 #include "api/api.h"
 #include "backup/backups.h"
 #include "base/assert.h"
@@ -256,6 +257,14 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         if (agent->api != NULL)
             api_admit(agent->api, effect);
         return;
+    case EFFECT_PROBLEM_SCAN:
+        if (agent->api != NULL)
+            api_scan_problems(agent->api);
+        return;
+    case EFFECT_ALERT_POST:
+        if (agent->api != NULL)
+            api_post_alert(agent->api, effect);
+        return;
     case EFFECT_OBJECT_EVENT:
         if (agent->api != NULL)
             api_record_event(agent->api, effect);
@@ -263,8 +272,6 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_REPLICA_TASK:
         replica_tasks_start(agent, effect->replica_task);
         return;
-    case EFFECT_PROBLEM_SCAN:
-    case EFFECT_ALERT_POST:
     case EFFECT_ACME_CALL:
         return;
     case EFFECT_SERVICES:

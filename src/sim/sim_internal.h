@@ -518,8 +518,8 @@ bool certificates_reply(struct sim *sim, const struct effect *effect);
 
 /* ---- workloads/alerts.c */
 void check_alerts(struct sim *sim);
-/* Returns false if the reply is not for a sender of alerts. */
-bool alerts_reply(struct sim *sim, const struct effect *effect);
+/* Executes EFFECT_PROBLEM_SCAN or EFFECT_ALERT_POST. */
+void alerts_execute(struct sim *sim, const struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/counter.c */
 void check_counter(struct sim *sim);

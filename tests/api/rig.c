@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "api/alerts.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -126,6 +127,12 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_ADMIT:
             api_admit(rig->api, effect);
             break;
+        case EFFECT_PROBLEM_SCAN:
+            api_scan_problems(rig->api);
+            break;
+        case EFFECT_ALERT_POST:
+            api_post_alert(rig->api, effect);
+            break;
         case EFFECT_OBJECT_EVENT:
             api_record_event(rig->api, effect);
             break;
@@ -140,8 +147,6 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_POD_UNTIL:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
-        case EFFECT_PROBLEM_SCAN:
-        case EFFECT_ALERT_POST:
         case EFFECT_ACME_CALL:
         case EFFECT_TRACK:
         case EFFECT_REPLICA_TASK:

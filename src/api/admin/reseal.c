@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "admin.h"
-#include "alerts/receiver.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
@@ -14,6 +13,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/backup.h"
 #include "request/pending.h"
+#include "shoal/alerts.h"
 
 /* Secrets resealed per rotation request, to keep each request short. */
 #define OBJECTS_MAX 32

@@ -1,21 +1,19 @@
-/* Drives core/alerts: scans for problems on the sender, and carries out writes and requests. It
- * costs nothing while no receiver exists. */
+/* Executes the effects of the alerts controller: scans for problems, and posts to receivers. */
 #include "alerter.h"
-
-#include <string.h>
 
 #include "alerts/alerts.h"
 #include "api/host/node.h"
 #include "api/vault.h"
-#include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "problems/problems.h"
+#include <stdio.h>
 
-#define TICK_MS 1000
+#include "api/alerts.h"
+
 /* The pause between scans. In a large cluster, it is a multiple of the scan's duration. */
 #define SCAN_PAUSE_MS     2000
 #define SCAN_PAUSE_MS_MAX 30000
@@ -23,20 +21,22 @@
 /* How many consequences of a problem its summary names. */
 #define CONSEQUENCES_MAX 3
 
-struct task {
-    struct alerter *alerter;
-    struct alerts_action action;
-    bool is_busy;
+/* An EFFECT_ALERT_POST. It starts from `work`, because it may end, and step the core, at once. */
+struct post {
+    LIST_ENTRY(post) link;
+    struct api *api;
+    struct work work;
+    uint64_t ticket;
+    char key[ALERTS_KEY_BYTES];
+    struct buf body;
 };
 
 struct alerter {
     struct api *api;
-    struct alerts *alerts; /* NULL until it is needed. */
-    struct task tasks[ALERTS_RECEIVERS_MAX + 1];
-    boot_ms_t due_boot_ms;
+    LIST_HEAD(, post) posts; /* At most one for each receiver. */
     struct work work;
     struct problem_scan *scan; /* NULL between scans. */
-    boot_ms_t scan_boot_ms;    /* When the scan began, or when the next one is due. */
+    boot_ms_t scan_boot_ms;    /* When the scan began, or when the next one may. */
 };
 
 static struct instant now_of(const struct alerter *alerter)
@@ -44,18 +44,9 @@ static struct instant now_of(const struct alerter *alerter)
     return alerter->api->host.now(alerter->api->host.context);
 }
 
-static struct alerts *alerts_of(struct alerter *alerter)
+static void report(struct api *api, const struct alerts_event *event)
 {
-    const struct api_host *host = &alerter->api->host;
-    if (alerter->alerts == NULL)
-        alerter->alerts = alerts_new(relay_self(alerter->api), host->node_name, host->cluster_id);
-    return alerter->alerts;
-}
-
-static void wake(struct alerter *alerter)
-{
-    alerter->due_boot_ms = 0;
-    alerter->api->host.wake(alerter->api->host.context);
+    api->host.report(api->host.context, &(struct event){.kind = EVENT_ALERTS, .alerts = event});
 }
 
 /* ---- Problems */
@@ -101,7 +92,9 @@ static void observe(struct alerter *alerter, const struct problem_list *list)
             .hold_s = problem->hold_s,
             .progress = problem->progress};
     }
-    alerts_observe(alerter->alerts, now_of(alerter), problems, list->count);
+    report(alerter->api, &(struct alerts_event){.kind = ALERTS_SCANNED,
+                                                .problems = problems,
+                                                .problems_count = list->count});
     for (size_t i = 0; i < list->count; i++)
         buf_fini(&summaries[i]);
     mem_free(summaries);
@@ -125,10 +118,21 @@ static void continue_scan(void *state)
         now_boot_ms + (pause_ms < SCAN_PAUSE_MS_MAX ? pause_ms : SCAN_PAUSE_MS_MAX);
 }
 
-/* ---- Actions */
+void api_scan_problems(struct api *api)
+{
+    struct alerter *alerter = api->alerter;
+    const boot_ms_t now_boot_ms = now_of(alerter).boot_ms;
+    if (alerter->scan != NULL || now_boot_ms < alerter->scan_boot_ms)
+        return;
+    alerter->scan = problem_scan_new(api, "", NULL);
+    alerter->scan_boot_ms = now_boot_ms;
+    work_later(api, &alerter->work);
+}
 
-static void post(struct api *api, const struct core_object *receiver, struct bytes body,
-                 void (*done)(void *user, const struct error *error), void *user)
+/* ---- Requests */
+
+static void send_to_receiver(struct api *api, const struct core_object *receiver, struct bytes body,
+                             void (*done)(void *user, const struct error *error), void *user)
 {
     json_t *json = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
     struct error error = ERROR_INIT;
@@ -143,101 +147,54 @@ static void post(struct api *api, const struct core_object *receiver, struct byt
     json_decref(json);
 }
 
-static void finish(struct task *task, const char *error)
+static void post_free(struct post *post)
 {
-    struct alerter *alerter = task->alerter;
-    const struct api_host *host = &alerter->api->host;
-    struct buf line = BUF_INIT;
-    if (task->action.verb == ALERTS_POST && error != NULL) {
-        buf_printf(&line, "cannot send alerts to %s: %s",
-                   task->action.key + strlen(ALERTS_RECEIVER_PREFIX), error);
-        host->log(host->context, buf_text(&line));
-    }
-    buf_fini(&line);
-    alerts_done(alerter->alerts, now_of(alerter), &task->action, error);
-    task->is_busy = false;
-    wake(alerter);
+    LIST_REMOVE(post, link);
+    work_cancel(post->api, &post->work);
+    buf_fini(&post->body);
+    mem_free(post);
 }
 
 static void on_posted(void *user, const struct error *error)
 {
-    finish(user, error != NULL ? error->message : NULL);
+    struct post *post = user;
+    report(post->api, &(struct alerts_event){.kind = ALERTS_POSTED,
+                                             .ticket = post->ticket,
+                                             .error = error != NULL ? error->message : NULL});
+    post_free(post);
 }
 
-static void on_submitted(void *user, enum error_code code, const char *message, struct bytes object)
+static void start_post(void *state)
 {
-    (void)object;
-    finish(user, code != ERROR_NONE ? message : NULL);
-}
-
-static void start(struct task *task)
-{
-    struct api *api = task->alerter->api;
-    const struct core_request request = alerts_request(&task->action);
+    struct post *post = state;
     struct core_object receiver;
-    task->is_busy = true;
-    if (task->action.verb == ALERTS_SUBMIT)
-        api->host.submit(api->host.context, &request, on_submitted, task);
-    else if (core_object(api->host.core, task->action.key, &receiver))
-        post(api, &receiver, request.body, on_posted, task);
+    if (core_object(post->api->host.core, post->key, &receiver))
+        send_to_receiver(post->api, &receiver, bytes_of_buf(&post->body), on_posted, post);
     else
-        finish(task, "the receiver was removed");
+        on_posted(post,
+                  &(struct error){.code = ERROR_NOT_FOUND, .message = "the receiver was removed"});
+}
+
+void api_post_alert(struct api *api, const struct effect *effect)
+{
+    struct post *post = MEM_NEW(struct post);
+    *post = (struct post){
+        .api = api, .work = {.run = start_post, .state = post}, .ticket = effect->request};
+    (void)snprintf(post->key, sizeof(post->key), "%s", (const char *)effect->key.data);
+    buf_append_bytes(&post->body, effect->body);
+    LIST_INSERT_HEAD(&api->alerter->posts, post, link);
+    work_later(api, &post->work);
 }
 
 void alerter_test(struct alerter *alerter, const struct core_object *receiver,
                   void (*done)(void *user, const struct error *error), void *user)
 {
+    const struct api_host *host = &alerter->api->host;
     struct buf body = BUF_INIT;
-    alerts_write_test(alerts_of(alerter), alerts_format_of(receiver), now_of(alerter), &body);
-    post(alerter->api, receiver, bytes_of_buf(&body), done, user);
+    alerts_write_test(host->cluster_id, host->node_name, alerts_format_of(receiver->body),
+                      now_of(alerter), &body);
+    send_to_receiver(alerter->api, receiver, bytes_of_buf(&body), done, user);
     buf_fini(&body);
-}
-
-/* ---- The timer */
-
-static bool note_object(void *context, const struct core_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
-
-void alerter_tick(struct alerter *alerter)
-{
-    const struct core *core = alerter->api->host.core;
-    const struct instant now = now_of(alerter);
-    bool is_needed = false;
-    if (now.boot_ms < alerter->due_boot_ms)
-        return;
-    core_each_object(core, ALERTS_PREFIX, note_object, &is_needed);
-    alerter->due_boot_ms = is_needed ? now.boot_ms + TICK_MS : BOOT_MS_NEVER;
-    if (!is_needed && alerter->alerts == NULL)
-        return;
-    for (size_t i = 0; i < sizeof(alerter->tasks) / sizeof(alerter->tasks[0]); i++) {
-        struct task *task = &alerter->tasks[i];
-        if (task->is_busy)
-            continue;
-        if (!alerts_next(alerts_of(alerter), core, now, &task->action))
-            break;
-        start(task);
-    }
-    if (alerts_is_sending(alerter->alerts) && alerter->scan == NULL &&
-        now.boot_ms >= alerter->scan_boot_ms) {
-        alerter->scan = problem_scan_new(alerter->api, "", NULL);
-        alerter->scan_boot_ms = now.boot_ms;
-        work_later(alerter->api, &alerter->work);
-    }
-}
-
-boot_ms_t alerter_deadline(const struct alerter *alerter)
-{
-    return alerter->due_boot_ms;
-}
-
-void alerter_changed(struct alerter *alerter, const char *key)
-{
-    if (string_has_prefix(key, ALERTS_PREFIX))
-        alerter->due_boot_ms = 0;
 }
 
 struct alerter *alerter_new(struct api *api)
@@ -245,8 +202,6 @@ struct alerter *alerter_new(struct api *api)
     struct alerter *alerter = MEM_NEW(struct alerter);
     alerter->api = api;
     alerter->work = (struct work){.run = continue_scan, .state = alerter};
-    for (size_t i = 0; i < sizeof(alerter->tasks) / sizeof(alerter->tasks[0]); i++)
-        alerter->tasks[i].alerter = alerter;
     return alerter;
 }
 
@@ -254,8 +209,7 @@ void alerter_free(struct alerter *alerter)
 {
     work_cancel(alerter->api, &alerter->work);
     problem_scan_free(alerter->scan);
-    for (size_t i = 0; i < sizeof(alerter->tasks) / sizeof(alerter->tasks[0]); i++)
-        buf_fini(&alerter->tasks[i].action.body);
-    alerts_free(alerter->alerts);
+    while (!LIST_EMPTY(&alerter->posts))
+        post_free(LIST_FIRST(&alerter->posts));
     mem_free(alerter);
 }

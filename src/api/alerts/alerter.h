@@ -4,13 +4,9 @@
 
 #include "request/request.h"
 
-/* ---- alerter.c: drives core/alerts */
+/* ---- alerter.c: executes the controller's effects */
 struct alerter *alerter_new(struct api *api);
 void alerter_free(struct alerter *alerter);
-/* Reports that the object `key` has changed. */
-void alerter_changed(struct alerter *alerter, const char *key);
-boot_ms_t alerter_deadline(const struct alerter *alerter);
-void alerter_tick(struct alerter *alerter);
 
 /* Sends a test alert to a stored receiver. Calls `done` exactly once, possibly before returning. */
 void alerter_test(struct alerter *alerter, const struct core_object *receiver,

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "alerter.h"
-#include "alerts/receiver.h"
 #include "api/vault.h"
 #include "base/ascii.h"
 #include "base/base64.h"
@@ -16,6 +15,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
 #include "request/pending.h"
+#include "shoal/alerts.h"
 
 #define URL_BYTES_MAX     2048
 #define ALERTMANAGER_PATH "/api/v2/alerts"
@@ -32,7 +32,7 @@ static bool add_receiver(void *context, const struct core_object *receiver)
     const struct listing *listing = context;
     struct alerts_status status;
     json_t *stored = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
-    alerts_status_of(listing->core, receiver, &status);
+    core_alerts_status(listing->core, receiver->key, &status);
     json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:I, s:s}", "name",
                              receiver->key + strlen(ALERTS_RECEIVER_PREFIX), "format",
                              field_text(stored, "format"), "origin", field_text(stored, "origin"),
@@ -48,7 +48,7 @@ static bool add_receiver(void *context, const struct core_object *receiver)
 void receivers_list(struct api_request *request)
 {
     struct listing listing = {.core = request->api->host.core, .items = json_array()};
-    uint64_t sender = alerts_sender(listing.core);
+    uint64_t sender = core_alerts_sender(listing.core);
     char name[256];
     core_each_object(listing.core, ALERTS_RECEIVER_PREFIX, add_receiver, &listing);
     respond_json(request, 200,
@@ -207,7 +207,7 @@ void receivers_test(struct api_request *request)
     struct api *api = request->api;
     char key[ALERTS_KEY_BYTES];
     struct core_object receiver;
-    uint64_t sender = alerts_sender(api->host.core);
+    uint64_t sender = core_alerts_sender(api->host.core);
     if (!find(request, key, &receiver))
         return;
     if (sender != 0 && sender != relay_self(api) && !request->client.from_peer) {

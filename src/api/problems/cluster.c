@@ -2,12 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "alerts/alerts.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "kinds/kinds.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
+#include "shoal/alerts.h"
 #include "shoal/quarantine.h"
 
 const struct problem_type problem_node_down = {ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR,
@@ -251,7 +251,7 @@ static bool visit_receiver(void *context, const struct core_object *receiver)
     if (!scan_may_continue(scan))
         return false;
     (void)snprintf(scan->after, sizeof(scan->after), "%s", receiver->key);
-    alerts_status_of(scan->api->host.core, receiver, &status);
+    core_alerts_status(scan->api->host.core, receiver->key, &status);
     const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
     (void)snprintf(name, sizeof(name), "receiver/%s", short_name);
     (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "admin/offsite.h"
-#include "alerts/alerter.h"
 #include "api/floating.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
@@ -293,7 +292,6 @@ void api_changed(struct api *api, const struct effect *effect)
         volumes_review_changed(api->volumes_review, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
         key[effect->key.size_bytes] = '\0';
-        alerter_changed(api->alerter, key);
         change_note_written(api, key,
                             was_shown(api, key, effect) || is_still_shown(api, key, effect)
                                 ? EFFECT_CHANGED

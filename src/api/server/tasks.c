@@ -103,7 +103,6 @@ boot_ms_t api_deadline(const struct api *api)
                                    rescaler_deadline(api->rescaler),
                                    recorder_deadline(api),
                                    volumes_review_deadline(api->volumes_review),
-                                   alerter_deadline(api->alerter),
                                    early_pods_deadline(api)};
     boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? UINT64_MAX : 0;
     for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -137,7 +136,6 @@ void api_tick(struct api *api)
     deleted_pods_tick(api);
     early_pods_release(api);
     volumes_review_tick(api->volumes_review);
-    alerter_tick(api->alerter);
     extensions_tick(api);
     metric_polls_tick(api->metric_polls);
     rescaler_tick(api->rescaler);

@@ -2,7 +2,7 @@
 #ifndef SHOAL_ALERTS_INTERNAL_H
 #define SHOAL_ALERTS_INTERNAL_H
 
-#include "alerts/alerts.h"
+#include "alerts/controller.h"
 #include "base/tree.h"
 
 /* The key of a journal is this prefix, the receiver's ID, a dot, and the node that writes it. Both
@@ -96,17 +96,17 @@ void outbox_update(struct outbox *outbox, struct watch *watch, struct instant no
 void outbox_fini(struct outbox *outbox);
 
 /* ---- journal.c */
-uint64_t receiver_id(const struct core_object *receiver);
+uint64_t receiver_id(const struct store_object *receiver);
 const char *journal_key(uint64_t receiver, uint64_t node, char text[static ALERTS_KEY_BYTES]);
 /* Returns false for any other key. */
 bool journal_parse_key(const char *key, uint64_t *ret_receiver, uint64_t *ret_node);
 /* Returns a hash of the versions of the receiver's journals, except that of `self`. */
-uint64_t journal_fingerprint(const struct core *core, uint64_t receiver, uint64_t self);
+uint64_t journal_fingerprint(const struct store *store, uint64_t receiver, uint64_t self);
 /* Replaces the outbox by the union of the current journals. Keeps its alerts if it is dirty. */
-void journal_load(const struct core *core, uint64_t receiver, struct outbox *outbox);
+void journal_load(const struct store *store, uint64_t receiver, struct outbox *outbox);
 void journal_write(struct outbox *outbox, struct buf *body);
 /* Returns true if another journal has taken over everything in this one. */
-bool journal_is_superseded(const struct core *core, const struct core_object *journal);
+bool journal_is_superseded(const struct store *store, const struct store_object *journal);
 
 /* ---- message.c */
 struct message {

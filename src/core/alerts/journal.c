@@ -15,7 +15,7 @@
 
 #define ID_DIGITS 16
 
-uint64_t receiver_id(const struct core_object *receiver)
+uint64_t receiver_id(const struct store_object *receiver)
 {
     return hash64(receiver->uid, sizeof(receiver->uid), receiver->created_wall_ms);
 }
@@ -58,7 +58,7 @@ struct fingerprint {
     uint64_t hash;
 };
 
-static bool add_version(void *context, const struct core_object *journal)
+static bool add_version(void *context, const struct store_object *journal)
 {
     struct fingerprint *fingerprint = context;
     if (strcmp(journal->key, fingerprint->own_key) != 0)
@@ -66,16 +66,16 @@ static bool add_version(void *context, const struct core_object *journal)
     return true;
 }
 
-uint64_t journal_fingerprint(const struct core *core, uint64_t receiver, uint64_t self)
+uint64_t journal_fingerprint(const struct store *store, uint64_t receiver, uint64_t self)
 {
     char prefix[ALERTS_KEY_BYTES];
     struct fingerprint fingerprint = {.hash = 1};
     (void)journal_key(receiver, self, fingerprint.own_key);
-    core_each_object(core, prefix_of(receiver, prefix), add_version, &fingerprint);
+    store_each_object(store, prefix_of(receiver, prefix), add_version, &fingerprint);
     return fingerprint.hash;
 }
 
-static const char *writer_of(const struct core_object *journal)
+static const char *writer_of(const struct store_object *journal)
 {
     return strrchr(journal->key, '.') + 1;
 }
@@ -93,7 +93,7 @@ static void raise_mark(json_t *marks, const char *writer, uint64_t hlc)
         (void)json_object_set_new(marks, writer, json_sprintf("%016" PRIx64, hlc));
 }
 
-static bool collect_marks(void *context, const struct core_object *journal)
+static bool collect_marks(void *context, const struct store_object *journal)
 {
     json_t *marks = slice_parse(slice_member(journal->body, "supersedes")), *mark;
     const char *writer;
@@ -106,20 +106,20 @@ static bool collect_marks(void *context, const struct core_object *journal)
 }
 
 /* Returns the newest superseded version of each writer's journal. */
-static json_t *marks_of(const struct core *core, uint64_t receiver)
+static json_t *marks_of(const struct store *store, uint64_t receiver)
 {
     char prefix[ALERTS_KEY_BYTES];
     json_t *marks = json_object();
-    core_each_object(core, prefix_of(receiver, prefix), collect_marks, marks);
+    store_each_object(store, prefix_of(receiver, prefix), collect_marks, marks);
     return marks;
 }
 
-bool journal_is_superseded(const struct core *core, const struct core_object *journal)
+bool journal_is_superseded(const struct store *store, const struct store_object *journal)
 {
     uint64_t receiver = 0, node = 0;
     if (!journal_parse_key(journal->key, &receiver, &node))
         return false;
-    json_t *marks = marks_of(core, receiver);
+    json_t *marks = marks_of(store, receiver);
     bool is_superseded = mark_of(marks, writer_of(journal)) >= journal->version.hlc;
     json_decref(marks);
     return is_superseded;
@@ -186,7 +186,7 @@ struct merge {
     uint64_t newest_hlc;
 };
 
-static bool merge_journal(void *context, const struct core_object *journal)
+static bool merge_journal(void *context, const struct store_object *journal)
 {
     struct merge *merge = context;
     struct outbox *outbox = merge->outbox;
@@ -209,16 +209,16 @@ static bool merge_journal(void *context, const struct core_object *journal)
     return true;
 }
 
-void journal_load(const struct core *core, uint64_t receiver, struct outbox *outbox)
+void journal_load(const struct store *store, uint64_t receiver, struct outbox *outbox)
 {
     char prefix[ALERTS_KEY_BYTES];
-    json_t *marks = marks_of(core, receiver);
+    json_t *marks = marks_of(store, receiver);
     struct merge merge = {.outbox = outbox, .marks = marks};
     if (!outbox->is_dirty)
         outbox_fini(outbox);
     json_decref(outbox->supersedes);
     outbox->supersedes = json_object();
-    core_each_object(core, prefix_of(receiver, prefix), merge_journal, &merge);
+    store_each_object(store, prefix_of(receiver, prefix), merge_journal, &merge);
     json_decref(marks);
 }
 

@@ -6,6 +6,9 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 
+/* After this time, Alertmanager ends the test alert. */
+#define TEST_LIFETIME_MS 300000
+
 /* Slack recommends at most 4,000 characters in a message. The last item may exceed this limit. */
 #define SLACK_BYTES_MAX 3000
 
@@ -139,4 +142,24 @@ void message_finish(struct message *message, struct buf *body)
     json_decref(json);
     json_decref(message->items);
     message->items = NULL;
+}
+
+void alerts_write_test(const char *cluster_id, const char *node_name, enum alerts_format format,
+                       struct instant now, struct buf *body)
+{
+    struct message message = {.format = format,
+                              .cluster_id = cluster_id,
+                              .node_name = node_name,
+                              .now_wall_ms = now.wall_ms,
+                              .lifetime_ms = TEST_LIFETIME_MS};
+    struct alert alert = {.started_wall_ms = now.wall_ms};
+    alert_text_set(&alert.text, &(struct alerts_problem){.key = "cluster/Test",
+                                                         .reason = "Test",
+                                                         .severity = "warning",
+                                                         .namespace_name = "",
+                                                         .summary = "this is a test alert",
+                                                         .hint = "No action is needed."});
+    message_add(&message, &alert, ALERT_START);
+    message_finish(&message, body);
+    alert_text_fini(&alert.text);
 }

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
 #include "core_internal.h"
 #include "model/kind.h"
 #include "model/object/generation.h"
@@ -60,6 +62,7 @@ struct control_view control_view_of(struct core *core)
         .congestion = congestion,
         .pressure = core->pressure[0] != '\0' ? core->pressure : NULL,
         .may_heal = swim_may_heal(core),
+        .is_synced = core->synced,
         .leaving = core->leaving || core->is_banned,
         .repelled = core->repelled,
         .lacks_majority = !strong_has_majority(core),
@@ -211,6 +214,20 @@ static void request_lease(void *context, const struct control_lease_request *req
     strong_lease(context, request);
 }
 
+/* Only queues the request, so that the store does not change under the controller. */
+static void queue_submission(void *context, const struct control_request *request)
+{
+    struct submissions *submissions = &((struct core *)context)->submissions;
+    const size_t key_bytes = strlen(request->key) + 1;
+    struct submission submission = {.request = *request};
+    buf_append(&submission.data, request->key, key_bytes);
+    buf_append_bytes(&submission.data, request->body);
+    submission.request.key = (const char *)submission.data.data;
+    submission.request.body.data = submission.data.data + key_bytes;
+    MEM_GROW(submissions->items, submissions->count, submissions->capacity);
+    submissions->items[submissions->count++] = submission;
+}
+
 struct control_output control_output_of(struct core *core)
 {
     return (struct control_output){
@@ -219,6 +236,7 @@ struct control_output control_output_of(struct core *core)
         .publish_assignment = publish_assignment,
         .persist_history = persist_history,
         .write_object = write_object,
+        .submit = queue_submission,
         .fetch_object = fetch_object,
         .write_register = strong_write,
         .request_lease = request_lease,

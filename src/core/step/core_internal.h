@@ -67,6 +67,18 @@ struct pending_reply {
     struct bytes payload; /* Owned. */
 };
 
+/* A controller's request (writes/submissions.c). */
+struct submission {
+    uint64_t id;                    /* 0 until it is sent. */
+    struct control_request request; /* Its key and body point into `data`. */
+    struct buf data;
+};
+struct submissions {
+    struct submission *items; /* At most one for each task of a controller. */
+    size_t count, capacity;
+    uint64_t sent_count;
+};
+
 /* Defined in writes/acks.c, writes/deferred.c and replication/endpoint_withdrawal.c. */
 struct ack;
 struct confirmation;
@@ -210,6 +222,8 @@ struct core {
     struct batches *batches;
     struct store *store;
     struct control *control;
+    struct alerts *alerts;
+    struct submissions submissions;
     struct registers *registers;
     struct services *services;
     /* Readers were notified of a Service change and have not read it yet. */
@@ -321,6 +335,20 @@ struct core {
     struct shutdown shutdown;
     struct core_stats stats;
 };
+
+/* ---- cluster_controllers.c */
+void cluster_controllers_init(struct core *core);
+void cluster_controllers_fini(struct core *core);
+/* Runs the controllers that are due. */
+void cluster_controllers_run(struct core *core);
+boot_ms_t cluster_controllers_deadline(const struct core *core);
+
+/* ---- writes/submissions.c */
+void submissions_send(struct core *core);
+/* Takes the controllers' replies out of the step's effects, which start at index `first`. */
+void submissions_settle(struct core *core, size_t first);
+boot_ms_t submissions_deadline(const struct core *core);
+void submissions_fini(struct core *core);
 
 /* ---- replication/broadcast.c */
 void broadcast_flush(struct core *core); /* Sends pending gossip if it is due. */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "alerts/controller.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -76,6 +77,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->services = services_new(config->service_range.last != 0 ? config->service_range
                                                                   : MODEL_SERVICE_RANGE_DEFAULT);
     core->commits = commits_new(config, now);
+    cluster_controllers_init(core);
     member_output_init(&core->member_output);
     resources_note_devices(core, &config->self.capacity);
     return core;
@@ -90,6 +92,8 @@ void core_free(struct core *core)
         memcpy(&data, &core->replies[i].payload.data, sizeof(data));
         mem_free(data);
     }
+    submissions_fini(core);
+    cluster_controllers_fini(core);
     acks_fini(core);
     deferred_fini(core);
     commits_free(core->commits);
@@ -344,6 +348,8 @@ static void dispatch(struct core *core, const struct event *event)
         start(core);
         return;
     case EVENT_TIMER:
+        if (core->started && !event->pauses_control)
+            cluster_controllers_run(core);
         return;
     case EVENT_DATAGRAM:
     case EVENT_STREAM:
@@ -422,8 +428,10 @@ static void dispatch(struct core *core, const struct event *event)
         return;
     case EVENT_CANARY:
     case EVENT_EVICTION:
-    case EVENT_ALERTS:
     case EVENT_ACME:
+        return;
+    case EVENT_ALERTS:
+        alerts_take_event(core->alerts, core->now, event->alerts, core->effects);
         return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
@@ -524,11 +532,13 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     size_t first = effects->count;
     clocks_observe(core);
     dispatch(core, event);
+    submissions_send(core);
     if (core->started)
         settle(core, event->pauses_control);
     if (event->kind == EVENT_TIMER)
         commit_outbox_flush(core);
     commits_leave_trail(core);
+    submissions_settle(core, first);
     if (event->traces_messages)
         protocol_trace_effects(core, first);
     core->effects = NULL;
@@ -553,6 +563,8 @@ boot_ms_t core_deadline(const struct core *core)
     deadline = earlier(deadline, store_deadline(core->store));
     if (may_decide(core))
         deadline = earlier(deadline, control_deadline(core->control));
+    deadline = earlier(deadline, cluster_controllers_deadline(core));
+    deadline = earlier(deadline, submissions_deadline(core));
     deadline = earlier(deadline, registers_deadline(core->registers));
     deadline = earlier(deadline, rounds_deadline(core));
     deadline = earlier(deadline, archive_deadline(core));

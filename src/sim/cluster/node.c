@@ -102,7 +102,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_REPLY:
         request_check_reply(sim, node, effect->request);
         if (!leases_reply(sim, effect) && !counter_reply(sim, effect) &&
-            !certificates_reply(sim, effect) && !alerts_reply(sim, effect))
+            !certificates_reply(sim, effect))
             users_reply(sim, node, effect);
         return;
     case EFFECT_NOTIFY:
@@ -123,11 +123,13 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
                   (const char *)effect->key.data, (const char *)effect->text.data);
         replica_disks_check_event(sim, node, effect);
         return;
+    case EFFECT_PROBLEM_SCAN:
+    case EFFECT_ALERT_POST:
+        alerts_execute(sim, node, effect);
+        return;
     case EFFECT_REPLICA_TASK:
         replica_disks_start_task(sim, node, effect->replica_task);
         return;
-    case EFFECT_PROBLEM_SCAN:
-    case EFFECT_ALERT_POST:
     case EFFECT_ACME_CALL:
     case EFFECT_TRACK: /* No MLflow server is simulated. */
     case EFFECT_KEYS:  /* The simulated network reads the keys from the core. */

@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "alerts/alerts.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "shoal/alerts.h"
 #include "sim_internal.h"
 
 #define RECEIVER_KEY ALERTS_RECEIVER_PREFIX "hook"
@@ -22,7 +22,6 @@
 #define FLOOD_ALERTS_MAX 6
 #define HOLD_S           3
 #define TICK_MS          100
-#define OBSERVE_MS       1000
 #define POST_MS_MAX      1000
 /* By this time after a delivery, the sender has recorded it on the other nodes. */
 #define RECORDED_MS 4000
@@ -31,13 +30,12 @@
 
 enum fault { FAULT_OTHER_DIES, FAULT_SENDER_DIES, FAULT_PARTITION, FAULTS_COUNT };
 
+/* The effects that a node's agent is executing. */
 struct driver {
-    struct alerts *alerts;
-    uint64_t incarnation, observe_ms;
-    bool is_busy;
-    struct alerts_action action;
-    uint64_t request;    /* For ALERTS_SUBMIT. */
-    uint64_t done_ms;    /* For ALERTS_POST: when the response arrives. */
+    uint64_t incarnation;
+    bool scans;
+    uint64_t ticket;     /* Of the POST; 0 if there is none. */
+    uint64_t done_ms;    /* When its response arrives. */
     const char *outcome; /* Its error, or NULL. */
 };
 
@@ -134,7 +132,7 @@ static bool add_dead_member(void *context, const struct core_member *member)
     return true;
 }
 
-static void observe(struct sim *sim, struct sim_node *node, struct driver *driver)
+static void observe(struct sim *sim, struct sim_node *node)
 {
     const struct sim_alerts *state = sim->alerts;
     const size_t capacity = sim->options.nodes + FLOOD_COUNT + 2;
@@ -150,63 +148,44 @@ static void observe(struct sim *sim, struct sim_node *node, struct driver *drive
         (void)snprintf(key, sizeof(key), FLOOD_PREFIX "%d", i);
         add_problem(&view, "noisy", key);
     }
-    alerts_observe(driver->alerts, node_now(sim, node), view.problems, view.count);
-    driver->observe_ms = sim->now_ms + OBSERVE_MS;
+    const struct alerts_event event = {
+        .kind = ALERTS_SCANNED, .problems = view.problems, .problems_count = view.count};
+    node_step(sim, node, &(struct event){.kind = EVENT_ALERTS, .alerts = &event});
     mem_free(view.problems);
     mem_free(view.keys);
 }
 
 /* ---- The drivers */
 
-static void driver_fini(struct driver *driver)
+void alerts_execute(struct sim *sim, const struct sim_node *node, const struct effect *effect)
 {
-    alerts_free(driver->alerts);
-    buf_fini(&driver->action.body);
-    *driver = (struct driver){.alerts = NULL};
-}
-
-static void finish(struct sim *sim, struct sim_node *node, const char *error)
-{
+    if (sim->alerts == NULL)
+        return;
     struct driver *driver = &sim->alerts->drivers[node->index];
-    alerts_done(driver->alerts, node_now(sim, node), &driver->action, error);
-    driver->is_busy = false;
-    driver->request = driver->done_ms = 0;
+    if (driver->incarnation != node->incarnation)
+        *driver = (struct driver){.incarnation = node->incarnation};
+    if (effect->kind == EFFECT_PROBLEM_SCAN) {
+        driver->scans = true;
+        return;
+    }
+    driver->ticket = effect->request;
+    driver->outcome = receive(sim, node, effect->body);
+    driver->done_ms = sim->now_ms + prng_below(&sim->alerts->prng, POST_MS_MAX);
 }
 
 static void drive(struct sim *sim, struct sim_node *node, struct driver *driver)
 {
+    const struct alerts_event posted = {
+        .kind = ALERTS_POSTED, .ticket = driver->ticket, .error = driver->outcome};
     if (node->core == NULL || driver->incarnation != node->incarnation)
-        driver_fini(driver);
-    if (node->core == NULL)
         return;
-    if (driver->alerts == NULL)
-        *driver = (struct driver){.alerts = alerts_new(node->node_id, "node", "cluster"),
-                                  .incarnation = node->incarnation};
-    if (sim->now_ms >= driver->observe_ms)
-        observe(sim, node, driver);
-    if (driver->done_ms != 0 && sim->now_ms >= driver->done_ms)
-        finish(sim, node, driver->outcome);
-    if (driver->is_busy ||
-        !alerts_next(driver->alerts, node->core, node_now(sim, node), &driver->action))
+    if (driver->scans)
+        observe(sim, node);
+    driver->scans = false;
+    if (driver->ticket == 0 || sim->now_ms < driver->done_ms)
         return;
-    driver->is_busy = true;
-    if (driver->action.verb == ALERTS_POST) {
-        driver->outcome = receive(sim, node, bytes_of_buf(&driver->action.body));
-        driver->done_ms = sim->now_ms + prng_below(&sim->alerts->prng, POST_MS_MAX);
-    } else {
-        driver->request = sim->requests + 1;
-        request_send(sim, node, alerts_request(&driver->action));
-    }
-}
-
-bool alerts_reply(struct sim *sim, const struct effect *effect)
-{
-    for (uint32_t i = 0; sim->alerts != NULL && i < sim->options.nodes; i++)
-        if (sim->alerts->drivers[i].request == effect->request) {
-            finish(sim, &sim->nodes[i], effect->code != ERROR_NONE ? "rejected" : NULL);
-            return true;
-        }
-    return false;
+    driver->ticket = 0;
+    node_step(sim, node, &(struct event){.kind = EVENT_ALERTS, .alerts = &posted});
 }
 
 /* ---- The run */
@@ -257,7 +236,7 @@ static void plan_run(struct sim *sim, struct sim_alerts *state)
 {
     const uint32_t count = sim->options.nodes;
     uint32_t index = 0;
-    while (index + 1 < count && sim->nodes[index].node_id != alerts_sender(sim->nodes[0].core))
+    while (index + 1 < count && sim->nodes[index].node_id != core_alerts_sender(sim->nodes[0].core))
         index++;
     state->fault = (enum fault)prng_below(&state->prng, FAULTS_COUNT);
     if (state->fault == FAULT_OTHER_DIES ||
@@ -299,8 +278,6 @@ void check_alerts(struct sim *sim)
             sim_break(sim, "invariant 100: the receiver still waits for %s", unfinished);
     }
     sim->alerts = NULL;
-    for (uint32_t i = 0; i < sim->options.nodes; i++)
-        driver_fini(&state.drivers[i]);
     mem_free(state.drivers);
     json_decref(state.received);
     (void)sim_await_quiet(sim, "after alerts were sent");

@@ -1,6 +1,6 @@
 /* Tests the timing, limits and formats of alerts on one core. The simulator tests failures of nodes
  * (invariant 100). */
-#include "alerts/alerts.h"
+#include "shoal/alerts.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,12 +15,14 @@
 #define PROBLEMS_MAX 400
 
 static struct cluster c;
-static struct alerts *alerts;
+static struct effects disk; /* The objects that were written. */
+static uint64_t ticket;     /* Of the request in progress, or 0. */
+static size_t scans_count;
 static struct alerts_problem problems[PROBLEMS_MAX];
 static char keys[PROBLEMS_MAX][64], namespaces[PROBLEMS_MAX][16];
 static size_t problems_count, attempts_count;
 static struct buf received; /* One line for each request that succeeded. */
-static bool receiver_fails, writes_fail;
+static bool receiver_fails;
 
 static void submit(struct core_request request)
 {
@@ -37,26 +39,39 @@ static void set_receiver(const char *body)
         (struct core_request){.verb = CORE_APPLY, .key = RECEIVER, .body = bytes_of_string(body)});
 }
 
-static const char *carry_out(const struct alerts_action *action)
+static void execute(const struct effects *effects)
 {
-    if (action->verb == ALERTS_SUBMIT && !writes_fail)
-        submit(alerts_request(action));
-    if (action->verb == ALERTS_SUBMIT)
-        return writes_fail ? "the disk is full" : NULL;
-    attempts_count++;
-    if (!receiver_fails)
-        buf_printf(&received, "%s\n", buf_text(&action->body));
-    return receiver_fails ? "HTTP status 503" : NULL;
+    for (size_t i = 0; i < effects->count; i++) {
+        const struct effect *effect = &effects->items[i];
+        if (effect->kind == EFFECT_PERSIST && effect->table == EFFECT_TABLE_OBJECT)
+            effects_persist(&disk, 0, effect->table, effect->key, effect->payload);
+        scans_count += effect->kind == EFFECT_PROBLEM_SCAN;
+        ck_assert(effect->kind != EFFECT_REPLY || effect->request == 1);
+        if (effect->kind != EFFECT_ALERT_POST)
+            continue;
+        ticket = effect->request;
+        attempts_count++;
+        if (!receiver_fails)
+            buf_printf(&received, "%.*s\n", (int)effect->body.size_bytes, effect->body.data);
+    }
+}
+
+static void report(struct alerts_event event)
+{
+    cluster_step(&c, 0, &(struct event){.kind = EVENT_ALERTS, .alerts = &event});
 }
 
 static void run(int seconds)
 {
-    struct alerts_action action;
     while (seconds-- > 0) {
-        alerts_observe(alerts, cluster_now(&c, 0), problems, problems_count);
-        while (alerts_next(alerts, c.peers[0].core, cluster_now(&c, 0), &action))
-            alerts_done(alerts, cluster_now(&c, 0), &action, carry_out(&action));
+        report((struct alerts_event){
+            .kind = ALERTS_SCANNED, .problems = problems, .problems_count = problems_count});
         cluster_run(&c, 1000);
+        if (ticket != 0)
+            report((struct alerts_event){.kind = ALERTS_POSTED,
+                                         .ticket = ticket,
+                                         .error = receiver_fails ? "HTTP status 503" : NULL});
+        ticket = 0;
     }
 }
 
@@ -98,29 +113,40 @@ static size_t occurrences(const char *part)
     ck_assert_msg(occurrences(FIRING) == (starts) && occurrences(RESOLVED) == (ends), "%.900s",    \
                   buf_text(&received))
 
+static void restore(struct core *core)
+{
+    struct error error = ERROR_INIT;
+    for (size_t i = 0; i < disk.count; i++)
+        ck_assert_int_eq(core_restore(core, EFFECT_TABLE_OBJECT, disk.items[i].key,
+                                      disk.items[i].payload, &error),
+                         0);
+}
+
 static void restart(void)
 {
-    alerts_free(alerts);
-    alerts = alerts_new(c.peers[0].node, "m1", "0123456789abcdef");
+    cluster_run(&c, 10);
+    cluster_kill(&c, 0);
+    cluster_start(&c, 0);
 }
 
 static void setup(void)
 {
     cluster_init(&c, 1, 1000);
+    effects_init(&disk);
+    c.step_ended = execute;
+    c.restores = restore;
     cluster_start(&c, 0);
     cluster_run(&c, 5000);
-    restart();
     set_receiver("{\"format\":\"generic\"}");
     run(5);
 }
 
 static void teardown(void)
 {
-    alerts_free(alerts);
-    alerts = NULL;
+    effects_fini(&disk);
     buf_fini(&received);
     problems_count = attempts_count = 0;
-    receiver_fails = writes_fail = false;
+    receiver_fails = false;
     cluster_fini(&c);
 }
 
@@ -214,7 +240,7 @@ END_TEST
 
 START_TEST(alerts_are_sent_although_nothing_can_be_written)
 {
-    writes_fail = true;
+    c.peers[0].disk_stuck = true;
     (void)add("", "cluster/node/m1/DiskFull");
     run(100);
     problems_count = 0;
@@ -310,7 +336,9 @@ START_TEST(a_removed_receiver_leaves_nothing_behind)
     run(20);
     core_each_object(c.peers[0].core, ALERTS_PREFIX, count_object, &count);
     ck_assert_uint_eq(count, 0);
-    ck_assert(!alerts_is_sending(alerts));
+    scans_count = 0;
+    run(20);
+    ck_assert_uint_eq(scans_count, 0);
 }
 END_TEST
 

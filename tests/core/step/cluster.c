@@ -186,6 +186,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.unschedulable = peer->cordoned;
     config->objects_max = peer->objects_max;
     config->seed = index + 1;
+    memcpy(config->cluster_id, "0123456789abcdef", 16);
     config->profile = cluster->profile;
     config->joining = index != 0;
     for (size_t i = 0; i < cluster->peers_count && i < CORE_SEEDS_MAX; i++)
@@ -195,6 +196,8 @@ void cluster_start(struct cluster *cluster, size_t index)
     mem_free(config);
     peer->written = peer->persisted = peer->persisted_due_ms = 0;
     restore(peer);
+    if (index == cluster->watched && cluster->restores != NULL)
+        cluster->restores(peer->core);
     if (peer->culprit.key[0] != '\0')
         core_restore_culprit(peer->core, &peer->culprit);
     cluster_step(cluster, index, &(struct event){.kind = EVENT_START});

@@ -69,6 +69,7 @@ struct cluster {
     struct effects effects;
     /* Optional hooks that run before and after each step of the peer `watched`. */
     size_t watched;
+    void (*restores)(struct core *core); /* Runs before its first step. */
     void (*step_begins)(void);
     void (*step_ended)(const struct effects *effects);
 };

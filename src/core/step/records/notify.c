@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "alerts/controller.h"
 #include "base/bytes.h"
 #include "core_internal.h"
 #include "model/kind.h"
@@ -134,6 +135,7 @@ void records_mark_object(struct core *core, const char *key)
     }
     control_name_changed(core->control, key, core->now.boot_ms);
     services_object_changed(core->services, key);
+    alerts_object_changed(core->alerts, key, core->now.boot_ms);
     if (quarantined == NULL)
         control_object_written(core->control, core->store, key, core->takes_write, core->now);
     store_leave(core->store);

@@ -1,12 +1,32 @@
-/* Decides which alerts to send, and when (docs/adr/0100).
- *
- * Every node has one `struct alerts`. About once a second, its driver carries out the actions that
- * `alerts_next` returns. While `alerts_is_sending` is true, it also passes the cluster's problems
- * to `alerts_observe` every few seconds. */
+/* What the alerts controller shares with its driver (docs/adr/0100): the stored receivers, and the
+ * events that follow EFFECT_PROBLEM_SCAN and EFFECT_ALERT_POST. */
 #ifndef SHOAL_ALERTS_ALERTS_H
 #define SHOAL_ALERTS_ALERTS_H
 
-#include "alerts/receiver.h"
+#include "base/buf.h"
+#include "base/time.h"
+
+#define ALERTS_PREFIX "alerts.shoal.dev//"
+/* The key of a receiver is this prefix followed by its name. The body is {"data": {"url": sealed},
+ * "format": "slack", "origin": "https://HOST"}. */
+#define ALERTS_RECEIVER_PREFIX ALERTS_PREFIX "receiver."
+#define ALERTS_RECEIVERS_MAX   8
+#define ALERTS_KEY_BYTES       128
+#define ALERTS_ERROR_BYTES     200
+
+enum alerts_format { ALERTS_GENERIC, ALERTS_SLACK, ALERTS_ALERTMANAGER };
+/* Returns false if there is no format with this name. */
+bool alerts_format_find(const char *name, enum alerts_format *ret_format);
+/* Returns the format of a stored receiver. */
+enum alerts_format alerts_format_of(struct bytes receiver);
+
+/* What the senders have recorded about a receiver. Times are 0 if the event has not happened. */
+struct alerts_status {
+    size_t firing_count, pending_count;
+    wall_ms_t delivered_wall_ms;
+    wall_ms_t failing_wall_ms;      /* Since when every request has failed. */
+    char error[ALERTS_ERROR_BYTES]; /* Why; "" unless the receiver is failing. */
+};
 
 /* No other kind of problem can crowd out the alerts with this reason. */
 #define ALERTS_REASON_NODE_DOWN "NodeDown"
@@ -25,43 +45,20 @@ struct alerts_problem {
     uint64_t progress; /* A change restarts the hold time. */
 };
 
-struct alerts;
-
-/* The strings are copied. */
-struct alerts *alerts_new(uint64_t node, const char *node_name, const char *cluster_id);
-void alerts_free(struct alerts *alerts); /* Accepts NULL. */
-
-/* Returns true if this node was the sender, and had a receiver, at the last `alerts_next`. */
-bool alerts_is_sending(const struct alerts *alerts);
-/* Takes the complete list of problems, which is copied. O(problems * receivers). */
-void alerts_observe(struct alerts *alerts, struct instant now,
-                    const struct alerts_problem *problems, size_t count);
-
-enum alerts_verb {
-    ALERTS_SUBMIT, /* Submit `alerts_request` to the core. */
-    ALERTS_POST,   /* POST `body` as JSON to the URL of the receiver `key`, and expect 2xx. */
+/* The content of an EVENT_ALERTS. */
+struct alerts_event {
+    enum { ALERTS_SCANNED, ALERTS_POSTED } kind;
+    /* For ALERTS_SCANNED: all problems of the cluster. */
+    const struct alerts_problem *problems;
+    size_t problems_count;
+    /* For ALERTS_POSTED. `error` is NULL for a success. It is stored unencrypted, so it must not
+     * contain the URL. */
+    uint64_t ticket;
+    const char *error;
 };
-
-struct alerts_action {
-    enum alerts_verb verb;
-    char key[ALERTS_KEY_BYTES];
-    struct buf body;
-    uint64_t id;
-};
-
-/* Returns false if there is nothing to do now. At most one action for each receiver, and one other,
- * is in progress at a time. */
-bool alerts_next(struct alerts *alerts, const struct core *core, struct instant now,
-                 struct alerts_action *ret_action);
-/* Returns a request without an ID. It points into `action`. */
-struct core_request alerts_request(const struct alerts_action *action);
-/* Reports the outcome of an action, and releases it. `error` is NULL for a success. It is stored
- * unencrypted, so it must not contain the URL. */
-void alerts_done(struct alerts *alerts, struct instant now, struct alerts_action *action,
-                 const char *error);
 
 /* Appends the body of a request with one test alert, which ends by itself. */
-void alerts_write_test(const struct alerts *alerts, enum alerts_format format, struct instant now,
-                       struct buf *body);
+void alerts_write_test(const char *cluster_id, const char *node_name, enum alerts_format format,
+                       struct instant now, struct buf *body);
 
 #endif

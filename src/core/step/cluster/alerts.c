@@ -1,0 +1,43 @@
+/* Elects the sender of alerts: the first node in rendezvous order that can find problems. */
+#include "shoal/alerts.h"
+
+#include <string.h>
+
+#include "alerts/controller.h"
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "core_internal.h"
+
+struct election {
+    uint64_t node, score;
+};
+
+static bool can_send(const struct core_member *member)
+{
+    for (size_t i = 0; i < member->problems_count; i++)
+        if (bytes_equal_string(member->problems[i].reason, CORE_PROBLEM_UNSYNCHRONIZED))
+            return false;
+    return (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT) &&
+           !member->banned && !bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
+}
+
+static bool consider(void *context, const struct core_member *member)
+{
+    struct election *best = context;
+    uint64_t score = hash64(ALERTS_PREFIX, strlen(ALERTS_PREFIX), member->node);
+    if (can_send(member) && (best->node == 0 || score > best->score))
+        *best = (struct election){member->node, score};
+    return true;
+}
+
+uint64_t core_alerts_sender(const struct core *core)
+{
+    struct election best = {.node = 0};
+    core_each_member(core, consider, &best);
+    return best.node;
+}
+
+void core_alerts_status(const struct core *core, const char *key, struct alerts_status *ret_status)
+{
+    alerts_status_of(core->store, store_object(core->store, key), ret_status);
+}
