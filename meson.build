@@ -66,7 +66,7 @@ modules = [
   'format/dockerfile', 'format/htpasswd',
   'model',
   'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
-  'core/controllers', 'core/alerts', 'core/step', 'core/acme',
+  'core/controllers', 'core/alerts', 'core/acme', 'core/step',
   'node/pool', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/runtime', 'node/image',
   'node/network', 'node/http',
   'node/registry', 'node/build', 'node/device', 'node/repository', 'node/volume',

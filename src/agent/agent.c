@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "builds/builds.h"
-#include "certificates/certificates.h"
+#include "certificates/acme_calls.h"
 #include "cluster/cluster.h"
 #include "cluster/identity_check.h"
 #include "cluster/join.h"
@@ -202,6 +202,7 @@ static int open_core(struct agent *agent, struct error *error)
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
     memcpy(config->cluster_id, agent->cluster_id, sizeof(config->cluster_id));
+    config->acme = acme_calls_open(agent);
     config->profile = agent->options->profile;
     config->safe_mode = agent->options->safe_mode;
     config->objects_max = agent->options->objects_max;
@@ -249,7 +250,6 @@ static int open_workloads(struct agent *agent, struct error *error)
     if (pods_open(agent, error) < 0)
         return -1;
     ingress_proxy_open(agent);
-    certificates_open(agent);
     services_open(agent);
     policies_open(agent);
     usage_open(agent);
@@ -311,7 +311,7 @@ static void close_all(struct agent *agent)
     ingress_drain_close(agent);
     network_close(agent);
     ingress_proxy_close(agent);
-    certificates_close(agent);
+    acme_calls_close(agent);
     scrapes_close(agent);
     if (agent->runtime != NULL)
         pods_close(agent);
@@ -339,7 +339,7 @@ static void free_all(struct agent *agent)
     volumes_free(agent);
     network_free(agent);
     ingress_proxy_free(agent);
-    certificates_free(agent);
+    acme_calls_free(agent);
     builds_free(agent);
     images_free(agent);
     state_free(agent);

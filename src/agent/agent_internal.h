@@ -53,7 +53,7 @@ struct agent {
     struct backups *backups;
     struct network *network;
     struct ingress_proxy *ingress_proxy;  /* NULL in safe mode. */
-    struct certificates *certificates;    /* NULL in safe mode. */
+    struct acme_calls *acme_calls;        /* NULL in safe mode. */
     struct ingress_drain *ingress_drain;  /* NULL unless ingress requests are draining. */
     struct scrapes *scrapes;              /* NULL unless pods are being scraped. */
     struct mlflow_export *mlflow_exports; /* Exports in progress. */

@@ -7,13 +7,14 @@
 #include <string.h>
 #include <time.h>
 
+#include "acme/certificate.h"
 #include "agent_internal.h"
 #include "api/alerts.h"
 #include "api/api.h"
 #include "backup/backups.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "certificates/certificates.h"
+#include "certificates/acme_calls.h"
 #include "cluster/identity_check.h"
 #include "cluster/keys.h"
 #include "images/loaded_images.h"
@@ -122,7 +123,7 @@ static void send_stream(struct agent *agent, const struct effect *effect)
 
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
-    bool pod, pod_files, pull_credentials, clones, volumes;
+    bool pod, pod_files, pull_credentials, clones, volumes, challenges;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -138,8 +139,19 @@ static const struct dependents {
     [MODEL_KIND_SERVICE] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
+    [MODEL_KIND_ACMEORDER] = {.challenges = true},
     [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
 };
+
+static void update_challenges(struct agent *agent, const char *order_key)
+{
+    struct core_object order;
+    struct acme_subject subject;
+    struct model_key ingress;
+    if (core_object(agent->core, order_key, &order) && acme_order_subject(order.body, &subject) &&
+        model_key_set(&ingress, MODEL_KIND_INGRESS, subject.namespace_name, subject.ingress))
+        ingress_proxy_object_changed(agent, &ingress, INGRESS_SCOPE_OBJECT);
+}
 
 static void update_dependents(struct agent *agent, const char *text)
 {
@@ -155,12 +167,13 @@ static void update_dependents(struct agent *agent, const char *text)
         configs_refresh(agent);
     if (dependents->clones)
         volume_clone_check_soon(agent);
+    if (dependents->challenges)
+        update_challenges(agent, text);
     if (dependents->volumes)
         volume_review_soon(agent);
     ingress_proxy_object_changed(agent, &key,
                                  model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
                                                                      : dependents->ingresses);
-    certificates_object_changed(agent, &key);
 }
 
 static void on_object(struct agent *agent, struct bytes key)
@@ -192,7 +205,6 @@ static void notify(struct agent *agent, const struct effect *effect)
     if (effect->table == EFFECT_TABLE_MEMBER) {
         network_member_changed(agent);
         services_member_changed(agent);
-        certificates_member_changed(agent);
     }
     /* A member's record or its node status. */
     if (effect->table != EFFECT_TABLE_OBJECT && effect->payload.size_bytes == 0)
@@ -243,7 +255,6 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     case EFFECT_KEYS:
         keys_changed(agent, effect);
         ingress_proxy_keys_changed(agent);
-        certificates_keys_changed(agent);
         return;
     case EFFECT_NOTIFY:
         notify(agent, effect);
@@ -273,6 +284,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         replica_tasks_start(agent, effect->replica_task);
         return;
     case EFFECT_ACME_CALL:
+        acme_calls_start(agent, effect);
         return;
     case EFFECT_SERVICES:
         ingress_proxy_services_changed(agent);

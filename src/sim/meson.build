@@ -67,5 +67,5 @@ sim_lib = static_library('sim',
     'workloads/statefulset.c',
     'workloads/volumes.c',
   ),
-  include_directories: sim_inc, dependencies: [base_dep, os_dep, effect_dep, wire_dep, model_dep, step_dep, acme_dep, register_dep], c_args: core_args + gnu_source)
+  include_directories: sim_inc, dependencies: [base_dep, os_dep, effect_dep, wire_dep, model_dep, step_dep, register_dep], c_args: core_args + gnu_source)
 sim_dep = declare_dependency(link_with: sim_lib, include_directories: sim_inc, dependencies: [base_dep])

@@ -513,8 +513,8 @@ void leases_check(struct sim *sim); /* Call after the faults have ended. */
 
 /* ---- workloads/certificates.c */
 void check_certificates(struct sim *sim);
-/* Returns false if the reply is not for an ACME client. */
-bool certificates_reply(struct sim *sim, const struct effect *effect);
+/* Executes an EFFECT_ACME_CALL. */
+void certificates_execute(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/alerts.c */
 void check_alerts(struct sim *sim);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "acme/io.h"
 #include "api/alerts.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -352,13 +353,19 @@ static void requests_each(void *context, api_requests_visit visit, void *user)
                                        .duration_ms = 1234});
 }
 
-static void certificates_each(void *context, const char *ingress, api_certificate_visit visit,
-                              void *user)
+wall_ms_t rig_certificate_end_wall_ms;
+
+static bool read_validity(const char *chain, wall_ms_t *ret_begin_wall_ms,
+                          wall_ms_t *ret_end_wall_ms)
 {
-    (void)context;
-    if (ingress == NULL)
-        visit(user, &(struct api_certificate){"shop", "web", "web-tls", RIG_WALL_0, "", ""});
+    (void)chain;
+    *ret_begin_wall_ms = RIG_WALL_0 - UINT64_C(80) * 86400000;
+    *ret_end_wall_ms = rig_certificate_end_wall_ms;
+    return true;
 }
+
+static const struct acme_host acme = {&(const struct acme_crypto){.read_validity = read_validity},
+                                      NULL, NULL, NULL};
 
 static void rejected_each(void *context,
                           void (*each)(void *user, const struct api_rejections *rejected),
@@ -576,6 +583,7 @@ static struct core *new_core(const struct rig *rig, struct rig_options options)
                               .ephemeral_bytes = (uint64_t)8 << 30,
                               .pods = 100}},
         .seed = 7,
+        .acme = &acme,
         .safe_mode = options.safe_mode,
         .joining = options.joining,
         .tombstones_max = options.tombstones_max,
@@ -658,8 +666,7 @@ static const struct rig_host fakes = {
     .ingress = {.drain = host_await_last_requests,
                 .resume = host_ignore,
                 .check_certificate = check_certificate,
-                .each_route = requests_each,
-                .each_certificate = certificates_each},
+                .each_route = requests_each},
 };
 
 static void init(struct rig *rig, struct rig_options options)

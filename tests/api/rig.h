@@ -146,4 +146,7 @@ void rig_put(struct rig_connection *connection, const void *data, size_t size_by
 /* Frees the connection, whether or not the API asked to close it. */
 void rig_hang_up(struct rig_connection *connection);
 
+/* When every certificate of an Ingress expires. */
+extern wall_ms_t rig_certificate_end_wall_ms;
+
 #endif

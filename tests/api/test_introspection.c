@@ -134,6 +134,13 @@ START_TEST(test_metrics)
         "\nprocess_start_time_seconds 1748736000.000\n",
     };
     struct metrics metrics = {.counter = false};
+    rig_certificate_end_wall_ms = RIG_WALL_0;
+    rig_store(
+        &rig, "ingresses.networking.k8s.io/shop/web",
+        "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{\"name\":"
+        "\"web\",\"namespace\":\"shop\"},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":"
+        "\"web\",\"port\":{\"number\":80}}},\"tls\":[{\"secretName\":\"web-tls\"}]}}");
+    rig_turn(&rig, 10);
     const char *response = get("/metrics");
     const char *body = strstr(response, "\r\n\r\n");
     ck_assert_ptr_nonnull(body);

@@ -461,19 +461,14 @@ START_TEST(a_restore_in_progress_is_shown)
 }
 END_TEST
 
-static void expiring_certificate(void *context, const char *ingress, api_certificate_visit visit,
-                                 void *user)
-{
-    (void)context;
-    (void)ingress;
-    visit(user, &(struct api_certificate){"default", "shop", "tls", RIG_WALL_0, "", "it expires"});
-}
-
 START_TEST(a_certificate_that_expires_soon_is_a_warning)
 {
     static const char key[] = "namespace/default/ingress/shop/CertificateExpiring";
-    rig.host.ingress.each_certificate = expiring_certificate;
-    add_ingress("default", "shop");
+    rig_certificate_end_wall_ms = RIG_WALL_0 + 86400000;
+    again("POST", "/apis/networking.k8s.io/v1/namespaces/default/ingresses",
+          "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"tls\":[{\"secretName\":\"tls\"}],"
+          "\"defaultBackend\":{\"service\":{\"name\":\"web\",\"port\":{\"number\":80}}}}}",
+          201);
     expect_text(key, "severity", "warning");
     expect_text(key, "hint", "Store a new certificate in the Secret `tls`");
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "acme/plan.h"
 #include "agent_internal.h"
 #include "api/ingress.h"
 #include "api_host.h"
@@ -13,6 +12,7 @@
 #include "service/ingress.h"
 #include "service_entries.h"
 #include "shoal/autoscaling.h"
+#include "shoal/certificates.h"
 #include "tls/certificate.h"
 
 /* An admitted Ingress and up to 32 KiB of certificates or users must fit in one frame. */
@@ -177,9 +177,10 @@ static bool is_first_use(const struct model_ingress *ingress, size_t index)
 static void put_challenges(struct agent *agent, const struct model_ingress *ingress,
                            struct buf *frames)
 {
+    (void)core_services(agent->core); /* For the owners of the hosts. */
     for (size_t i = 0; i < ingress->certificates_count; i++)
         if (is_first_use(ingress, i))
-            acme_each_challenge(agent->core, ingress->namespace_name, ingress->name,
+            core_each_challenge(agent->core, ingress->namespace_name, ingress->name,
                                 ingress->certificates[i].secret, put_challenge,
                                 &(struct challenges){ingress, i, frames});
 }

@@ -15,7 +15,6 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
-#include "certificates/certificates.h"
 #include "dns_entries.h"
 #include "drain.h"
 #include "ingress/feed.h"
@@ -306,10 +305,8 @@ static void on_problems_changed(void *context, const char *text)
 {
     struct ingress_proxy *ingress_proxy = context;
     struct model_key key;
-    if (model_key_parse(text, &key)) {
+    if (model_key_parse(text, &key))
         mark_ingress(ingress_proxy, &key);
-        certificates_object_changed(ingress_proxy->agent, &key);
-    }
     ingress_record_problems(ingress_proxy->agent->api, text);
 }
 
@@ -670,5 +667,4 @@ const struct api_host_ingress host_ingress = {
     .resume = ingress_drain_cancel,
     .check_certificate = ingress_proxy_check_certificate,
     .each_route = ingress_proxy_requests_each,
-    .each_certificate = certificates_each,
 };

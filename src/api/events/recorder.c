@@ -320,14 +320,6 @@ void ingress_record_problems(struct api *api, const char *key)
         services_each_ingress_problem(core_services(core), key, record_ingress_problem, &problems);
 }
 
-void ingress_record_event(struct api *api, const char *key, bool warning, const char *reason,
-                          const char *message)
-{
-    struct core_object ingress;
-    if (core_object(api->host.core, key, &ingress))
-        emit_workload(api, &ingress, warning, reason, message);
-}
-
 void api_record_event(struct api *api, const struct effect *effect)
 {
     struct core_object object;

@@ -18,6 +18,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
+#include "shoal/certificates.h"
 
 /* Limits for one TLS Secret. A typical chain has three certificates of 2 KiB, and each takes 1 ms
  * to parse. */
@@ -272,7 +273,7 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress,
     ingress_certificate_fini(&certificate);
 }
 
-static void add_certificate_problems(void *faults, const struct api_certificate *certificate)
+static void add_certificate_problems(void *faults, const struct acme_certificate *certificate)
 {
     add_fault(faults, INGRESS_FAULT_CERTIFICATE_FAILED, certificate->secret, "%s",
               certificate->problem);
@@ -285,7 +286,7 @@ static void check_certificates(struct api *api, const struct model_ingress *ingr
 {
     char name[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(name, sizeof(name), "%s/%s", ingress->namespace_name, ingress->name);
-    api->host.ingress->each_certificate(api->host.context, name, add_certificate_problems, faults);
+    core_each_certificate(api->host.core, name, add_certificate_problems, faults);
 }
 
 /* Reports TLS hosts that another namespace owns, because no certificate is served for them. */

@@ -3,6 +3,7 @@
 
 #include "api/host/ingress.h"
 #include "metrics.h"
+#include "shoal/certificates.h"
 
 static void put_route(struct buf *out, const char *name, const struct api_requests *requests)
 {
@@ -45,7 +46,7 @@ static void put_durations(void *user, const struct api_requests *requests)
     buf_printf(user, "} %" PRIu64 "\n", count);
 }
 
-static void put_expiry(void *user, const struct api_certificate *certificate)
+static void put_expiry(void *user, const struct acme_certificate *certificate)
 {
     if (certificate->expires_wall_ms == 0)
         return;
@@ -71,5 +72,5 @@ void metrics_put_requests(const struct api_host *host, struct buf *out)
     buf_append_text(out, "# HELP shoal_ingress_certificate_expiration_timestamp_seconds When the "
                          "certificate in a TLS Secret of an Ingress expires.\n"
                          "# TYPE shoal_ingress_certificate_expiration_timestamp_seconds gauge\n");
-    host->ingress->each_certificate(host->context, NULL, put_expiry, out);
+    core_each_certificate(host->core, NULL, put_expiry, out);
 }

@@ -351,17 +351,17 @@ static void record_error(struct call *call, uint64_t revision, struct error *err
     set_attempt(call, "earliestAttempt", backoff.least_ms);
 }
 
-void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
-               const struct acme_transport *transport)
+static void call_authority(struct acme_step *step, const struct acme_crypto *crypto,
+                           const struct acme_transport *transport)
 {
     struct error error = ERROR_INIT;
     struct call call = {.session = {.crypto = crypto,
                                     .transport = transport,
                                     .server = buf_text(&step->server),
                                     .key = buf_text(&step->account_key)},
-                        .order = step->order,
-                        .status = json_object_get(step->order, "status"),
-                        .hosts = field_at(step->order, "spec.hosts")};
+                        .order = step->object,
+                        .status = json_object_get(step->object, "status"),
+                        .hosts = field_at(step->object, "spec.hosts")};
     call.wait_ms = schedule_poll_ms((uint64_t)field_number(call.status, "polls", 0));
     int result = session_open(&call.session, field_text(call.status, "accountURL"),
                               buf_text(&step->email), &error);
@@ -377,5 +377,17 @@ void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
     else
         record_error(&call, step->revision, &error);
     session_fini(&call.session);
-    step_write(step, step->order);
+}
+
+void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
+               const struct acme_transport *transport)
+{
+    struct buf key = BUF_INIT;
+    if (!step->needs_key) {
+        call_authority(step, crypto, transport);
+        return;
+    }
+    crypto->generate_key(&key);
+    acme_set_data(step->object, "key", buf_text(&key));
+    acme_wipe(&key);
 }

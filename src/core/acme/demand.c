@@ -9,7 +9,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 #include "service/ingress.h"
-#include "shoal/quarantine.h"
+#include "store/quarantine.h"
 
 #define DEFAULT_ISSUER "default"
 
@@ -73,18 +73,18 @@ static bool read_issuer(const struct acme_node *node, const char *name, struct d
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
     if (!model_key_set(&key, MODEL_KIND_ACMEISSUER, "", name))
         return false;
-    if (core_is_quarantined(node->core, model_key_format(&key, text))) {
+    if (store_quarantined_object(node->view->store, model_key_format(&key, text)) != NULL) {
         (void)error_set(&demand->error, ERROR_UNAVAILABLE, "ACMEIssuer %s is quarantined", name);
         return true;
     }
-    if (!core_object(node->core, text, &object))
+    const struct store_object *object = store_object(node->view->store, text);
+    if (object == NULL)
         return false;
-    demand->issuer = slice_parse(slice_member(object.body, "spec"));
-    demand->issuer_owner = model_owner_reference(&key, object.uid);
-    demand->revision = hash64_pair(demand->revision, object.version.hlc);
+    demand->issuer = slice_parse(slice_member(object->body, "spec"));
+    demand->issuer_owner = model_owner_reference(&key, object->uid);
+    demand->revision = hash64_pair(demand->revision, object->version.hlc);
     return true;
 }
 
@@ -118,8 +118,7 @@ static void name_account(struct demand *demand)
 static void check(const struct acme_node *node, const struct acme_subject *subject,
                   struct demand *demand)
 {
-    if (check_hosts(core_services(node->core), subject->namespace_name, demand->hosts,
-                    &demand->error) == 0)
+    if (check_hosts(node->services, subject->namespace_name, demand->hosts, &demand->error) == 0)
         choose_issuer(node, demand);
     name_account(demand);
 }
@@ -129,22 +128,22 @@ void demand_read(const struct acme_node *node, const struct acme_subject *subjec
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object object;
     struct model_ingress ingress;
     struct error ignored = ERROR_INIT;
     struct demand *demand = ret_demand;
     *demand = (struct demand){.hosts = json_array()};
     if (!model_key_set(&key, MODEL_KIND_INGRESS, subject->namespace_name, subject->ingress) ||
-        !services_ingress_is_admitted(core_services(node->core), model_key_format(&key, text)) ||
-        !core_object(node->core, text, &object) ||
-        model_ingress_decode(object.body, &ingress, &ignored) < 0)
+        !services_ingress_is_admitted(node->services, model_key_format(&key, text)))
+        return;
+    const struct store_object *object = store_object(node->view->store, text);
+    if (object == NULL || model_ingress_decode(object->body, &ingress, &ignored) < 0)
         return;
     demand->is_served = collect_hosts(&ingress, subject->secret, demand->hosts);
     model_ingress_fini(&ingress);
     demand->annotations =
-        slice_parse(slice_member(slice_from_member(object.body, "metadata"), "annotations"));
+        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "annotations"));
     demand->request = model_acme_request_of(demand->annotations);
-    demand->revision = object.version.hlc;
+    demand->revision = object->version.hlc;
     demand->is_requested = demand->is_served && demand->request.issuer != NULL;
     if (demand->is_requested)
         check(node, subject, demand);

@@ -18,9 +18,6 @@
 #include "schedule.h"
 #include "service/ingress.h"
 
-/* How long a write waits for every node to have it. A node that has just died takes this long. */
-#define SHOWN_TIMEOUT_MS 5000
-
 /* ---- Values */
 
 const char *acme_hex(uint64_t hash, char text[static FINGERPRINT_BYTES])
@@ -146,14 +143,16 @@ wall_ms_t order_next_attempt(const json_t *order, uint64_t revision, wall_ms_t n
     return order_time(order, was_edited ? "earliestAttempt" : "nextAttempt", now_wall_ms);
 }
 
-void acme_each_challenge(struct core *core, const char *namespace_name, const char *ingress,
-                         const char *secret, acme_challenge_visit *visit, void *context)
+void acme_each_challenge(const struct store *store, const struct services *services,
+                         const char *namespace_name, const char *ingress, const char *secret,
+                         acme_challenge_visit *visit, void *context)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
-    if (!core_object(core, acme_order_key(namespace_name, secret, key), &object))
+    const struct store_object *object =
+        store_object(store, acme_order_key(namespace_name, secret, key));
+    if (object == NULL)
         return;
-    json_t *order = model_body_parse(object.body);
+    json_t *order = model_body_parse(object->body);
     const json_t *challenges = strcmp(field_text(order, "spec.ingress"), ingress) == 0
                                    ? field_at(order, "status.challenges")
                                    : NULL;
@@ -161,7 +160,7 @@ void acme_each_challenge(struct core *core, const char *namespace_name, const ch
         const json_t *challenge = json_array_get(challenges, i);
         const char *host = field_text(challenge, "host"), *token = field_text(challenge, "token");
         const char *response = field_text(challenge, "keyAuthorization");
-        const char *owner = services_host_owner(core_services(core), host);
+        const char *owner = services_host_owner(services, host);
         if (owner != NULL && strcmp(owner, namespace_name) == 0 &&
             strlen(token) <= ACME_TOKEN_BYTES_MAX && strlen(response) <= 2 * ACME_TOKEN_BYTES_MAX)
             visit(context, host, token, response);
@@ -169,40 +168,46 @@ void acme_each_challenge(struct core *core, const char *namespace_name, const ch
     json_decref(order);
 }
 
-/* ---- Steps */
+/* ---- Plans and steps */
 
-void step_write(struct acme_step *step, const json_t *document)
+void plan_write(struct acme_plan *plan, const json_t *document)
 {
     size_t size_bytes = 0;
     char *text = model_dump_generated(document, &size_bytes);
-    step->action = ACME_SUBMIT;
-    step->verb = CORE_APPLY;
-    buf_append(&step->body, text, size_bytes);
+    plan->action = ACME_SUBMIT;
+    plan->verb = CONTROL_APPLY;
+    buf_append(&plan->body, text, size_bytes);
     mem_free(text);
 }
 
-struct core_request acme_step_request(const struct acme_step *step)
+void acme_plan_fini(struct acme_plan *plan)
 {
-    return (struct core_request){.verb = step->verb,
-                                 .key = step->key,
-                                 .body = bytes_of_buf(&step->body),
-                                 .commit = CORE_COMMIT_COORDINATED,
-                                 .has_base = step->verb != CORE_FETCH,
-                                 .base_hlc = step->base_hlc,
-                                 .ack = CORE_ACK_SHOWN,
-                                 .ack_timeout_ms = SHOWN_TIMEOUT_MS};
+    buf_fini(&plan->problem);
+    buf_fini(&plan->expiry_warning);
+    acme_wipe(&plan->body);
+    buf_fini(&plan->notice);
+    acme_step_fini(&plan->step);
+}
+
+struct acme_step acme_step_copy(const struct acme_step *step)
+{
+    struct acme_step copy = {.object = json_deep_copy(step->object),
+                             .needs_key = step->needs_key,
+                             .revision = step->revision,
+                             .may_be_placed = step->may_be_placed};
+    buf_append_bytes(&copy.server, bytes_of_buf(&step->server));
+    buf_append_bytes(&copy.ca_bundle, bytes_of_buf(&step->ca_bundle));
+    buf_append_bytes(&copy.email, bytes_of_buf(&step->email));
+    buf_append_bytes(&copy.account_key, bytes_of_buf(&step->account_key));
+    return copy;
 }
 
 void acme_step_fini(struct acme_step *step)
 {
-    buf_fini(&step->problem);
-    buf_fini(&step->expiry_warning);
-    acme_wipe(&step->body);
-    buf_fini(&step->notice);
     buf_fini(&step->server);
     buf_fini(&step->ca_bundle);
     buf_fini(&step->email);
     acme_wipe(&step->account_key);
-    json_decref(step->order);
-    step->order = NULL;
+    json_decref(step->object);
+    step->object = NULL;
 }

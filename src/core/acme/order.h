@@ -16,7 +16,7 @@
 #ifndef SHOAL_ACME_ORDER_H
 #define SHOAL_ACME_ORDER_H
 
-#include "acme/plan.h"
+#include "plan.h"
 
 #define ORDER_PENDING "Pending" /* The CA may have an order. */
 #define ORDER_ISSUED  "Issued"  /* The certificate is not in the Secret yet. */
@@ -51,7 +51,7 @@ void acme_set_data(json_t *object, const char *name, const char *value);
 /* Erases and frees a buffer that holds a key. */
 void acme_wipe(struct buf *buf);
 
-/* Makes the step write `document` to its key. */
-void step_write(struct acme_step *step, const json_t *document);
+/* Makes the plan write `document` to its key. */
+void plan_write(struct acme_plan *plan, const json_t *document);
 
 #endif

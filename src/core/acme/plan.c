@@ -1,4 +1,4 @@
-#include "acme/plan.h"
+#include "plan.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -6,9 +6,10 @@
 #include "base/base64.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "planner.h"
-#include "shoal/coordinator.h"
+#include "store/quarantine.h"
 
 /* The longest wait, which bounds the effect of a clock change. */
 #define IDLE_MS (10 * MINUTE_MS)
@@ -24,13 +25,13 @@
 
 void planner_wake(struct planner *planner, wall_ms_t wall_ms)
 {
-    if (wall_ms < planner->step->wake_wall_ms)
-        planner->step->wake_wall_ms = wall_ms;
+    if (wall_ms < planner->plan->wake_wall_ms)
+        planner->plan->wake_wall_ms = wall_ms;
 }
 
 void planner_report(struct planner *planner, const char *format, ...)
 {
-    struct buf *problem = &planner->step->problem;
+    struct buf *problem = &planner->plan->problem;
     va_list arguments;
     buf_clear(problem);
     buf_printf(problem, "cannot obtain a certificate for Secret %s: ", planner->subject->secret);
@@ -41,16 +42,16 @@ void planner_report(struct planner *planner, const char *format, ...)
 
 bool planner_acts_on(struct planner *planner, const struct stored *target)
 {
-    struct acme_step *step = planner->step;
-    step->is_deferred = !step->is_coordinator;
-    if (step->is_deferred)
+    struct acme_plan *plan = planner->plan;
+    plan->is_deferred = !plan->is_coordinator;
+    if (plan->is_deferred)
         return false;
-    if (!core_synced(planner->node->core)) {
-        planner_wake(planner, planner->node->now_wall_ms + SECOND_MS);
+    if (!planner->node->view->is_synced) {
+        planner_wake(planner, planner->node->view->now.wall_ms + SECOND_MS);
         return false;
     }
-    memcpy(step->key, target->key, sizeof(step->key));
-    step->base_hlc = target->hlc;
+    memcpy(plan->key, target->key, sizeof(plan->key));
+    plan->base_hlc = target->hlc;
     return true;
 }
 
@@ -61,17 +62,24 @@ bool planner_order_fits(const struct planner *planner)
            strcmp(field_text(spec, "account"), planner->demand.account) == 0;
 }
 
-/* Reads the object whose key is set. */
+/* Reads and decrypts the object whose key is set. */
 static void read_stored(struct planner *planner, struct stored *stored)
 {
-    const struct acme_node *node = planner->node;
+    const struct acme_host *host = planner->node->host;
+    const struct store *store = planner->node->view->store;
+    const struct store_object *object = store_object(store, stored->key);
     struct error error = ERROR_INIT;
-    struct core_object object;
-    stored->json = node->read(node->context, stored->key, &error);
-    if (stored->json == NULL && error.code != ERROR_NOT_FOUND)
-        planner->unreadable = error;
-    if (core_object(node->core, stored->key, &object))
-        stored->hlc = object.version.hlc;
+    if (store_quarantined_object(store, stored->key) != NULL)
+        (void)error_set(&planner->unreadable, ERROR_UNAVAILABLE, "%s is quarantined", stored->key);
+    if (object == NULL)
+        return;
+    stored->hlc = object->version.hlc;
+    stored->json = model_body_parse(object->body);
+    if (host->open == NULL || host->open(host->context, stored->key, stored->json, &error) == 0)
+        return;
+    planner->unreadable = error;
+    json_decref(stored->json);
+    stored->json = NULL;
 }
 
 static void read_named(struct planner *planner, enum model_kind kind, const char *namespace_name,
@@ -97,8 +105,8 @@ static void read_certificate(struct planner *planner)
     const char *chain = buf_text(&planner->chain);
     (void)acme_fingerprint(chain, planner->fingerprint);
     if (planner->chain.size_bytes <= CHAIN_BYTES_MAX)
-        (void)planner->node->crypto->read_validity(chain, &validity->begin_wall_ms,
-                                                   &validity->end_wall_ms);
+        (void)planner->node->host->crypto->read_validity(chain, &validity->begin_wall_ms,
+                                                         &validity->end_wall_ms);
 }
 
 /* Warns until the certificate has expired. From then on, the Ingress's status reports that it
@@ -106,14 +114,15 @@ static void read_certificate(struct planner *planner)
 static void watch_expiry(struct planner *planner)
 {
     char time[TIMESTAMP_TEXT_BYTES_MAX];
-    wall_ms_t now_wall_ms = planner->node->now_wall_ms, end_wall_ms = planner->validity.end_wall_ms;
+    wall_ms_t now_wall_ms = planner->node->view->now.wall_ms,
+              end_wall_ms = planner->validity.end_wall_ms;
     wall_ms_t warning_wall_ms = schedule_warning(planner->validity);
-    planner->step->expires_wall_ms = end_wall_ms;
+    planner->plan->expires_wall_ms = end_wall_ms;
     if (now_wall_ms >= end_wall_ms)
         return;
     planner_wake(planner, now_wall_ms < warning_wall_ms ? warning_wall_ms : end_wall_ms);
     if (now_wall_ms >= warning_wall_ms)
-        buf_printf(&planner->step->expiry_warning, "the certificate in Secret %s expires at %s",
+        buf_printf(&planner->plan->expiry_warning, "the certificate in Secret %s expires at %s",
                    planner->subject->secret, timestamp_format(end_wall_ms, time));
 }
 
@@ -148,7 +157,7 @@ static wall_ms_t due_time(const struct planner *planner)
     const char *hosts[ACME_HOSTS_MAX];
     size_t count = acme_list_hosts(planner->demand.hosts, hosts);
     if (planner->validity.end_wall_ms == 0 || has_other_issuer(planner) ||
-        !planner->node->crypto->covers(buf_text(&planner->chain), hosts, count))
+        !planner->node->host->crypto->covers(buf_text(&planner->chain), hosts, count))
         return 0;
     /* A node whose clock is behind must not abandon a renewal that its predecessor began. */
     if (planner_order_fits(planner) &&
@@ -182,9 +191,9 @@ static void install(struct planner *planner, wall_ms_t end_wall_ms)
     acme_set_data(secret, "tls.key", buf_text(&key));
     acme_set_data(secret, "tls.crt", chain);
     acme_wipe(&key);
-    step_write(planner->step, secret);
-    planner->step->reason = "CertificateIssued";
-    buf_printf(&planner->step->notice, "Stored a certificate in Secret %s. It expires at %s",
+    plan_write(planner->plan, secret);
+    planner->plan->reason = "CertificateIssued";
+    buf_printf(&planner->plan->notice, "Stored a certificate in Secret %s. It expires at %s",
                subject->secret, timestamp_format(end_wall_ms, time));
 }
 
@@ -198,7 +207,8 @@ static bool is_own_order(const struct planner *planner)
 /* Records that the Secret has a good certificate, which also removes the order's key. */
 static void settle(struct planner *planner, bool is_installed)
 {
-    wall_ms_t now_wall_ms = planner->node->now_wall_ms, end_wall_ms = planner->validity.end_wall_ms;
+    wall_ms_t now_wall_ms = planner->node->view->now.wall_ms,
+              end_wall_ms = planner->validity.end_wall_ms;
     if (!planner_acts_on(planner, &planner->order))
         return;
     const json_t *old = json_object_get(planner->order.json, "status");
@@ -215,21 +225,21 @@ static void settle(struct planner *planner, bool is_installed)
         order_set_time(order, "renewable", now_wall_ms + (end_wall_ms - now_wall_ms) / 3);
         (void)json_object_set(status, "server", json_object_get(planner->demand.issuer, "server"));
     }
-    step_write(planner->step, order);
+    plan_write(planner->plan, order);
     json_decref(order);
 }
 
 static void call(struct planner *planner)
 {
-    struct acme_step *step = planner->step;
+    struct acme_step *step = &planner->plan->step;
     const json_t *issuer = planner->demand.issuer;
-    step->action = ACME_CALL;
+    planner->plan->action = ACME_CALL;
     buf_append_text(&step->server, field_text(issuer, "server"));
     buf_append_text(&step->email, field_text(issuer, "email"));
     base64_decode(field_text(issuer, "caBundle"), &step->ca_bundle);
     acme_get_data(planner->account.json, "key", &step->account_key);
-    step->order = json_deep_copy(planner->order.json);
-    (void)json_object_set_new(json_object_get(step->order, "spec"), "ingress",
+    step->object = json_deep_copy(planner->order.json);
+    (void)json_object_set_new(json_object_get(step->object, "spec"), "ingress",
                               json_string(planner->subject->ingress));
     step->revision = planner->demand.revision;
     step->may_be_placed = planner->progress != ACME_RECORDED;
@@ -241,7 +251,7 @@ static bool is_waiting(struct planner *planner)
     char time[TIMESTAMP_TEXT_BYTES_MAX];
     const json_t *order = planner->order.json;
     const char *message = field_text(order, "status.message");
-    wall_ms_t now_wall_ms = planner->node->now_wall_ms;
+    wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
     wall_ms_t next_wall_ms = order_next_attempt(order, planner->demand.revision, now_wall_ms);
     if (field_at(order, "status.revision") != NULL)
         planner_report(planner, "%s; the next attempt is at %s", message,
@@ -261,9 +271,9 @@ static void obtain(struct planner *planner)
     if (order != NULL && is_waiting(planner))
         return;
     if (order_is(order, ORDER_ISSUED))
-        (void)planner->node->crypto->read_validity(field_text(order, "status.chain"),
-                                                   &issued.begin_wall_ms, &issued.end_wall_ms);
-    if (issued.end_wall_ms > planner->node->now_wall_ms) {
+        (void)planner->node->host->crypto->read_validity(
+            field_text(order, "status.chain"), &issued.begin_wall_ms, &issued.end_wall_ms);
+    if (issued.end_wall_ms > planner->node->view->now.wall_ms) {
         if (planner_acts_on(planner, &planner->secret))
             install(planner, issued.end_wall_ms);
     } else if (order_is(order, ORDER_PENDING) && planner->account.json != NULL) {
@@ -282,7 +292,7 @@ static void maintain(struct planner *planner)
     bool is_installed = order_is(order, ORDER_ISSUED) &&
                         strcmp(acme_fingerprint(field_text(order, "status.chain"), issued),
                                planner->fingerprint) == 0;
-    if (!is_installed && planner->node->now_wall_ms >= due_wall_ms) {
+    if (!is_installed && planner->node->view->now.wall_ms >= due_wall_ms) {
         obtain(planner);
         return;
     }
@@ -294,7 +304,7 @@ static void maintain(struct planner *planner)
 /* Deletes an order that nothing needs, once its backoff is over. */
 static void release(struct planner *planner)
 {
-    wall_ms_t now_wall_ms = planner->node->now_wall_ms;
+    wall_ms_t now_wall_ms = planner->node->view->now.wall_ms;
     if (!is_own_order(planner))
         return;
     wall_ms_t unused_wall_ms = (planner->order.hlc >> HLC_COUNTER_BITS) + UNUSED_MS;
@@ -303,8 +313,8 @@ static void release(struct planner *planner)
     if (now_wall_ms < end_wall_ms) {
         planner_wake(planner, end_wall_ms);
     } else if (planner_acts_on(planner, &planner->order)) {
-        planner->step->action = ACME_SUBMIT;
-        planner->step->verb = CORE_DELETE;
+        planner->plan->action = ACME_SUBMIT;
+        planner->plan->verb = CONTROL_DELETE;
     }
 }
 
@@ -350,14 +360,15 @@ static bool is_allowed(struct planner *planner)
 }
 
 void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
-               enum acme_progress progress, struct acme_step *ret_step)
+               enum acme_progress progress, struct acme_plan *ret_plan)
 {
     struct planner planner = {
-        .node = node, .subject = subject, .progress = progress, .step = ret_step};
+        .node = node, .subject = subject, .progress = progress, .plan = ret_plan};
     (void)acme_order_key(subject->namespace_name, subject->secret, planner.order.key);
-    *ret_step = (struct acme_step){.wake_wall_ms = node->now_wall_ms + IDLE_MS,
-                                   .is_coordinator =
-                                       core_coordinator(node->core, planner.order.key) == node->id};
+    *ret_plan = (struct acme_plan){
+        .wake_wall_ms = node->view->now.wall_ms + IDLE_MS,
+        .is_coordinator =
+            node->view->coordinator(node->view->context, planner.order.key) == node->id};
     demand_read(node, subject, &planner.demand);
     read_stored(&planner, &planner.order);
     if (planner.demand.is_served) {
@@ -369,9 +380,9 @@ void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
     } else if (is_allowed(&planner)) {
         maintain(&planner);
     } else {
-        planner_wake(&planner, node->now_wall_ms + BLOCKED_MS);
+        planner_wake(&planner, node->view->now.wall_ms + BLOCKED_MS);
     }
-    ret_step->is_obsolete = !planner.demand.is_served && !is_own_order(&planner);
+    ret_plan->is_obsolete = !planner.demand.is_served && !is_own_order(&planner);
     demand_fini(&planner.demand);
     json_decref(planner.secret.json);
     json_decref(planner.order.json);

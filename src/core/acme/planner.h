@@ -15,7 +15,7 @@ struct planner {
     const struct acme_node *node;
     const struct acme_subject *subject;
     enum acme_progress progress;
-    struct acme_step *step;
+    struct acme_plan *plan;
     struct demand demand;
     struct stored secret, order, account;
     struct error unreadable; /* Set if one of these exists but cannot be read. */

@@ -37,7 +37,7 @@ static bool is_renewal(const struct planner *planner)
            strcmp(field_text(order, "status.server"),
                   field_text(planner->demand.issuer, "server")) == 0 &&
            timestamp_parse(field_text(order, "status.renewable"), &renewable_wall_ms) &&
-           planner->node->now_wall_ms >= renewable_wall_ms;
+           planner->node->view->now.wall_ms >= renewable_wall_ms;
 }
 
 static void forget_full_buckets(json_t *buckets, wall_ms_t now_wall_ms)
@@ -76,12 +76,12 @@ static bool charge(struct planner *planner, const struct budget *budget, json_t 
                             .period_ms = budget->period_ms,
                             .full_wall_ms = (wall_ms_t)field_number(stored, "full", 0),
                             .previous_limit = (uint64_t)field_number(stored, "limit", 0)};
-    wall_ms_t until_wall_ms = bucket_take(&bucket, planner->node->now_wall_ms);
+    wall_ms_t until_wall_ms = bucket_take(&bucket, planner->node->view->now.wall_ms);
     if (until_wall_ms != 0) {
         report_spent(planner, budget, bucket.limit, until_wall_ms);
         return false;
     }
-    forget_full_buckets(buckets, planner->node->now_wall_ms);
+    forget_full_buckets(buckets, planner->node->view->now.wall_ms);
     (void)json_object_set_new(buckets, namespace_name,
                               json_pack("{s:I, s:I}", "full", (json_int_t)bucket.full_wall_ms,
                                         "limit", (json_int_t)bucket.limit));
@@ -99,12 +99,11 @@ static bool charge_all(struct planner *planner)
     return true;
 }
 
-static void add_key(const struct planner *planner, json_t *object)
+/* Writes the object with a new key, which the driver generates because the core has no entropy. */
+static void write_with_key(struct acme_plan *plan, json_t *object)
 {
-    struct buf key = BUF_INIT;
-    planner->node->crypto->generate_key(&key);
-    acme_set_data(object, "key", buf_text(&key));
-    acme_wipe(&key);
+    plan->action = ACME_CALL;
+    plan->step = (struct acme_step){.object = json_incref(object), .needs_key = true};
 }
 
 /* Returns an account without a key. It is deleted with its issuer. */
@@ -127,19 +126,18 @@ static void record_intent(struct planner *planner)
                                         "replaces", planner->fingerprint, "failures",
                                         json_object_get(status, "failures"), "message",
                                         json_object_get(status, "message")));
-    order_set_time(order, "nextAttempt", planner->node->now_wall_ms + PLACE_MS);
-    add_key(planner, order);
-    step_write(planner->step, order);
+    order_set_time(order, "nextAttempt", planner->node->view->now.wall_ms + PLACE_MS);
+    write_with_key(planner->plan, order);
     json_decref(order);
-    planner->step->progress = ACME_RECORDED;
-    planner->step->reason = "CertificateOrdered";
-    buf_printf(&planner->step->notice, "Ordering a certificate for Secret %s from %s",
+    planner->plan->progress = ACME_RECORDED;
+    planner->plan->reason = "CertificateOrdered";
+    buf_printf(&planner->plan->notice, "Ordering a certificate for Secret %s from %s",
                planner->subject->secret, field_text(planner->demand.issuer, "server"));
 }
 
 void planner_prepare(struct planner *planner)
 {
-    struct acme_step *step = planner->step;
+    struct acme_plan *plan = planner->plan;
     struct stored *account = &planner->account;
     bool is_new = account->json == NULL;
     bool must_pay = (is_new || planner->progress != ACME_CHARGED) && !is_renewal(planner);
@@ -152,14 +150,15 @@ void planner_prepare(struct planner *planner)
         /* This node may have missed a predecessor's write of the Secret. */
         if (!planner_acts_on(planner, &planner->secret))
             return;
-        step->action = ACME_SUBMIT;
-        step->verb = CORE_FETCH;
-        step->progress = ACME_FETCHED;
+        plan->action = ACME_SUBMIT;
+        plan->verb = CONTROL_FETCH;
+        plan->progress = ACME_FETCHED;
     } else if (writes_account && planner_acts_on(planner, account)) {
         if (account->hlc == 0)
-            add_key(planner, account->json);
-        step_write(step, account->json);
-        step->progress = ACME_CHARGED;
+            write_with_key(plan, account->json);
+        else
+            plan_write(plan, account->json);
+        plan->progress = ACME_CHARGED;
     } else if (!writes_account && planner_acts_on(planner, &planner->order)) {
         record_intent(planner);
     }

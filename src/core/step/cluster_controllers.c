@@ -1,21 +1,41 @@
 /* Runs the controllers that keep state of their own (controllers/README.md, "The contract"). */
+#include "acme/controller.h"
 #include "alerts/controller.h"
 #include "core_internal.h"
 #include "shoal/alerts.h"
+#include "shoal/certificates.h"
+#include "shoal/coordinator.h"
 
 void cluster_controllers_init(struct core *core)
 {
     core->alerts = alerts_new(core->node, core->config.self.name, core->config.cluster_id);
+    core->certificates = acme_new(core->node, core->config.self.name, core->config.acme);
 }
 
 void cluster_controllers_fini(struct core *core)
 {
     alerts_free(core->alerts);
+    acme_free(core->certificates);
 }
 
 boot_ms_t cluster_controllers_deadline(const struct core *core)
 {
-    return core->config.safe_mode ? BOOT_MS_NEVER : alerts_deadline(core->alerts);
+    const boot_ms_t alerts_boot_ms = alerts_deadline(core->alerts);
+    const boot_ms_t certificates_boot_ms = acme_deadline(core->certificates);
+    if (core->config.safe_mode)
+        return BOOT_MS_NEVER;
+    return alerts_boot_ms < certificates_boot_ms ? alerts_boot_ms : certificates_boot_ms;
+}
+
+static uint64_t find_coordinator(void *context, const char *key)
+{
+    return core_coordinator(context, key);
+}
+
+static const struct services *refreshed_services(void *context, size_t steps_max)
+{
+    struct core *core = context;
+    return core_refresh_services(core, steps_max) ? core->services : NULL;
 }
 
 void cluster_controllers_run(struct core *core)
@@ -23,9 +43,26 @@ void cluster_controllers_run(struct core *core)
     const boot_ms_t now_boot_ms = core->now.boot_ms;
     if (cluster_controllers_deadline(core) > now_boot_ms)
         return;
-    const struct control_view view = control_view_of(core);
+    struct control_view view = control_view_of(core);
     const struct control_output output = control_output_of(core);
+    view.coordinator = find_coordinator;
+    view.services = refreshed_services;
+    if (acme_deadline(core->certificates) <= now_boot_ms)
+        acme_run(core->certificates, &view, &output);
     if (alerts_deadline(core->alerts) <= now_boot_ms)
         alerts_run(core->alerts, &view, &output,
                    core_alerts_sender(core) == core->node && core_has_synchronized(core));
+}
+
+void core_each_certificate(const struct core *core, const char *ingress,
+                           acme_certificate_visit *visit, void *context)
+{
+    acme_each_certificate(core->certificates, ingress, visit, context);
+}
+
+void core_each_challenge(const struct core *core, const char *namespace_name, const char *ingress,
+                         const char *secret, acme_challenge_visit *visit, void *context)
+{
+    acme_each_challenge(core->store, core->services, namespace_name, ingress, secret, visit,
+                        context);
 }

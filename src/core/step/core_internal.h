@@ -223,6 +223,7 @@ struct core {
     struct store *store;
     struct control *control;
     struct alerts *alerts;
+    struct certificates *certificates;
     struct submissions submissions;
     struct registers *registers;
     struct services *services;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "acme/controller.h"
 #include "alerts/controller.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -297,6 +298,12 @@ static void volume_changed(struct core *core, const struct event *event)
     control_volume_event(core->control, &view, event->volume);
 }
 
+static void acme_called(struct core *core, const struct event *event)
+{
+    struct control_output output = control_output_of(core);
+    acme_take_event(core->certificates, core->now, event->acme, &output);
+}
+
 static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
 {
     size_t size_bytes =
@@ -428,10 +435,12 @@ static void dispatch(struct core *core, const struct event *event)
         return;
     case EVENT_CANARY:
     case EVENT_EVICTION:
-    case EVENT_ACME:
         return;
     case EVENT_ALERTS:
         alerts_take_event(core->alerts, core->now, event->alerts, core->effects);
+        return;
+    case EVENT_ACME:
+        acme_called(core, event);
         return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
@@ -494,8 +503,10 @@ static void settle(struct core *core, bool pauses_control)
     if (may_heal != core->could_heal || core->members_changed)
         control_members_changed(core->control, core->now.boot_ms);
     core->could_heal = may_heal;
-    if (core->members_changed)
+    if (core->members_changed) {
         keys_members_changed(core);
+        acme_members_changed(core->certificates, core->now.boot_ms);
+    }
     core->members_changed = false;
     if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);

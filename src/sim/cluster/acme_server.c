@@ -77,6 +77,7 @@ static int verify(const char *chain, const char *key, struct error *error)
 
 const struct acme_crypto acme_server_crypto = {generate_key,  describe_key, sign,  create_csr,
                                                read_validity, covers,       verify};
+const struct acme_host acme_server_host = {.crypto = &acme_server_crypto};
 
 /* ---- Resources. Their URLs are ORIGIN "KIND/ORDER/NAME", where ORDER and NAME are indexes. */
 

@@ -22,6 +22,7 @@ struct acme_server {
 };
 
 extern const struct acme_crypto acme_server_crypto;
+extern const struct acme_host acme_server_host; /* Stores objects unencrypted. */
 
 /* Set the other fields afterward. */
 void acme_server_init(struct acme_server *server);

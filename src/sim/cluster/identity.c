@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "acme_server.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "sim_internal.h"
@@ -74,6 +75,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     config->signer = (struct signer){.context = &node->node_id, .sign = sim_sign, .verify = verify};
     config->self.generation = node->generation;
     config->shared = sim->shared;
+    config->acme = &acme_server_host;
     config->self.name = bytes_of_string(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;

@@ -101,8 +101,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         return;
     case EFFECT_REPLY:
         request_check_reply(sim, node, effect->request);
-        if (!leases_reply(sim, effect) && !counter_reply(sim, effect) &&
-            !certificates_reply(sim, effect))
+        if (!leases_reply(sim, effect) && !counter_reply(sim, effect))
             users_reply(sim, node, effect);
         return;
     case EFFECT_NOTIFY:
@@ -127,10 +126,12 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_ALERT_POST:
         alerts_execute(sim, node, effect);
         return;
+    case EFFECT_ACME_CALL:
+        certificates_execute(sim, node, effect);
+        return;
     case EFFECT_REPLICA_TASK:
         replica_disks_start_task(sim, node, effect->replica_task);
         return;
-    case EFFECT_ACME_CALL:
     case EFFECT_TRACK: /* No MLflow server is simulated. */
     case EFFECT_KEYS:  /* The simulated network reads the keys from the core. */
         return;

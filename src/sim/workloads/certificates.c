@@ -1,9 +1,8 @@
 /* Invariant 57: a certificate takes one order, also if the ordering node fails between any two
- * steps. Every node runs the ACME client as the agent does, until a certificate has been issued and
- * renewed. */
+ * steps. The run lasts until a certificate has been issued and renewed. */
 #include <string.h>
 
-#include "acme/plan.h"
+#include "acme/call.h"
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -11,6 +10,7 @@
 #include "cluster/acme_server.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "shoal/certificates.h"
 #include "sim_internal.h"
 
 #define ISSUER_KEY  "acmeissuers.shoal.dev//default"
@@ -18,27 +18,28 @@
 #define SECRET_KEY  "secrets/default/acme-tls"
 #define LIFETIME_MS 24000
 #define TICK_MS     10
-#define PLAN_MS     250 /* A waiting node plans again after this time. */
 #define CALL_MS_MAX 200
 #define DOWN_MS_MAX 15000
 #define RUN_MS_MAX  240000
-/* An issuance and a renewal have about this many steps together. */
-#define STEPS_COUNT 20
+/* An issuance and a renewal have about this many calls together. */
+#define CALLS_COUNT 10
+/* The writes that follow a call take about this long. */
+#define WRITES_MS 100
 
 static const struct acme_subject subject = {"default", "acme", "acme-tls"};
 
+/* The call that a node's agent is executing. */
 struct client {
-    struct acme_step step; /* ACME_SUBMIT while a step is in progress. */
-    enum acme_progress progress;
-    uint64_t incarnation, next_ms;
-    uint64_t request; /* 0 until the step is submitted. */
+    struct acme_step step; /* Its object is NULL if there is none. */
+    uint64_t incarnation, ticket, done_ms;
+    bool has_begun;
 };
 
 struct sim_certificates {
     struct prng prng;
     struct acme_server server;
     struct client *clients;
-    uint64_t steps_left;          /* Until the fault. */
+    uint64_t calls_left;          /* Until the fault. */
     struct sim_node *victim;      /* NULL before the fault. */
     uint64_t fault_ms, return_ms; /* 0 unless the event is due. */
     bool disagreed; /* A running node was declared dead, so the guarantee does not apply. */
@@ -69,7 +70,8 @@ static bool validate(void *context, const char *host, const char *token, const c
         struct expectation expected = {token, response, false};
         if (&sim->nodes[i] == sim->certificates->victim)
             continue;
-        acme_each_challenge(sim->nodes[i].core, subject.namespace_name, subject.ingress,
+        (void)core_services(sim->nodes[i].core);
+        core_each_challenge(sim->nodes[i].core, subject.namespace_name, subject.ingress,
                             subject.secret, match_challenge, &expected);
         if (!expected.is_met)
             return false;
@@ -79,71 +81,44 @@ static bool validate(void *context, const char *host, const char *token, const c
 
 /* ---- The clients */
 
-static json_t *read_object(void *context, const char *key, struct error *error)
+void certificates_execute(struct sim *sim, struct sim_node *node, const struct effect *effect)
 {
-    struct core_object object;
-    if (core_object(context, key, &object))
-        return model_body_parse(object.body);
-    (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
-    return NULL;
-}
-
-static void end_step(struct client *client, enum acme_progress progress, uint64_t next_ms)
-{
+    if (sim->certificates == NULL)
+        return;
+    struct client *client = &sim->certificates->clients[node->index];
     acme_step_fini(&client->step);
-    *client = (struct client){
-        .progress = progress, .incarnation = client->incarnation, .next_ms = next_ms};
+    *client = (struct client){.step = acme_step_copy(effect->acme_step),
+                              .incarnation = node->incarnation,
+                              .ticket = effect->request};
 }
 
-static void begin_step(struct sim *sim, struct sim_node *node, struct client *client)
+static void begin_call(struct sim *sim, struct sim_node *node, struct client *client)
 {
     struct sim_certificates *state = sim->certificates;
-    const struct acme_node view = {node->core,          node->node_id, node_now(sim, node).wall_ms,
-                                   &acme_server_crypto, node->core,    read_object};
-    acme_plan(&view, &subject, client->progress, &client->step);
-    if (client->step.action == ACME_WAIT) {
-        end_step(client, ACME_UNPREPARED, sim->now_ms + PLAN_MS);
-        return;
-    }
-    if (client->step.action == ACME_CALL) {
-        const struct acme_transport transport = acme_server_transport(&state->server);
-        state->server.now_wall_ms = view.now_wall_ms;
-        acme_call(&client->step, &acme_server_crypto, &transport);
-        client->next_ms = sim->now_ms + prng_below(&state->prng, CALL_MS_MAX);
-    }
-    if (state->steps_left-- == 0) {
+    const struct acme_transport transport = acme_server_transport(&state->server);
+    const uint64_t duration_ms = prng_below(&state->prng, CALL_MS_MAX);
+    state->server.now_wall_ms = node_now(sim, node).wall_ms;
+    acme_call(&client->step, &acme_server_crypto, &transport);
+    client->has_begun = true;
+    client->done_ms = sim->now_ms + duration_ms;
+    if (state->calls_left-- == 0) {
         state->victim = node;
-        state->fault_ms = sim->now_ms + prng_below(&state->prng, 3 * TICK_MS);
+        state->fault_ms = sim->now_ms + prng_below(&state->prng, duration_ms + WRITES_MS);
     }
 }
 
 static void run_client(struct sim *sim, struct sim_node *node, struct client *client)
 {
-    if (node->core == NULL || client->incarnation != node->incarnation)
-        end_step(client, ACME_UNPREPARED, 0);
-    client->incarnation = node->incarnation;
-    if (node->core == NULL || client->request != 0 || sim->now_ms < client->next_ms)
+    if (client->step.object == NULL || node->core == NULL ||
+        client->incarnation != node->incarnation)
         return;
-    if (client->step.action == ACME_WAIT) {
-        begin_step(sim, node, client);
+    if (!client->has_begun)
+        begin_call(sim, node, client);
+    if (sim->now_ms < client->done_ms)
         return;
-    }
-    sim_trace(sim, "m%u submits %s %s", node->index, client->step.key,
-              buf_text(&client->step.body));
-    client->request = sim->requests + 1;
-    request_send(sim, node, acme_step_request(&client->step));
-}
-
-bool certificates_reply(struct sim *sim, const struct effect *effect)
-{
-    for (uint32_t i = 0; sim->certificates != NULL && i < sim->options.nodes; i++) {
-        struct client *client = &sim->certificates->clients[i];
-        if (client->request != effect->request)
-            continue;
-        end_step(client, effect->code == ERROR_NONE ? client->step.progress : ACME_UNPREPARED, 0);
-        return true;
-    }
-    return false;
+    const struct acme_result result = {.ticket = client->ticket, .object = client->step.object};
+    node_step(sim, node, &(struct event){.kind = EVENT_ACME, .acme = &result});
+    acme_step_fini(&client->step);
 }
 
 /* ---- The run */
@@ -181,7 +156,9 @@ static wall_ms_t check_secret(struct sim *sim, const struct sim_node *node)
     struct error error = ERROR_INIT;
     struct buf chain = BUF_INIT, key = BUF_INIT;
     wall_ms_t begin_wall_ms = 0, end_wall_ms = 0;
-    json_t *secret = read_object(node->core, SECRET_KEY, &error);
+    struct core_object object;
+    json_t *secret =
+        core_object(node->core, SECRET_KEY, &object) ? model_body_parse(object.body) : NULL;
     const json_t *data = json_object_get(secret, "data");
     base64_decode(json_text(json_object_get(data, "tls.crt")), &chain);
     base64_decode(json_text(json_object_get(data, "tls.key")), &key);
@@ -257,26 +234,41 @@ static bool create_objects(struct sim *sim)
     return sim_await_quiet(sim, "after an Ingress has requested a certificate");
 }
 
+/* Otherwise the renewals would continue. */
+static void delete_objects(struct sim *sim)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!sim_await_quiet(sim, "after a certificate was renewed"))
+        return;
+    request_delete(sim, &sim->nodes[0], INGRESS_KEY);
+    if (!sim_await_quiet(sim, "after an Ingress was deleted"))
+        return;
+    request_delete(sim, &sim->nodes[0],
+                   acme_order_key(subject.namespace_name, subject.secret, key));
+    (void)sim_await_quiet(sim, "after an order was deleted");
+}
+
 void check_certificates(struct sim *sim)
 {
     struct sim_certificates state = {.victim = NULL};
     prng_seed(&state.prng, hash64_pair(sim->options.seed, 57));
     if (prng_below(&state.prng, 4) != 0 || sim->options.nodes < 2 || sim->options.liar ||
-        !sim_await_quiet(sim, "before a certificate is ordered") || !create_objects(sim))
+        !sim_await_quiet(sim, "before a certificate is ordered"))
         return;
     acme_server_init(&state.server);
     state.server.lifetime_ms = LIFETIME_MS;
     state.server.reuses_orders = prng_below(&state.prng, 4) == 0;
     state.server.validate = validate;
     state.server.context = sim;
-    state.steps_left = prng_below(&state.prng, STEPS_COUNT);
+    state.calls_left = prng_below(&state.prng, CALLS_COUNT);
     state.clients = MEM_NEW_ARRAY(struct client, sim->options.nodes);
     sim->certificates = &state;
-    (void)await_certificate(sim, await_certificate(sim, 0));
+    if (create_objects(sim))
+        (void)await_certificate(sim, await_certificate(sim, 0));
     sim->certificates = NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         acme_step_fini(&state.clients[i].step);
     mem_free(state.clients);
     acme_server_fini(&state.server);
-    (void)sim_await_quiet(sim, "after a certificate was renewed");
+    delete_objects(sim);
 }

@@ -1,6 +1,6 @@
 /* Tests the ACME client on one core, against the simulator's server. The planner has the server's
  * clock, which jumps to each time at which the planner asks to be woken. */
-#include "acme/plan.h"
+#include "plan.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,9 +11,12 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "cluster.h"
+#include "core_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/load.h"
+#include "order.h"
+#include "shoal/certificates.h"
 
 #define MINUTE_MS     UINT64_C(60000)
 #define HOUR_MS       (60 * MINUTE_MS)
@@ -37,7 +40,7 @@ static struct acme_server server;
 static struct fault fault;
 static bool is_reachable; /* The server can reach the hosts. */
 static unsigned faults_count;
-static struct acme_step step; /* The last plan. */
+static struct acme_plan step; /* The last plan. */
 
 /* ---- The driver */
 
@@ -108,13 +111,11 @@ static void put_secret(const char *host, uint64_t lifetime_ms, bool forges)
           forges ? hash64(chain, strlen(chain), 0) : 0, chain);
 }
 
-static json_t *read_object(void *context, const char *key, struct error *error)
+static json_t *read_secret(void)
 {
     struct core_object object;
-    if (core_object(context, key, &object))
-        return model_body_parse(object.body);
-    (void)error_set(error, ERROR_NOT_FOUND, "not found");
-    return NULL;
+    ck_assert(core_object(c.peers[0].core, SECRET, &object));
+    return model_body_parse(object.body);
 }
 
 static uint64_t secret_version(void)
@@ -142,6 +143,23 @@ static int send_faulty(void *context, const char *url, const char *body,
     return 0;
 }
 
+static uint64_t only_node(void *context, const char *key)
+{
+    (void)context, (void)key;
+    return c.peers[0].node;
+}
+
+static void submit_plan(void)
+{
+    static const enum core_verb verbs[] = {
+        [CONTROL_APPLY] = CORE_APPLY, [CONTROL_DELETE] = CORE_DELETE, [CONTROL_FETCH] = CORE_FETCH};
+    submit((struct core_request){.verb = verbs[step.verb],
+                                 .key = step.key,
+                                 .body = bytes_of_buf(&step.body),
+                                 .has_base = step.verb != CONTROL_FETCH,
+                                 .base_hlc = step.base_hlc});
+}
+
 static void run(const struct acme_subject *subject, uint64_t duration_ms)
 {
     const struct acme_transport transport = {&server, send_faulty,
@@ -149,15 +167,20 @@ static void run(const struct acme_subject *subject, uint64_t duration_ms)
     wall_ms_t end_wall_ms = server.now_wall_ms + duration_ms;
     enum acme_progress progress = ACME_UNPREPARED;
     for (unsigned steps_count = 0; steps_count < 50; steps_count++) {
-        const struct acme_node node = {c.peers[0].core,     c.peers[0].node, server.now_wall_ms,
-                                       &acme_server_crypto, c.peers[0].core, read_object};
-        acme_step_fini(&step);
+        struct control_view view = control_view_of(c.peers[0].core);
+        const struct acme_node node = {c.peers[0].node, &view, core_services(c.peers[0].core),
+                                       &acme_server_host};
+        view.now.wall_ms = server.now_wall_ms;
+        view.coordinator = only_node;
+        acme_plan_fini(&step);
         acme_plan(&node, subject, progress, &step);
-        if (step.action == ACME_CALL)
-            acme_call(&step, &acme_server_crypto, &transport);
+        if (step.action == ACME_CALL) {
+            acme_call(&step.step, &acme_server_crypto, &transport);
+            plan_write(&step, step.step.object);
+        }
         progress = step.progress;
         if (step.action == ACME_SUBMIT) {
-            submit(acme_step_request(&step));
+            submit_plan();
             continue;
         }
         if (server.now_wall_ms == end_wall_ms)
@@ -205,7 +228,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-    acme_step_fini(&step);
+    acme_plan_fini(&step);
     acme_server_fini(&server);
     cluster_fini(&c);
 }
@@ -459,8 +482,7 @@ START_TEST(a_certificate_earns_no_free_renewal_from_another_ca)
     apply("{apiVersion: shoal.dev/v1, kind: ACMEIssuer, metadata: {name: other}, spec: {server: "
           "'https://other.test/', namespaceOrdersPerHour: 0}}");
     put_ingress(&web, "cert-manager.io/cluster-issuer: other", "a.test", "");
-    struct error ignored = ERROR_INIT;
-    json_t *secret = read_object(c.peers[0].core, SECRET, &ignored);
+    json_t *secret = read_secret();
     (void)json_object_set_new(field_at(secret, "metadata.annotations"), "shoal.dev/acme-server",
                               json_string("https://other.test/"));
     char *text = json_dumps(secret, 0);
@@ -498,7 +520,8 @@ static void count_challenge(void *context, const char *host, const char *token,
 static unsigned challenges_count(void)
 {
     unsigned count = 0;
-    acme_each_challenge(c.peers[0].core, "default", "web", "tls", count_challenge, &count);
+    (void)core_services(c.peers[0].core);
+    core_each_challenge(c.peers[0].core, "default", "web", "tls", count_challenge, &count);
     return count;
 }
 

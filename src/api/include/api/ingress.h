@@ -40,8 +40,5 @@ int ingress_users_read(const struct api_host *host, const struct model_ingress *
 /* If this node wrote the Ingress's current version, records an Event for each host ownership
  * conflict or exceeded limit (service/ingress.h). */
 void ingress_record_problems(struct api *api, const char *key);
-/* Records an Event about the Ingress, if it exists. */
-void ingress_record_event(struct api *api, const char *key, bool warning, const char *reason,
-                          const char *message);
 
 #endif

@@ -3,6 +3,7 @@
  * secrecy. */
 #include <string.h>
 
+#include "acme/controller.h"
 #include "core_internal.h"
 
 /* Intervals for contacting members whose keys differ (CHECK_MS) and unreachable members that may
@@ -127,6 +128,7 @@ void keys_persisted(struct core *core)
     keys->durable = keys->ring;
     encode(&keys->durable, &encoded);
     effects_keys(core->effects, (struct bytes){encoded.data, encoded.size_bytes});
+    acme_all_changed(core->certificates, core->now.boot_ms);
     buf_fini(&encoded);
     advertise(core);
     swim_flush(core);

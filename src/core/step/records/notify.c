@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "acme/controller.h"
 #include "alerts/controller.h"
 #include "base/bytes.h"
 #include "core_internal.h"
@@ -135,6 +136,7 @@ void records_mark_object(struct core *core, const char *key)
     }
     control_name_changed(core->control, key, core->now.boot_ms);
     services_object_changed(core->services, key);
+    acme_object_changed(core->certificates, core->store, key, core->now.boot_ms);
     alerts_object_changed(core->alerts, key, core->now.boot_ms);
     if (quarantined == NULL)
         control_object_written(core->control, core->store, key, core->takes_write, core->now);

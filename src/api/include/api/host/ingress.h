@@ -17,15 +17,6 @@ struct api_requests {
 };
 typedef void (*api_requests_visit)(void *user, const struct api_requests *requests);
 
-/* One TLS Secret of an Ingress. */
-struct api_certificate {
-    const char *namespace_name, *ingress, *secret;
-    wall_ms_t expires_wall_ms;  /* 0 if the Secret has no certificate. */
-    const char *problem;        /* Why ACME cannot provide one, or "". */
-    const char *expiry_warning; /* "" unless the certificate expires soon. */
-};
-typedef void (*api_certificate_visit)(void *user, const struct api_certificate *certificate);
-
 struct api_host_ingress {
     /* Drains the ingress proxy before this node leaves the cluster. Calls `done` once, possibly
      * before returning, when the requests in progress have finished. Returns false if the node is
@@ -38,9 +29,6 @@ struct api_host_ingress {
     int (*check_certificate)(void *context, const char *chain, const char *key,
                              struct error *error);
     void (*each_route)(void *context, api_requests_visit visit, void *user);
-    /* Visits the TLS Secrets of one Ingress ("namespace/name"), or of all if it is NULL. */
-    void (*each_certificate)(void *context, const char *ingress, api_certificate_visit visit,
-                             void *user);
 };
 
 #endif

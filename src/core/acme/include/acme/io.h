@@ -3,6 +3,8 @@
 #ifndef SHOAL_ACME_IO_H
 #define SHOAL_ACME_IO_H
 
+#include <jansson.h>
+
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -20,6 +22,17 @@ struct acme_crypto {
                           wall_ms_t *ret_end_wall_ms);
     bool (*covers)(const char *chain, const char *const *hosts, size_t hosts_count);
     int (*verify)(const char *chain, const char *key, struct error *error);
+};
+
+/* What the controller calls during a step of the core. These functions must be deterministic, so it
+ * uses only `read_validity` and `covers` of `crypto`. */
+struct acme_host {
+    const struct acme_crypto *crypto;
+    void *context;
+    /* Decrypt and encrypt an object of a sealed kind (api/vault.h). Both may be NULL. */
+    int (*open)(void *context, const char *key, json_t *object, struct error *error);
+    int (*seal)(void *context, const char *key, struct bytes canonical, struct buf *sealed,
+                struct error *error);
 };
 
 /* Enough for an order with 100 names, and for a long page of an account's orders. */

@@ -1,0 +1,340 @@
+/* Keeps an entry for each TLS Secret of each Ingress, and decides when to plan for it. */
+#include "certificates.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "service/ingress.h"
+#include "store/quarantine.h"
+
+/* The work of one run: the Services to refresh, and the bytes to decode. A plan costs the size of
+ * its Ingress plus PLAN_BYTES. */
+#define SERVICES_MAX  100
+#define RUN_BYTES_MAX ((size_t)64 << 10)
+#define PLAN_BYTES    ((size_t)8 << 10)
+/* The pause after a run is about four times its duration. Each Secret of an Ingress decodes the
+ * whole Ingress, so editing a large one could otherwise occupy a CPU. */
+#define REST_BYTES_PER_MS ((size_t)8 << 10)
+#define REST_MS_MAX       500
+
+TREE_GENERATE_BY_STRING(certificate_tree, certificate, node, key)
+
+/* ---- The table */
+
+/* Queues the entry behind those that are already due, so that frequent changes starve none. */
+static void mark(struct certificates *certificates, struct certificate *certificate)
+{
+    const boot_ms_t now_boot_ms = certificates->now_boot_ms;
+    if (certificate->hold_boot_ms > now_boot_ms)
+        certificate->due_boot_ms = certificate->hold_boot_ms;
+    else if (certificate->due_boot_ms > now_boot_ms)
+        certificate->due_boot_ms = now_boot_ms;
+    certificates->due_boot_ms = now_boot_ms;
+}
+
+/* Returns the first entry whose key is not below `prefix`. */
+static struct certificate *first_from(struct certificates *certificates, char *prefix)
+{
+    return RB_NFIND(certificate_tree, &certificates->tree, &(struct certificate){.key = prefix});
+}
+
+#define FOREACH_WITH_PREFIX(certificate, certificates, prefix)                                     \
+    for ((certificate) = first_from(certificates, prefix);                                         \
+         (certificate) != NULL && string_has_prefix((certificate)->key, prefix);                   \
+         (certificate) = RB_NEXT(certificate_tree, NULL, certificate))
+
+/* Adds the entry unless it exists, and makes it due. */
+static void add(struct certificates *certificates, const struct model_key *ingress,
+                const char *secret)
+{
+    char key[sizeof(struct acme_subject)];
+    (void)snprintf(key, sizeof(key), "%s/%s/%s", ingress->namespace_name, ingress->name, secret);
+    struct certificate *certificate = first_from(certificates, key);
+    if (certificate == NULL || strcmp(certificate->key, key) != 0) {
+        certificate = MEM_NEW(struct certificate);
+        struct acme_subject *subject = &certificate->subject;
+        certificate->key = mem_strdup(key);
+        certificate->due_boot_ms = BOOT_MS_NEVER;
+        memcpy(subject->namespace_name, ingress->namespace_name, sizeof(subject->namespace_name));
+        memcpy(subject->ingress, ingress->name, sizeof(subject->ingress));
+        (void)snprintf(subject->secret, sizeof(subject->secret), "%s", secret);
+        (void)acme_order_key(ingress->namespace_name, secret, certificate->order_key);
+        (void)model_key_format(ingress, certificate->ingress_key);
+        RB_INSERT(certificate_tree, &certificates->tree, certificate);
+    }
+    mark(certificates, certificate);
+}
+
+static void drop(struct certificates *certificates, struct certificate *certificate)
+{
+    RB_REMOVE(certificate_tree, &certificates->tree, certificate);
+    buf_fini(&certificate->problem);
+    buf_fini(&certificate->expiry_warning);
+    mem_free(certificate->key);
+    mem_free(certificate);
+}
+
+static void add_secrets(struct certificates *certificates, const struct store_object *object)
+{
+    struct model_key key;
+    struct model_ingress ingress = {.certificates_count = 0};
+    struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
+    if (object == NULL || !model_key_parse(object->key, &key))
+        return;
+    (void)model_ingress_decode(object->body, &ingress, &ignored);
+    for (size_t i = 0; i < ingress.certificates_count; i++)
+        if (ingress.certificates[i].secret[0] != '\0')
+            add(certificates, &key, ingress.certificates[i].secret);
+    model_ingress_fini(&ingress);
+}
+
+/* ---- Changes */
+
+/* Marks the entries of a namespace that are for this Secret or this Ingress. */
+static void mark_in_namespace(struct certificates *certificates, const char *namespace_name,
+                              const char *ingress, const char *secret)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct certificate *certificate;
+    (void)snprintf(prefix, sizeof(prefix), "%s/%s%s", namespace_name, ingress,
+                   ingress[0] != '\0' ? "/" : "");
+    FOREACH_WITH_PREFIX(certificate, certificates, prefix)
+    {
+        if (secret[0] == '\0' || strcmp(certificate->subject.secret, secret) == 0)
+            mark(certificates, certificate);
+    }
+}
+
+static void mark_ingress(void *context, const char *text)
+{
+    struct model_key key;
+    if (!model_key_parse(text, &key))
+        return;
+    mark_in_namespace(context, key.namespace_name, key.name, "");
+    add(context, &key, "");
+}
+
+/* An order has an entry even if its Ingress is gone, so that it gets deleted. */
+static bool mark_order(void *context, const struct store_object *order)
+{
+    struct acme_subject subject;
+    struct model_key ingress;
+    if (order != NULL && acme_order_subject(order->body, &subject) &&
+        model_key_set(&ingress, MODEL_KIND_INGRESS, subject.namespace_name, subject.ingress)) {
+        add(context, &ingress, subject.secret);
+        mark_in_namespace(context, subject.namespace_name, "", subject.secret);
+    }
+    return true;
+}
+
+void acme_object_changed(struct certificates *certificates, const struct store *store,
+                         const char *key, boot_ms_t now_boot_ms)
+{
+    static const enum role {
+        UNRELATED,
+        SECRET,
+        INGRESS,
+        ORDER,
+        SETTING
+    } roles[MODEL_KINDS_COUNT] = {
+        [MODEL_KIND_SECRET] = SECRET,        [MODEL_KIND_INGRESS] = INGRESS,
+        [MODEL_KIND_ACMEORDER] = ORDER,      [MODEL_KIND_ACMEISSUER] = SETTING,
+        [MODEL_KIND_INGRESSCLASS] = SETTING,
+    };
+    struct model_key parsed;
+    if (certificates->host == NULL || !model_key_parse(key, &parsed))
+        return;
+    const enum role role = roles[parsed.kind];
+    certificates->now_boot_ms = now_boot_ms;
+    if (role == SECRET)
+        mark_in_namespace(certificates, parsed.namespace_name, "", parsed.name);
+    else if (role == INGRESS)
+        mark_ingress(certificates, key);
+    else if (role == ORDER)
+        (void)mark_order(certificates, store_object(store, key));
+    else if (role == SETTING)
+        acme_all_changed(certificates, now_boot_ms);
+}
+
+void acme_all_changed(struct certificates *certificates, boot_ms_t now_boot_ms)
+{
+    if (certificates->host == NULL)
+        return;
+    certificates->must_list_all = true;
+    certificates->due_boot_ms = now_boot_ms;
+}
+
+void acme_members_changed(struct certificates *certificates, boot_ms_t now_boot_ms)
+{
+    if (RB_EMPTY(&certificates->tree))
+        return;
+    certificates->may_take_over = true;
+    certificates->due_boot_ms = now_boot_ms;
+}
+
+static bool visit_ingress(void *context, const struct store_object *object)
+{
+    mark_ingress(context, object->key);
+    return true;
+}
+
+static void list_all(struct certificates *certificates, const struct store *store)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    store_each_object(store, model_key_prefix(&model_kind_ingress, NULL, prefix), visit_ingress,
+                      certificates);
+    store_each_object(store, model_key_prefix(&model_kind_acmeorder, NULL, prefix), mark_order,
+                      certificates);
+}
+
+/* Marks the entries whose step has been waiting for a coordinator that this node now replaces. */
+static void take_over(struct certificates *certificates, const struct control_view *view)
+{
+    struct certificate *certificate;
+    RB_FOREACH (certificate, certificate_tree, &certificates->tree)
+        if (certificate->is_deferred &&
+            view->coordinator(view->context, certificate->order_key) == certificates->node)
+            mark(certificates, certificate);
+}
+
+static void free_ended_tasks(struct certificates *certificates)
+{
+    for (size_t i = 0; i < ACME_TASKS_MAX; i++) {
+        struct certificate_task *task = &certificates->tasks[i];
+        if (!task->has_ended)
+            continue;
+        const struct acme_subject *subject = &task->certificate->subject;
+        mark_in_namespace(certificates, subject->namespace_name, "", subject->secret);
+        task->certificate = NULL;
+        task->has_ended = false;
+    }
+}
+
+/* ---- Running */
+
+/* Returns a free task. Returns NULL if there is none, or if one already works on this order. */
+static struct certificate_task *find_task(struct certificates *certificates,
+                                          const struct certificate *certificate)
+{
+    struct certificate_task *free_task = NULL;
+    for (size_t i = 0; i < ACME_TASKS_MAX; i++) {
+        struct certificate_task *task = &certificates->tasks[i];
+        if (task->certificate == NULL)
+            free_task = task;
+        else if (strcmp(task->certificate->order_key, certificate->order_key) == 0)
+            return NULL;
+    }
+    return free_task;
+}
+
+/* Returns the entry that has been due the longest and can be worked on, or else the next to become
+ * due, or NULL. */
+static struct certificate *find_next(struct certificates *certificates)
+{
+    struct certificate *certificate, *next = NULL;
+    RB_FOREACH (certificate, certificate_tree, &certificates->tree)
+        if ((next == NULL || certificate->due_boot_ms < next->due_boot_ms) &&
+            find_task(certificates, certificate) != NULL)
+            next = certificate;
+    return next;
+}
+
+/* Returns the cost in bytes. */
+static size_t work_on(struct certificates *certificates, struct certificate *certificate,
+                      const struct acme_node *node, const struct control_output *output)
+{
+    const struct store *store = node->view->store;
+    const struct store_object *ingress = store_object(store, certificate->ingress_key);
+    bool is_needed = false;
+    store_enter(store, certificate->ingress_key);
+    if (certificate->subject.secret[0] == '\0')
+        add_secrets(certificates, ingress);
+    else
+        is_needed =
+            certificate_advance(certificate, find_task(certificates, certificate), node, output);
+    store_leave(store);
+    if (!is_needed)
+        drop(certificates, certificate);
+    return PLAN_BYTES + (ingress != NULL ? ingress->body.size_bytes : 0);
+}
+
+void acme_run(struct certificates *certificates, const struct control_view *view,
+              const struct control_output *output)
+{
+    struct acme_node node = {.id = certificates->node, .view = view, .host = certificates->host};
+    const boot_ms_t now_boot_ms = certificates->now_boot_ms = view->now.boot_ms;
+    struct certificate *next;
+    size_t run_bytes = 0;
+    if (certificates->must_list_all)
+        list_all(certificates, view->store);
+    if (certificates->may_take_over)
+        take_over(certificates, view);
+    certificates->must_list_all = certificates->may_take_over = false;
+    if (!RB_EMPTY(&certificates->tree))
+        node.services = view->services(view->context, SERVICES_MAX);
+    if (node.services != NULL) /* An Ingress may have gained or lost a host. */
+        certificates->ingress_revision = services_each_changed_ingress(
+            node.services, certificates->ingress_revision, mark_ingress, certificates);
+    for (;;) {
+        free_ended_tasks(certificates);
+        next = find_next(certificates);
+        if (next == NULL || next->due_boot_ms > now_boot_ms || node.services == NULL ||
+            run_bytes >= RUN_BYTES_MAX)
+            break;
+        run_bytes += work_on(certificates, next, &node, output);
+    }
+    uint64_t rest_ms = 1 + run_bytes / REST_BYTES_PER_MS;
+    certificates->rest_boot_ms = now_boot_ms + (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX);
+    certificates->due_boot_ms = next != NULL ? next->due_boot_ms : BOOT_MS_NEVER;
+}
+
+boot_ms_t acme_deadline(const struct certificates *certificates)
+{
+    return certificates->due_boot_ms > certificates->rest_boot_ms ? certificates->due_boot_ms
+                                                                  : certificates->rest_boot_ms;
+}
+
+void acme_each_certificate(struct certificates *certificates, const char *ingress,
+                           acme_certificate_visit *visit, void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX] = "";
+    struct certificate *certificate;
+    if (ingress != NULL)
+        (void)snprintf(prefix, sizeof(prefix), "%s/", ingress);
+    FOREACH_WITH_PREFIX(certificate, certificates, prefix)
+    {
+        const struct acme_subject *subject = &certificate->subject;
+        visit(context,
+              &(struct acme_certificate){.namespace_name = subject->namespace_name,
+                                         .ingress = subject->ingress,
+                                         .secret = subject->secret,
+                                         .expires_wall_ms = certificate->expires_wall_ms,
+                                         .problem = buf_text(&certificate->problem),
+                                         .expiry_warning = buf_text(&certificate->expiry_warning)});
+    }
+}
+
+struct certificates *acme_new(uint64_t node, struct bytes node_name, const struct acme_host *host)
+{
+    struct certificates *certificates = MEM_NEW(struct certificates);
+    certificates->node = node;
+    certificates->host = host;
+    certificates->due_boot_ms = BOOT_MS_NEVER;
+    buf_append_bytes(&certificates->node_name, node_name);
+    for (size_t i = 0; i < ACME_TASKS_MAX; i++)
+        certificates->tasks[i].certificates = certificates;
+    return certificates;
+}
+
+void acme_free(struct certificates *certificates)
+{
+    for (size_t i = 0; i < ACME_TASKS_MAX; i++)
+        acme_plan_fini(&certificates->tasks[i].plan);
+    while (!RB_EMPTY(&certificates->tree))
+        drop(certificates, RB_ROOT(&certificates->tree));
+    buf_fini(&certificates->node_name);
+    mem_free(certificates);
+}

@@ -1,0 +1,36 @@
+/* The part of an order that the driver runs, on any thread, for an EFFECT_ACME_CALL: it talks to
+ * the CA or generates a key. The controller then writes the resulting object. */
+#ifndef SHOAL_ACME_CALL_H
+#define SHOAL_ACME_CALL_H
+
+#include "acme/io.h"
+
+/* The number of steps that a node carries out at once. A ticket is below this number, and is reused
+ * only after its result was reported. */
+#define ACME_TASKS_MAX 4
+
+struct acme_step {
+    /* The order to take further or, if `needs_key` is set, any object to add a new key to. */
+    json_t *object;
+    bool needs_key;
+    struct buf server, ca_bundle; /* The directory URL, and its roots (PEM) if they are set. */
+    struct buf email, account_key;
+    uint64_t revision; /* Changes with the Ingress and the issuer. */
+    bool may_be_placed;
+};
+
+/* The content of an EVENT_ACME. */
+struct acme_result {
+    uint64_t ticket;
+    const char *error;    /* Why the driver could not run the step, or NULL. */
+    const json_t *object; /* Otherwise the step's object after `acme_call`. */
+};
+
+/* Returns a copy that shares nothing with `step`. Release it with `acme_step_fini`. */
+struct acme_step acme_step_copy(const struct acme_step *step);
+void acme_step_fini(struct acme_step *step);
+/* Updates the step's object. A failure of the CA is recorded in it. */
+void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
+               const struct acme_transport *transport);
+
+#endif

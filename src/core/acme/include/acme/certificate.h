@@ -1,0 +1,32 @@
+/* What the certificates controller reports to readers. */
+#ifndef SHOAL_ACME_CERTIFICATE_H
+#define SHOAL_ACME_CERTIFICATE_H
+
+#include "base/time.h"
+#include "model/kind.h"
+
+/* A TLS Secret, as one Ingress uses it. */
+struct acme_subject {
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    char ingress[MODEL_NAME_CHARS_MAX + 1];
+    char secret[MODEL_NAME_CHARS_MAX + 1];
+};
+
+struct acme_certificate {
+    const char *namespace_name, *ingress, *secret;
+    wall_ms_t expires_wall_ms;  /* 0 if the Secret has no certificate. */
+    const char *problem;        /* Why ACME cannot provide one, or "". */
+    const char *expiry_warning; /* "" unless the certificate expires soon. */
+};
+typedef void acme_certificate_visit(void *context, const struct acme_certificate *certificate);
+typedef void acme_challenge_visit(void *context, const char *host, const char *token,
+                                  const char *key_authorization);
+
+/* Formats the key of the Secret's ACMEOrder, whose coordinator acts for the Secret. Returns
+ * `text`. */
+const char *acme_order_key(const char *namespace_name, const char *secret,
+                           char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Reads the subject of a stored ACMEOrder. Returns false if it is malformed. */
+bool acme_order_subject(struct bytes body, struct acme_subject *ret_subject);
+
+#endif
