@@ -56,10 +56,4 @@ bool floating_is_peer(const struct floating_nodes *nodes, const uint8_t mac[stat
  * reason for a condition, in CamelCase. */
 const char *floating_explain(uint32_t ip, const struct floating_choice *choice, struct buf *text);
 
-/* Two nodes may allocate the same address at once. If this node is the coordinator of a Service
- * that has lost its address that way, fills `ret_request` with a write that stores another one, and
- * returns true. The request points into `arena`. O(Services). */
-bool core_reallocate_floating(struct core *core, struct arena *arena,
-                              struct core_request *ret_request);
-
 #endif

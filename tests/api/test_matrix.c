@@ -255,12 +255,6 @@ static void no_volumes(void *context, void (*done)(void *user, json_t *volumes),
     done(user, json_object());
 }
 
-static bool no_old_key(void *context, enum wire_key_purpose purpose, struct wire_ring_key *ret_key)
-{
-    (void)context, (void)purpose, (void)ret_key;
-    return false;
-}
-
 static void create(const char *url, const char *body)
 {
     struct response response;
@@ -321,7 +315,6 @@ static void begin(int cell)
     rig.host.images.pull = no_pull;
     rig.host.images.remove = no_removal;
     rig.host.volumes.measure = no_volumes;
-    rig.host.keys.find_old = no_old_key;
     populate();
     if (role->name != NULL)
         log_in();

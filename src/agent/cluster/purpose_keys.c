@@ -38,17 +38,6 @@ bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint6
     return false;
 }
 
-static bool keys_old(void *context, enum wire_key_purpose purpose, struct wire_ring_key *ret_key)
-{
-    const struct agent *agent = context;
-    const struct agent_secrets *secrets =
-        &agent->cluster->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
-    if (secrets->count < 2)
-        return false;
-    *ret_key = secrets->keys[secrets->count - 1];
-    return true;
-}
-
 void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
                       struct wire_ring_key *ret_key)
 {
@@ -111,6 +100,5 @@ static void host_key_each(void *context, void (*each)(void *user, uint8_t key_id
 const struct api_host_keys host_keys = {
     .generate = host_key_create,
     .find = host_key_secret,
-    .find_old = keys_old,
     .each = host_key_each,
 };

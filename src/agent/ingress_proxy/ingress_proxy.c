@@ -17,8 +17,11 @@
 #include "base/memory.h"
 #include "dns_entries.h"
 #include "drain.h"
+#include "effect/canary_errors.h"
 #include "ingress/feed.h"
 #include "ingress_entries.h"
+#include "model/decode/ingress.h"
+#include "model/encoding/json_slice.h"
 #include "model/kind.h"
 #include "network/podnet.h"
 #include "network/services.h"
@@ -30,6 +33,7 @@
 #include "service/ingress.h"
 #include "service_entries.h"
 #include "shoal/quarantine.h"
+#include "step.h"
 #include "table_cache.h"
 
 /* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
@@ -151,11 +155,20 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init(bytes, sizeof(bytes));
 }
 
+/* Returns true if the canary is stopped now. */
 static bool check_canary(void *user, const char *ingress, uint64_t requests_count,
                          uint64_t failed_count)
 {
-    const struct agent *agent = user;
-    return api_canary_failed(agent->api, ingress, requests_count, failed_count);
+    struct agent *agent = user;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], key[2 * MODEL_KEY_TEXT_BYTES_MAX];
+    const struct canary_errors errors = {key, requests_count, failed_count};
+    struct core_object object;
+    (void)snprintf(key, sizeof(key), "%s%s", model_key_prefix(&model_kind_ingress, NULL, prefix),
+                   ingress);
+    agent_step(agent, &(struct event){.kind = EVENT_CANARY, .canary = &errors});
+    return core_object(agent->core, key, &object) &&
+           slice_annotation(object.body, MODEL_ANNOTATION_CANARY_STOPPED).size_bytes >
+               strlen("\"\"");
 }
 
 static void on_demand_name(const char *namespace_name, struct buf *name)

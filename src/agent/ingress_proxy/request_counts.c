@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "api/api.h"
 #include "base/memory.h"
 #include "base/tree.h"
+#include "effect/canary_errors.h"
 #include "ingress/feed.h"
 
 _Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration buckets must match");
@@ -190,7 +190,7 @@ void request_counts_check_canaries(struct request_counts *counts, canary_check c
         uint64_t failed_count = entry->codes[5] - entry->checked_failed_count;
         if (entry->is_checked &&
             (failed_count == 0 || !check(user, entry->key, count, failed_count)) &&
-            count < API_CANARY_REQUESTS)
+            count < CANARY_REQUESTS_MIN)
             continue;
         entry->is_checked = true;
         entry->checked_count = requests_of(entry);

@@ -37,7 +37,7 @@ void request_counts_each_urgent(struct request_counts *counts, request_deltas_vi
                                 void *user);
 
 /* Returns true if too many requests to a path failed. The path's counts are reset if so, or after
- * API_CANARY_REQUESTS requests. */
+ * CANARY_REQUESTS_MIN requests. */
 typedef bool (*canary_check)(void *user, const char *ingress, uint64_t requests_count,
                              uint64_t failed_count);
 void request_counts_check_canaries(struct request_counts *counts, canary_check judge, void *user);

@@ -16,13 +16,12 @@
 #include "services.h"
 #include "shoal/coordinator.h"
 #include "step.h"
-#include "submit.h"
 
 /* Delay that batches changes. */
 #define GATHER_MS 10
 /* Time for a new agent's ingress proxy and routes to come up, once its Services are installed. */
 #define WARM_UP_MS 2000
-/* Delay before a failed listing or reallocation is retried. */
+/* Delay before a failed listing is retried. */
 #define RETRY_MS 1000
 
 struct floating {
@@ -30,7 +29,7 @@ struct floating {
     struct floating_holder *holder;
     struct arena arena; /* Of the last `reconcile`, whose nodes the holder still uses. */
     uv_timer_t timer;
-    bool stopped, reallocating;
+    bool stopped;
     bool draining, reported_draining;
     bool is_active;          /* There were pools at the last check, or no check has run. */
     boot_ms_t ready_boot_ms; /* When this node may start to take addresses; 0 if not known yet. */
@@ -185,29 +184,6 @@ static void choose(struct floating *floating, const struct floating_nodes *nodes
     api_port_reconcile(agent);
 }
 
-static void on_reallocated(void *user, enum error_code code, const char *message,
-                           struct bytes object)
-{
-    struct floating *floating = user;
-    (void)object;
-    floating->reallocating = false;
-    if (code != ERROR_NONE)
-        agent_warn("cannot give a Service another floating address: %s", message);
-    schedule(floating, RETRY_MS);
-}
-
-static void reallocate(struct floating *floating)
-{
-    struct core_request request;
-    if (floating->reallocating ||
-        !core_reallocate_floating(floating->agent->core, &floating->arena, &request))
-        return;
-    agent_warn("%s: an older Service has the same floating address; allocating another",
-               request.key);
-    floating->reallocating = true;
-    host_submit(floating->agent, &request, on_reallocated, floating);
-}
-
 /* Returns true once this node can serve. Until then, it keeps the addresses that it has adopted,
  * and takes no others. */
 static bool is_ready(struct floating *floating)
@@ -236,7 +212,6 @@ static void reconcile(struct floating *floating)
     arena_clear(&floating->arena);
     choose(floating, core_floating_nodes(core, &floating->arena));
     holder_run(floating->holder);
-    reallocate(floating);
 }
 
 static void on_timer(uv_timer_t *timer)

@@ -1,7 +1,5 @@
-/* Rotates the data key together with the cluster key (proto/keys.md 8): installs a new key, reseals
- * the Secrets and removes the old key. The client sends one request per step until the rotation is
- * done. Each step is derived from the current state, so an interrupted rotation resumes where it
- * stopped. */
+/* Carries out the steps that rotate the data key (shoal/data_key.h): generates a key and reseals
+ * the Secrets. The client sends one request per step until the rotation is done. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,51 +12,10 @@
 #include "model/object/backup.h"
 #include "request/pending.h"
 #include "shoal/alerts.h"
+#include "shoal/data_key.h"
 
 /* Secrets resealed per rotation request, to keep each request short. */
 #define OBJECTS_MAX 32
-
-/* ---- Key state of the other nodes */
-
-struct others {
-    uint64_t digest; /* Digest of this node's keys; 0 until known. */
-    bool settled;    /* All live nodes have the same keys. */
-    bool complete;   /* No node is unreachable. */
-};
-
-static bool find_self(void *context, const struct core_member *member)
-{
-    struct others *others = context;
-    if (member->self)
-        others->digest = member->record->other_keys;
-    return !member->self;
-}
-
-static bool compare(void *context, const struct core_member *member)
-{
-    struct others *others = context;
-    if (member->banned || member->status == CORE_MEMBER_LEFT)
-        return true;
-    if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
-        others->complete = false;
-    else if (member->record->other_keys != others->digest)
-        others->settled = false;
-    return true;
-}
-
-static struct others compare_keys(const struct core *core)
-{
-    struct others others = {.settled = true, .complete = true};
-    core_each_member(core, find_self, &others);
-    core_each_member(core, compare, &others);
-    return others;
-}
-
-static bool note_primary(void *context, const struct core_key *key)
-{
-    *(wall_ms_t *)context = key->created_wall_ms;
-    return false; /* Stop at the first key, which is the primary key. */
-}
 
 /* ---- Resealing objects */
 
@@ -107,12 +64,12 @@ static bool collect(void *context, const struct core_object *object)
     return stale->count < OBJECTS_MAX;
 }
 
-/* Reseals a batch of objects with `key`. Returns the number of objects in the batch. */
-static size_t seal_some(struct api *api, const struct wire_ring_key *key)
+/* Reseals a batch of objects with the current key. Returns the number of objects in the batch. */
+static size_t seal_some(struct api *api, uint64_t fingerprint)
 {
     struct stale *stale = MEM_NEW(struct stale);
     stale->api = api;
-    stale->fingerprint = key->fingerprint;
+    stale->fingerprint = fingerprint;
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
@@ -143,25 +100,15 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
 
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
 {
-    struct core *core = api->host.core;
-    const struct others others = compare_keys(core);
-    struct wire_ring_key key;
-    wall_ms_t rotated_wall_ms = 0;
-    enum reseal_step step = RESEAL_DONE;
-    core_each_key(core, note_primary, &rotated_wall_ms);
-    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_DATA, 0, &key) ||
-        key.created_wall_ms <= rotated_wall_ms) {
+    const struct data_key_step step = core_data_key_step(api->host.core);
+    if (step.action == DATA_KEY_INSTALL) {
         api->host.keys->generate(api->host.context, ret_key);
         ret_key->purpose = WIRE_KEY_PURPOSE_DATA;
-        step = RESEAL_INSTALL;
-    } else if (!others.settled || seal_some(api, &key) > 0) {
-        step = RESEAL_WAIT;
-    } else if (others.complete &&
-               api->host.keys->find_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
-        /* Remove the old key only if all nodes are reachable, because an unreachable node may still
-         * use it. */
-        step = RESEAL_REMOVE;
+        return RESEAL_INSTALL;
     }
-    explicit_bzero(&key, sizeof(key));
-    return step;
+    if (step.action == DATA_KEY_WAIT || seal_some(api, step.fingerprint) > 0)
+        return RESEAL_WAIT;
+    *ret_key =
+        (struct wire_ring_key){.purpose = WIRE_KEY_PURPOSE_DATA, .fingerprint = step.removable};
+    return step.removable != 0 ? RESEAL_REMOVE : RESEAL_DONE;
 }

@@ -8,6 +8,7 @@
 
 void cluster_controllers_init(struct core *core)
 {
+    core->reallocate_boot_ms = BOOT_MS_NEVER;
     core->alerts = alerts_new(core->node, core->config.self.name, core->config.cluster_id);
     core->certificates = acme_new(core->node, core->config.self.name, core->config.acme);
 }
@@ -20,11 +21,12 @@ void cluster_controllers_fini(struct core *core)
 
 boot_ms_t cluster_controllers_deadline(const struct core *core)
 {
-    const boot_ms_t alerts_boot_ms = alerts_deadline(core->alerts);
-    const boot_ms_t certificates_boot_ms = acme_deadline(core->certificates);
-    if (core->config.safe_mode)
-        return BOOT_MS_NEVER;
-    return alerts_boot_ms < certificates_boot_ms ? alerts_boot_ms : certificates_boot_ms;
+    const boot_ms_t deadlines[] = {alerts_deadline(core->alerts), acme_deadline(core->certificates),
+                                   core->reallocate_boot_ms};
+    boot_ms_t first_boot_ms = BOOT_MS_NEVER;
+    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]) && !core->config.safe_mode; i++)
+        first_boot_ms = deadlines[i] < first_boot_ms ? deadlines[i] : first_boot_ms;
+    return first_boot_ms;
 }
 
 static uint64_t find_coordinator(void *context, const char *key)
@@ -52,6 +54,8 @@ void cluster_controllers_run(struct core *core)
     if (alerts_deadline(core->alerts) <= now_boot_ms)
         alerts_run(core->alerts, &view, &output,
                    core_alerts_sender(core) == core->node && core_has_synchronized(core));
+    if (core->reallocate_boot_ms <= now_boot_ms)
+        floating_reallocate(core, &output);
 }
 
 void core_each_certificate(const struct core *core, const char *ingress,

@@ -280,6 +280,7 @@ struct core {
     size_t resumables_count, resumables_capacity;
 
     struct floating_report floating;
+    boot_ms_t reallocate_boot_ms;               /* When `floating_reallocate` is due. */
     bool status_unpublished;                    /* `problems` or `floating` has changed. */
     char pressure[CORE_PRESSURE_BYTES_MAX + 1]; /* Why this node accepts no pods; "" if it does. */
     /* Why local pods cannot reach other nodes; "" if they can. */
@@ -362,6 +363,7 @@ void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_h
 void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
 
 /* ---- cluster/floating.c */
+void floating_reallocate(struct core *core, const struct control_output *output);
 void floating_take_report(struct core *core, const struct floating_report *report);
 
 /* ---- cluster/leave.c */

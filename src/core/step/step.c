@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "controllers/canaries.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
 #include "records/pod_objects.h"
@@ -304,6 +305,13 @@ static void acme_called(struct core *core, const struct event *event)
     acme_take_event(core->certificates, core->now, event->acme, &output);
 }
 
+static void canary_failed(struct core *core, const struct event *event)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_report_canary(&view, event->canary, &output);
+}
+
 static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
 {
     size_t size_bytes =
@@ -433,7 +441,6 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_SHUTDOWN:
         shutdown_begin(core);
         return;
-    case EVENT_CANARY:
     case EVENT_EVICTION:
         return;
     case EVENT_ALERTS:
@@ -441,6 +448,9 @@ static void dispatch(struct core *core, const struct event *event)
         return;
     case EVENT_ACME:
         acme_called(core, event);
+        return;
+    case EVENT_CANARY:
+        canary_failed(core, event);
         return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);

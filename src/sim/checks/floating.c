@@ -2,7 +2,7 @@
  * in its subnet and drains only if all such nodes do. Services that got one address on both sides
  * of a partition end up with different ones. An address moves only if its holder is lost or drains.
  *
- * The check plays the agents' part: it reports links and submits reallocations. */
+ * The check plays the agents' part: it reports links. */
 #include "shoal/floating.h"
 
 #include "base/hash.h"
@@ -33,17 +33,11 @@ static bool has_link(uint32_t node)
 
 static void act_as_agent(const struct trial *trial, struct sim_node *node)
 {
-    struct core_request request;
-    struct arena arena;
     struct floating_report report = {.links_count = 1, .draining = node->index == trial->draining};
     report.links[0] = (struct wire_link){
         .ip = (has_link(node->index) ? POOL_NETWORK : OTHER_NETWORK) + 1 + node->index,
         .prefix_bits = 24};
     node_step(trial->sim, node, &(struct event){.kind = EVENT_FLOATING, .floating = &report});
-    arena_init(&arena, SIZE_MAX);
-    if (core_reallocate_floating(node->core, &arena, &request))
-        request_send(trial->sim, node, request);
-    arena_fini(&arena);
 }
 
 /* Returns true if the node thinks that it holds the address of Service `number`. */

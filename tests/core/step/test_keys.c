@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "core/step/keys/ring.h"
 #include "key_cluster.h"
+#include "shoal/data_key.h"
 
 /* Enough time for a few gossip rounds and one key ring check. */
 #define SOON_MS 3000
@@ -238,6 +239,32 @@ static void assert_data_keys(const struct key_cluster *cluster, size_t count, ui
     }
 }
 
+START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
+{
+    struct key_cluster *cluster = key_cluster_new(3, 9);
+    const struct core *core = cluster->peers[0].core;
+    ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_INSTALL);
+    for (uint64_t fingerprint = 77; fingerprint <= 78; fingerprint++) {
+        struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_DATA);
+        key.created_wall_ms = UINT64_C(2000000000000) + fingerprint;
+        ck_assert_int_eq(
+            key_cluster_request(
+                cluster, 0,
+                (struct core_request){.verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true}),
+            ERROR_NONE);
+        ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_WAIT);
+        key_cluster_run(cluster, SOON_MS);
+        ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_RESEAL);
+        ck_assert_uint_eq(core_data_key_step(core).fingerprint, fingerprint);
+        ck_assert_uint_eq(core_data_key_step(core).removable, fingerprint == 78 ? 77 : 0);
+    }
+    key_cluster_stop(cluster, 2);
+    key_cluster_run(cluster, 30000);
+    ck_assert_uint_eq(core_data_key_step(core).removable, 0);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
 {
     struct key_cluster *cluster = key_cluster_new(9, 9);
@@ -395,6 +422,7 @@ int main(void)
     tcase_add_test(tcase, test_removing_a_key_locks_out_an_offline_member);
     tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
     tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
+    tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
     tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
     tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
     tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);

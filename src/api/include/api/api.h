@@ -74,13 +74,6 @@ void api_record_event(struct api *api, const struct effect *effect);
 void api_services_changed(struct api *api);
 /* Adds an Event to this node's recent Events. A repeated Event only increments its count. */
 void api_object_event(struct api *api, const struct api_object_event *event);
-/* Takes this node's recent request and failure counts for one path of the Ingress
- * ("namespace/name"), and stops the canary if it exceeds its error limit. The request count is
- * rounded up to API_CANARY_REQUESTS, so that one error cannot stop a canary. Returns true if the
- * canary is now stopped. */
-#define API_CANARY_REQUESTS 100
-bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
-                       uint64_t failed_count);
 /* Returns true if a client is tracing, so that events need `traces_messages`. */
 bool api_is_tracing(const struct api *api);
 /* Sends a protocol event to all clients that are tracing. */

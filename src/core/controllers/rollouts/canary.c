@@ -12,12 +12,15 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/memory.h"
 #include "control_internal.h"
+#include "controllers/canaries.h"
 #include "model/decode/ingress.h"
 #include "model/decode/service.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "model/validation/canonical.h"
 #include "objects/object_controller.h"
 
 /* Interval for polling the canary's pods, because pod changes do not trigger this controller.
@@ -183,13 +186,14 @@ static void delete_progress(const struct canary *canary)
         object_delete(canary->writer, model_key_format(&canary->progress_key, text));
 }
 
-static void stop(const struct canary *canary)
+/* Returns the Ingress with the annotation that all ingress proxies read. */
+static json_t *stopped(const struct store_object *ingress, const char *reason)
 {
-    ASSERT(canary->survey.failure[0] != '\0');
-    json_t *json = parse(canary->view->object);
+    ASSERT(reason[0] != '\0');
+    json_t *json = parse(ingress);
     (void)json_object_set_new(field_at(json, "metadata.annotations"),
-                              MODEL_ANNOTATION_CANARY_STOPPED, json_string(canary->survey.failure));
-    object_change(canary->writer, json);
+                              MODEL_ANNOTATION_CANARY_STOPPED, json_string(reason));
+    return json;
 }
 
 static bool all_ready(const struct survey *survey)
@@ -212,7 +216,7 @@ static void advance(const struct canary *canary)
     else if (weight == canary->ingress.canary.weight_total)
         return; /* Fully rolled out. Do not stop it: the old version may have no pods. */
     else if (canary->survey.failure[0] != '\0')
-        stop(canary);
+        object_change(canary->writer, stopped(canary->view->object, canary->survey.failure));
     else if (is_due && all_ready(&canary->survey))
         write_progress(canary, step + 1, now_wall_ms);
     else if (canary->survey.new_count > 0)
@@ -261,3 +265,42 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 
 const struct object_controller object_controller_canary = {.kind = &model_kind_ingress,
                                                            .reconcile = reconcile};
+
+/* ---- Failed requests */
+
+/* Returns the canary's error limit in percent, or UINT32_MAX unless it is a running canary. */
+static uint32_t error_limit(const struct store_object *object)
+{
+    struct model_ingress ingress;
+    struct error ignored = ERROR_INIT;
+    if (object == NULL || model_ingress_decode(object->body, &ingress, &ignored) < 0)
+        return UINT32_MAX;
+    bool runs = ingress.canary.weight_total > 0 && ingress.canary.stopped[0] == '\0';
+    uint32_t max_percent = runs ? ingress.canary.errors_max_percent : UINT32_MAX;
+    model_ingress_fini(&ingress);
+    return max_percent;
+}
+
+void control_report_canary(const struct control_view *view, const struct canary_errors *errors,
+                           const struct control_output *output)
+{
+    const struct store_object *object = store_object(view->store, errors->ingress_key);
+    const uint32_t max_percent = error_limit(object);
+    const uint64_t count =
+        errors->requests_count > CANARY_REQUESTS_MIN ? errors->requests_count : CANARY_REQUESTS_MIN;
+    char reason[128];
+    size_t size_bytes = 0;
+    if (max_percent == UINT32_MAX || 100 * errors->failed_count <= max_percent * count)
+        return;
+    (void)snprintf(reason, sizeof(reason),
+                   "%" PRIu64 " of %" PRIu64 " requests failed on one node; the limit is %" PRIu32
+                   "%%",
+                   errors->failed_count, errors->requests_count, max_percent);
+    json_t *json = stopped(object, reason);
+    char *body = model_dump_generated(json, &size_bytes);
+    (void)output->write_object(
+        output->context, &(struct control_write){.key = errors->ingress_key,
+                                                 .body = {(const uint8_t *)body, size_bytes}});
+    mem_free(body);
+    json_decref(json);
+}

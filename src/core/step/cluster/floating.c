@@ -36,6 +36,7 @@ void floating_take_report(struct core *core, const struct floating_report *repor
 {
     core->status_unpublished |= !is_same_report(&core->floating, report);
     core->floating = *report;
+    core->reallocate_boot_ms = core->now.boot_ms; /* Reports follow each change of a Service. */
 }
 
 static bool is_drained(const struct wire_member *record)
@@ -283,61 +284,72 @@ const char *floating_explain(uint32_t ip, const struct floating_choice *choice, 
     return "Held";
 }
 
-/* ---- Duplicate allocations */
+/* ---- Duplicate allocations. Two nodes may allocate the same address at once. The coordinator of
+ * the Service that has lost it stores another one. */
+
+#define REALLOCATE_RETRY_MS 1000
+#define SERVICES_MAX        100
 
 struct reallocation {
     struct core *core;
-    struct arena *arena;
+    struct arena arena;
     const struct floating_nodes *nodes; /* NULL until needed. */
-    struct core_request *request;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_object object; /* The Service with its new address. */
 };
 
-static bool put_request(const struct reallocation *reallocation, const char *key, uint32_t ip)
+static bool load_with_address(struct reallocation *reallocation, uint32_t ip)
 {
     struct core_object stored;
-    struct model_object object;
     struct model_issues issues;
-    if (!core_object(reallocation->core, key, &stored))
+    if (!core_object(reallocation->core, reallocation->key, &stored))
         return false;
     json_t *json = model_body_parse(stored.body);
     model_service_set_floating_ip(json, ip);
-    bool is_valid = model_load_json(json, NULL, &object, &issues) == 0;
+    bool is_valid = model_load_json(json, NULL, &reallocation->object, &issues) == 0;
     model_issues_fini(&issues);
     json_decref(json);
     if (!is_valid)
-        return false;
-    *reallocation->request = (struct core_request){
-        .verb = CORE_REPLACE,
-        .key = (const char *)arena_copy(reallocation->arena, key, strlen(key)).data,
-        .body = arena_copy(reallocation->arena, object.canonical, object.size_bytes),
-        .precondition_hlc = stored.version.hlc};
-    model_object_fini(&object);
-    return true;
+        reallocation->object.canonical = NULL;
+    return is_valid;
 }
 
-static bool reallocate(void *context, const struct service *service)
+static bool find_duplicate(void *context, const struct service *service)
 {
     struct reallocation *reallocation = context;
     struct core *core = reallocation->core;
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (!service->floating_taken || service->spec->floating_is_requested ||
         !model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name) ||
-        core_coordinator(core, model_key_format(&key, text)) != core->node)
+        core_coordinator(core, model_key_format(&key, reallocation->key)) != core->node)
         return true;
     if (reallocation->nodes == NULL)
-        reallocation->nodes = core_floating_nodes(core, reallocation->arena);
+        reallocation->nodes = core_floating_nodes(core, &reallocation->arena);
     uint32_t ip = services_choose_floating(core->services, service->namespace_name, service->name,
                                            floating_reserved(reallocation->nodes));
-    return ip == 0 || !put_request(reallocation, text, ip);
+    return ip == 0 || !load_with_address(reallocation, ip);
 }
 
-bool core_reallocate_floating(struct core *core, struct arena *arena,
-                              struct core_request *ret_request)
+void floating_reallocate(struct core *core, const struct control_output *output)
 {
-    struct reallocation reallocation = {.core = core, .arena = arena, .request = ret_request};
-    *ret_request = (struct core_request){.key = NULL};
-    if (core_synced(core))
-        services_each(core_services(core), NULL, reallocate, &reallocation);
-    return ret_request->key != NULL;
+    struct reallocation reallocation = {.core = core};
+    const struct model_object *object = &reallocation.object;
+    core->reallocate_boot_ms = core->now.boot_ms + (core->synced ? 1 : REALLOCATE_RETRY_MS);
+    if (!core->synced || !core_refresh_services(core, SERVICES_MAX))
+        return;
+    arena_init(&reallocation.arena, SIZE_MAX);
+    services_each(core->services, NULL, find_duplicate, &reallocation);
+    arena_fini(&reallocation.arena);
+    core->reallocate_boot_ms = BOOT_MS_NEVER;
+    if (object->canonical == NULL)
+        return;
+    effects_warn(core->effects,
+                 "%s: an older Service has the same floating address; allocating another",
+                 reallocation.key);
+    (void)output->write_object(
+        output->context,
+        &(struct control_write){.key = reallocation.key,
+                                .body = {(const uint8_t *)object->canonical, object->size_bytes}});
+    model_object_fini(&reallocation.object);
+    core->reallocate_boot_ms = core->now.boot_ms + REALLOCATE_RETRY_MS;
 }

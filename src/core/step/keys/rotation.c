@@ -1,7 +1,9 @@
 /* The phases of a key rotation, and the checks for members that block a phase (proto/keys.md). */
 #include <string.h>
 
+#include "base/assert.h"
 #include "core_internal.h"
+#include "shoal/data_key.h"
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
@@ -206,4 +208,30 @@ int keys_change(struct core *core, const struct core_request *request, struct er
     if (verdict == RING_CHANGED)
         keys_ring_changed(core);
     return 0;
+}
+
+struct data_key_step core_data_key_step(const struct core *core)
+{
+    const struct wire_ring_key *live[RING_LIVE_MAX], *keys[CORE_KEYS_MAX];
+    const size_t count =
+        ring_of_purpose(&core->keys.durable, WIRE_KEY_PURPOSE_DATA, keys, CORE_KEYS_MAX);
+    struct member_view self;
+    if (count == 0 || ring_live(&core->keys.ring, live) == 0 ||
+        keys[0]->created_wall_ms <= live[0]->created_wall_ms)
+        return (struct data_key_step){.action = DATA_KEY_INSTALL};
+    struct data_key_step step = {.action = DATA_KEY_RESEAL,
+                                 .fingerprint = keys[0]->fingerprint,
+                                 .removable = count > 1 ? keys[count - 1]->fingerprint : 0};
+    ASSERT(member_find(core->members, core->node, &self));
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if (view.status == MEMBER_LEFT || core_is_banned(core, view.node))
+            continue;
+        if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
+            step.removable = 0; /* An unreachable node may still use the old key. */
+        else if (view.record->other_keys != self.record->other_keys)
+            step.action = DATA_KEY_WAIT;
+    }
+    return step;
 }

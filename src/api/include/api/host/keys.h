@@ -11,8 +11,6 @@ struct api_host_keys {
      * selects the current sealing or signing key. Returns false if there is no such key yet. */
     bool (*find)(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                  struct wire_ring_key *ret_key);
-    /* Finds a superseded key that is only used for decryption. Returns false if there is none. */
-    bool (*find_old)(void *context, enum wire_key_purpose purpose, struct wire_ring_key *ret_key);
     /* Visits the IDs of the cluster's keys. The primary key is used for sealing. */
     void (*each)(void *context, void (*each)(void *user, uint8_t key_id, bool primary), void *user);
 };
