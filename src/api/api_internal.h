@@ -25,13 +25,6 @@ struct absent {
     uint64_t node, generation;
 };
 
-/* A pod whose eviction this node allowed under a PodDisruptionBudget
- * (write/disruption_budgets.c). */
-struct evicted {
-    char pod_uid[MODEL_UID_TEXT_BYTES];
-    boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
-};
-
 /* All issued credentials, indexed by token hash. */
 struct credentials {
     struct access_user *users;
@@ -88,9 +81,6 @@ struct api {
     } api_service;               /* The endpoints of the API's Service, as last reported. */
     struct absent *absent;
     size_t absent_count, absent_capacity;
-    struct evicted *evicted;
-    size_t evicted_count, evicted_capacity;
-    LIST_HEAD(, quota_charge) quota_charges; /* See write/quota_coordinator.c. */
     struct works work;
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;

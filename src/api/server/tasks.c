@@ -80,7 +80,6 @@ void api_free(struct api *api)
     keyset_fini(&api->endpoints);
     wire_arena_fini(&api->arena);
     mem_free(api->absent);
-    mem_free(api->evicted);
     rbac_index_close(api);
     deleted_pods_free(api);
     early_pods_free(api);

@@ -1,56 +1,23 @@
 #include "disruption_budgets.h"
 #include "kinds/kinds.h"
 
-#include <stdio.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
+#include "shoal/evictions.h"
 #include "shoal/quarantine.h"
 #include "write.h"
 
-/* How long an eviction is remembered if it never reaches the pod's node, and how many evictions are
- * remembered (DeletionTimeout and MaxDisruptedPodSize in Kubernetes). */
-#define EVICTED_MS  120000
-#define EVICTED_MAX 2000
-
-/* ---- Pods evicted through this node, whose assignments may not show it yet */
-
-bool budget_was_evicted(const struct api *api, const char *pod_uid)
-{
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
-    for (size_t i = 0; i < api->evicted_count; i++)
-        if (api->evicted[i].until_boot_ms > now_boot_ms &&
-            strcmp(api->evicted[i].pod_uid, pod_uid) == 0)
-            return true;
-    return false;
-}
-
-bool budget_note_evicted(struct api *api, const char *pod_uid)
-{
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
-    size_t kept_count = 0;
-    for (size_t i = 0; i < api->evicted_count; i++)
-        if (api->evicted[i].until_boot_ms > now_boot_ms)
-            api->evicted[kept_count++] = api->evicted[i];
-    api->evicted_count = kept_count;
-    if (kept_count == EVICTED_MAX)
-        return false;
-    MEM_GROW(api->evicted, api->evicted_count, api->evicted_capacity);
-    struct evicted *evicted = &api->evicted[api->evicted_count++];
-    evicted->until_boot_ms = now_boot_ms + EVICTED_MS;
-    (void)snprintf(evicted->pod_uid, sizeof(evicted->pod_uid), "%s", pod_uid);
-    return true;
-}
-
 bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
 {
+    uint8_t uid[16] = {0};
+    (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
     return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
            field_at(pod, "metadata.deletionTimestamp") == NULL &&
-           !budget_was_evicted(api, field_text(pod, "metadata.uid"));
+           !core_is_evicting(api->host.core, api->host.now(api->host.context).boot_ms, uid);
 }
 
 /* ---- Counting pods */

@@ -23,9 +23,4 @@ void budget_match_fini(struct match *match);
 /* Returns true if the pod is Ready and is neither terminating nor evicted. */
 bool budget_pod_is_healthy(const struct api *api, const json_t *pod);
 
-/* Counts the pod as unavailable until it is gone or the eviction times out. Returns false if too
- * many evictions are pending. */
-bool budget_note_evicted(struct api *api, const char *pod_uid);
-bool budget_was_evicted(const struct api *api, const char *pod_uid);
-
 #endif

@@ -1,46 +1,17 @@
 /* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
- * PodDisruptionBudget can defer. Each budget has one coordinator, so that concurrent drains through
- * different nodes cannot exceed it (docs/adr/0043). */
+ * PodDisruptionBudget can defer. The core decides (shoal/evictions.h). */
 #include "admission/admit.h"
-#include "base/hash.h"
 #include "delete.h"
 #include "disruption_budgets.h"
 #include "drain_warning.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/object/owner.h"
+#include "shoal/evictions.h"
 
 #include <string.h>
 
-/* How long after startup a coordinator denies evictions. It may not yet know all pods, or which
- * evictions the previous coordinator allowed. */
-#define COORDINATOR_WARMUP_MS 3000
-#define COORDINATOR_NAME      "the coordinator of the pod's disruption budget"
-
-/* ---- Choosing the coordinator */
-
-struct coordinator {
-    const uint8_t *budget_uid;
-    uint64_t score, node;
-    bool self;
-    boot_ms_t since_boot_ms;
-};
-
-/* Visitor that finds the first live node in rendezvous hashing order. */
-static bool compare_member(void *context, const struct core_member *member)
-{
-    struct coordinator *coordinator = context;
-    uint64_t score = hash64(coordinator->budget_uid, 16, member->node);
-    if (member->status != CORE_MEMBER_ALIVE ||
-        (coordinator->node != 0 && score <= coordinator->score))
-        return true;
-    coordinator->score = score;
-    coordinator->node = member->node;
-    coordinator->self = member->self;
-    coordinator->since_boot_ms = member->since_boot_ms;
-    return true;
-}
-
-/* ---- The response */
+#define COORDINATOR_NAME "the coordinator of the pod's disruption budget"
 
 static json_t *success(json_t *object)
 {
@@ -67,51 +38,38 @@ static void reject(struct api_request *request, const struct match *match)
     buf_fini(&cause);
 }
 
-/* Checks the eviction against the budget. Sends an error response and returns false if it is
- * denied. */
-static bool decide(struct api_request *request, const json_t *pod, const struct match *match,
-                   bool dry_run)
-{
-    struct api *api = request->api;
-    const char *uid = field_text(pod, "metadata.uid");
-    bool healthy = budget_pod_is_healthy(api, pod);
-    if (budget_was_evicted(api, uid))
-        /* Allow a repeated eviction, since the pod's node may have missed the first. It is already
-         * counted. */
-        return true;
-    if (!model_budget_allows(&match->budget, &match->state, healthy)) {
-        reject(request, match);
-        return false;
-    }
-    if (!healthy || dry_run || budget_note_evicted(api, uid))
-        return true;
-    defer(request, "too many evictions are in progress");
-    return false;
-}
-
 /* Returns false if the request was rejected or forwarded to the budget's coordinator. */
 static bool check_budget(struct api_request *request, const json_t *pod, const struct match *match,
                          bool dry_run)
 {
     struct api *api = request->api;
-    struct coordinator coordinator = {.budget_uid = match->uid};
+    struct eviction eviction = {.is_ready = budget_pod_is_healthy(api, pod),
+                                .budget = &match->budget,
+                                .state = match->state};
     if (match->count > 1) {
         respond_failure(request, 500, "InternalError", NULL,
                         "This pod has more than one PodDisruptionBudget, which the eviction "
                         "subresource does not support.");
         return false;
     }
-    core_each_member(api->host.core, compare_member, &coordinator);
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
-    if (coordinator.self && now_boot_ms >= coordinator.since_boot_ms + COORDINATOR_WARMUP_MS)
-        return decide(request, pod, match, dry_run);
-    if (coordinator.self)
+    memcpy(eviction.budget_uid, match->uid, sizeof(eviction.budget_uid));
+    (void)model_uid_parse(field_text(pod, "metadata.uid"), eviction.pod_uid);
+    const enum eviction_verdict verdict = core_eviction_verdict(
+        api->host.core, api->host.now(api->host.context).boot_ms, &eviction, dry_run);
+    if (verdict == EVICTION_OVER_BUDGET)
+        reject(request, match);
+    else if (verdict == EVICTION_TOO_MANY)
+        defer(request, "too many evictions are in progress");
+    else if (verdict == EVICTION_WARMING_UP)
         defer(request, "the budget's coordinator has just started");
-    else if (request->client.from_peer)
+    else if (verdict == EVICTION_NOT_COORDINATOR && request->client.from_peer)
         defer(request, "nodes do not agree on the budget's coordinator yet");
-    else
-        relay(request, coordinator.node, COORDINATOR_NAME);
-    return false;
+    else if (verdict == EVICTION_NOT_COORDINATOR)
+        relay(request, core_budget_coordinator(api->host.core, match->uid), COORDINATOR_NAME);
+    else if (!dry_run)
+        api->host.report(api->host.context,
+                         &(struct event){.kind = EVENT_EVICTION, .eviction = &eviction});
+    return verdict == EVICTION_ALLOWED;
 }
 
 /* Returns true if the pod is not running or is terminating, so evicting it disrupts nothing. */
@@ -144,7 +102,8 @@ static bool budgets_allow(struct api_request *request, const struct resource_pat
 static bool forwards_early(struct api_request *request, const struct resource_path *path)
 {
     struct match match;
-    struct coordinator coordinator = {.budget_uid = match.uid, .self = true};
+    const uint64_t self = relay_self(request->api);
+    uint64_t coordinator = self;
     if (request->client.from_peer ||
         !admit_is_needed(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, "CREATE"))
         return false;
@@ -152,13 +111,13 @@ static bool forwards_early(struct api_request *request, const struct resource_pa
     if (pod != NULL && !is_exempt(pod)) {
         budget_find_match(request->api, pod, &match);
         if (match.count == 1)
-            core_each_member(request->api->host.core, compare_member, &coordinator);
+            coordinator = core_budget_coordinator(request->api->host.core, match.uid);
         budget_match_fini(&match);
     }
     json_decref(pod);
-    if (!coordinator.self)
-        relay(request, coordinator.node, COORDINATOR_NAME);
-    return !coordinator.self;
+    if (coordinator != self)
+        relay(request, coordinator, COORDINATOR_NAME);
+    return coordinator != self;
 }
 
 void evict_handle(struct api_request *request, const struct resource_path *path)

@@ -39,8 +39,7 @@ struct submitted_write {
     int64_t replicas_before; /* -1 if there was no replica count. */
     bool dry_run;
     uint32_t grace_ms;
-    json_t *deleted_pod; /* The pod as clients saw it before its deletion. */
-    struct quota_charge charge;
+    json_t *deleted_pod;                /* The pod as clients saw it before its deletion. */
     struct buf body;                    /* The body that a dry run would have written. */
     json_t *(*present)(json_t *object); /* See `write_submit`. */
 };
@@ -233,7 +232,6 @@ static void add_companion(struct submitted_write *write, const struct core_objec
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct submitted_write *write = user;
-    quota_charge_end(&write->charge);
     if (write->request != NULL) {
         write->request->pending = (struct pending){.state = NULL};
         if (code == ERROR_NONE && message[0] != '\0')
@@ -302,14 +300,13 @@ static void submit(struct api_request *request, const struct model_kind_info *ki
         buf_append(&write->body, core_request->body.data, core_request->body.size_bytes);
     else
         access_log(request, http1_method_str(request->method), core_request->key);
-    if (request->attempt.charges_quota && !core_request->dry_run)
-        quota_charge_begin(api, &write->charge, write->key, write->hlc_before);
     pending_wait(request, &write->request, true);
     struct core_request coordinated = *core_request;
     if (coordinated.commit == CORE_COMMIT_LOCAL)
         coordinated.commit = CORE_COMMIT_COORDINATED;
     coordinated.has_base = core_request->verb != CORE_CREATE;
     coordinated.base_hlc = write->hlc_before;
+    coordinated.charges_quota = request->attempt.charges_quota && !write->dry_run;
     add_companion(write, write->existed ? &current : NULL, &coordinated);
     api->host.submit(api->host.context, &coordinated, on_reply, write);
 }

@@ -153,6 +153,15 @@ struct bans {
     bool is_due; /* The list has changed since `bans_settle`. */
 };
 
+/* The pods whose eviction this node has allowed, oldest first. See cluster/evictions.c. */
+struct evictions {
+    struct evicted_pod {
+        uint8_t pod_uid[16];
+        boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
+    } * items;
+    size_t count, capacity;
+};
+
 /* See cluster/leave.c. */
 enum leave_step {
     LEAVE_NONE,
@@ -328,6 +337,7 @@ struct core {
      * durable. */
     uint64_t culprits_sequence;
     boot_ms_t quarantine_due_boot_ms;
+    struct evictions evictions;
     struct bans bans;
     /* The `member_revision` to which the removals were last applied; 0 after one has changed. */
     uint64_t removals_revision;
@@ -365,6 +375,9 @@ void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_
 /* ---- cluster/floating.c */
 void floating_reallocate(struct core *core, const struct control_output *output);
 void floating_take_report(struct core *core, const struct floating_report *report);
+
+/* ---- cluster/evictions.c */
+void evictions_note(struct core *core, const struct eviction *eviction);
 
 /* ---- cluster/leave.c */
 void leaving_begin(struct core *core, const struct core_request *request);
@@ -531,6 +544,8 @@ void request_take(struct core *core, const struct core_request *request);
  * `current` is the stored object, or NULL. */
 bool deferred_take(struct core *core, const struct core_request *request,
                    const struct store_object *current);
+/* Returns true if a deferred write in the namespace has `charges_quota`. */
+bool deferred_charges_quota(const struct core *core, const char *namespace_name);
 void deferred_settle(struct core *core);
 boot_ms_t deferred_deadline(const struct core *core);
 void deferred_fini(struct core *core);

@@ -9,7 +9,7 @@
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
 #include "shoal/priority.h"
-#include "shoal/quota_usage.h"
+#include "shoal/quotas.h"
 #include "shoal/stranded_pods.h"
 #include "shoal/successors.h"
 #include "shoal/volume_moves.h"
@@ -284,16 +284,17 @@ void core_each_scrape(const struct core *core, core_scrape_visit visit, void *co
     control_each_scrape(core->control, core->store, visit, context);
 }
 
-json_t *core_quota_usage(struct core *core, const json_t *quotas, const char *key,
-                         struct bytes body)
+json_t *core_quota_usage(struct core *core, const json_t *implicit, json_t *quota)
 {
     struct control_view view = control_view_of(core);
-    return control_quota_usage(core->control, &view, quotas, key, body);
+    return control_quota_status(core->control, &view, implicit, quota);
 }
 
-size_t core_quota_cost_bytes(const struct core *core, const char *namespace_name)
+bool core_quota_check(struct core *core, const json_t *implicit, const char *key, struct bytes body,
+                      struct buf *rejection)
 {
-    return control_quota_cost_bytes(core->store, namespace_name);
+    struct control_view view = control_view_of(core);
+    return control_quota_check(core->control, &view, implicit, key, body, rejection);
 }
 
 static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)

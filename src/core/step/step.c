@@ -106,6 +106,7 @@ void core_free(struct core *core)
     mem_free(core->resumables);
     mem_free(core->candidates);
     mem_free(core->bans.nodes);
+    mem_free(core->evictions.items);
     mem_free(core->quarantines.items);
     mem_free(core->unrecorded.items);
     mem_free(core->digests);
@@ -442,6 +443,7 @@ static void dispatch(struct core *core, const struct event *event)
         shutdown_begin(core);
         return;
     case EVENT_EVICTION:
+        evictions_note(core, event->eviction);
         return;
     case EVENT_ALERTS:
         alerts_take_event(core->alerts, core->now, event->alerts, core->effects);

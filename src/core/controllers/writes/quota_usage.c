@@ -1,5 +1,5 @@
-/* Adds up the usage of a ResourceQuota. The API checks the writes of clients against it, and the
- * controllers check their own. */
+/* Adds up the usage of a ResourceQuota. The writes of clients (quota_check.c) and of controllers
+ * are checked against it. */
 #include "controllers/quota_usage.h"
 
 #include <stdio.h>

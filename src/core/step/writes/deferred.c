@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "commits.h"
 #include "core_internal.h"
+#include "model/kind.h"
 #include "store/revision.h"
 
 /* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
@@ -47,6 +48,18 @@ bool deferred_take(struct core *core, const struct core_request *request,
     if (is_behind)
         fetch_from_peers(core, store_key_hash(current), 0);
     return true;
+}
+
+bool deferred_charges_quota(const struct core *core, const char *namespace_name)
+{
+    for (size_t i = 0; i < core->deferred_count; i++) {
+        const struct deferred_write *write = &core->deferred_write[i];
+        struct model_key key;
+        if (write->request.charges_quota && model_key_parse(write->key, &key) &&
+            strcmp(key.namespace_name, namespace_name) == 0)
+            return true;
+    }
+    return false;
 }
 
 static void release(struct core *core, struct deferred_write *deferred_write)

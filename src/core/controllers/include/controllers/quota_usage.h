@@ -4,9 +4,19 @@
 
 #include "controllers/control.h"
 
-/* These implement shoal/quota_usage.h. The cost is 0 only for a namespace without quotas. */
+/* These implement `core_quota_check` and `core_quota_usage` (shoal/quotas.h). */
+bool control_quota_check(const struct control *control, const struct control_view *view,
+                         const json_t *implicit, const char *key, struct bytes body,
+                         struct buf *rejection);
+json_t *control_quota_status(const struct control *control, const struct control_view *view,
+                             const json_t *implicit, json_t *quota);
+
+/* Returns the usage of `quotas`, a list of stored quotas of one namespace, if the object `key` had
+ * `body`, or the current usage if `key` is NULL. The result is a new list that has, for each quota,
+ * a map from resources to thousandths. */
 json_t *control_quota_usage(const struct control *control, const struct control_view *view,
                             const json_t *quotas, const char *key, struct bytes body);
+/* Returns how much data that reads, times the number of quotas; 0 only without quotas. */
 size_t control_quota_cost_bytes(const struct store *store, const char *namespace_name);
 
 /* Returns false if a controller's write of the workload `key` would raise a usage above its quota,

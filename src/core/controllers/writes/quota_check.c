@@ -1,0 +1,157 @@
+/* Enforces ResourceQuotas: rejects a client's write that would raise a usage above its quota. If
+ * `status.used` is above `spec.hard`, such writes are rejected until it drops. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "controllers/quota_usage.h"
+#include "model/admission/quota.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/pod/mirror.h"
+#include "store/objects.h"
+
+struct quota_check {
+    const struct control *control;
+    const struct control_view *view;
+    const json_t *implicit;
+    json_t *quotas;
+    /* The write. */
+    const char *key;
+    struct model_key parsed;
+    struct bytes body;
+    json_t *json;
+
+    json_t *before, *after; /* The usage of `quotas`, or NULL until it is needed. */
+    struct buf reason;      /* Why the current quota rejects the write. */
+    bool raises_usage;
+};
+
+/* Returns the usage with the write if `key` is that of the write, or without it if `key` is NULL.
+ */
+static json_t *usage_of(const struct quota_check *check, const char *key)
+{
+    json_t *used =
+        control_quota_usage(check->control, check->view, check->quotas, key, check->body);
+    for (size_t i = 0; i < json_array_size(check->implicit); i++) {
+        const char *implicit = json_text(json_array_get(check->implicit, i));
+        const struct model_quota_object object = {.info = model_key_kind(implicit)};
+        if (key != NULL && strcmp(implicit, key) == 0)
+            continue; /* Its new version is counted. */
+        for (size_t j = 0; j < json_array_size(check->quotas); j++)
+            model_quota_add(json_array_get(check->quotas, j), &object, 1, json_array_get(used, j));
+    }
+    return used;
+}
+
+static bool is_too_large(const struct control_view *view, const char *namespace_name)
+{
+    return control_quota_cost_bytes(view->store, namespace_name) > MODEL_QUOTA_COST_BYTES_MAX;
+}
+
+/* Rejects containers that omit a resource that the quota limits: "must specify limits.cpu for:
+ * web". */
+static void reject_unspecified(struct quota_check *check, const json_t *quota)
+{
+    const struct model_kind_info *info = model_kind_info(check->parsed.kind);
+    /* A workload without replicas is checked when it is scaled up. */
+    bool has_pods = info->pod_keys != NULL &&
+                    !(info->scalable && field_number(check->json, "spec.replicas", 1) == 0);
+    const struct model_quota_object object = {
+        .info = info, .json = check->json, .pods_count = has_pods};
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
+    {
+        const char *container = model_quota_unset_container(quota, resource, &object);
+        if (container != NULL)
+            buf_printf(&check->reason, "%s%s for: %s",
+                       check->reason.size_bytes > 0 ? "; " : "must specify ", resource, container);
+    }
+}
+
+static void reject_excess(struct quota_check *check, const json_t *quota, const json_t *before,
+                          const json_t *after)
+{
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
+    {
+        uint64_t now = (uint64_t)json_integer_value(json_object_get(before, resource));
+        uint64_t then = (uint64_t)json_integer_value(json_object_get(after, resource));
+        char more_text[MODEL_QUANTITY_TEXT_BYTES_MAX], now_text[MODEL_QUANTITY_TEXT_BYTES_MAX];
+        check->raises_usage = check->raises_usage || then > now;
+        if (then <= model_quota_milli(hard) || then <= now)
+            continue;
+        buf_printf(&check->reason, "%srequested: %s=%s, used: %s, limited: %s",
+                   check->reason.size_bytes > 0 ? "; " : "", resource,
+                   model_quota_format(resource, then - now, more_text),
+                   model_quota_format(resource, now, now_text), json_text(hard));
+    }
+}
+
+static void check_quota(struct quota_check *check, size_t index, struct buf *rejection)
+{
+    const json_t *quota = json_array_get(check->quotas, index);
+    if (!model_kind_info(check->parsed.kind)->standalone || !model_pod_is_mirror(check->body))
+        reject_unspecified(check, quota);
+    if (check->reason.size_bytes == 0 && is_too_large(check->view, check->parsed.namespace_name))
+        buf_printf(&check->reason,
+                   "the namespace's workloads, Services and PVCs exceed %zu MiB divided by its "
+                   "number of quotas; delete some",
+                   MODEL_QUOTA_COST_BYTES_MAX >> 20);
+    bool unspecified = check->reason.size_bytes > 0;
+    if (!unspecified && check->after == NULL) {
+        check->after = usage_of(check, check->key);
+        check->before = usage_of(check, NULL);
+    }
+    if (!unspecified)
+        reject_excess(check, quota, json_array_get(check->before, index),
+                      json_array_get(check->after, index));
+    if (check->reason.size_bytes > 0)
+        buf_printf(rejection, "%s: %s: %s", unspecified ? "failed quota" : "exceeded quota",
+                   field_text(quota, "metadata.name"), buf_text(&check->reason));
+}
+
+static bool list_quota(void *context, const struct store_object *stored)
+{
+    (void)json_array_append_new(context, model_body_parse(stored->body));
+    return true;
+}
+
+bool control_quota_check(const struct control *control, const struct control_view *view,
+                         const json_t *implicit, const char *key, struct bytes body,
+                         struct buf *rejection)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct quota_check check = {
+        .control = control, .view = view, .implicit = implicit, .key = key, .body = body};
+    if (!model_key_parse(key, &check.parsed))
+        return false;
+    check.quotas = json_array();
+    check.json = model_body_parse(body);
+    store_each_object(
+        view->store,
+        model_key_prefix(&model_kind_resourcequota, check.parsed.namespace_name, prefix),
+        list_quota, check.quotas);
+    for (size_t i = 0; i < json_array_size(check.quotas) && check.reason.size_bytes == 0; i++)
+        check_quota(&check, i, rejection);
+    buf_fini(&check.reason);
+    json_decref(check.json);
+    json_decref(check.quotas);
+    json_decref(check.before);
+    json_decref(check.after);
+    return check.raises_usage;
+}
+
+json_t *control_quota_status(const struct control *control, const struct control_view *view,
+                             const json_t *implicit, json_t *quota)
+{
+    if (is_too_large(view, field_text(quota, "metadata.namespace")))
+        return NULL;
+    const struct quota_check check = {
+        .control = control, .view = view, .implicit = implicit, .quotas = json_pack("[O]", quota)};
+    json_t *all = usage_of(&check, NULL), *used = json_incref(json_array_get(all, 0));
+    json_decref(all);
+    json_decref(check.quotas);
+    return used;
+}

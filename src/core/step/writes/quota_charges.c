@@ -1,0 +1,46 @@
+/* Serializes the writes that raise the usage of a namespace's ResourceQuotas (shoal/quotas.h). */
+#include <string.h>
+
+#include "commits.h"
+#include "model/kind.h"
+#include "shoal/coordinator.h"
+#include "shoal/quotas.h"
+
+static bool note_quota(void *context, const struct store_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+bool core_has_quota(const struct core *core, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    bool has_quota = false;
+    if (namespace_name[0] != '\0' && strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX)
+        store_each_object(core->store,
+                          model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
+                          note_quota, &has_quota);
+    return has_quota;
+}
+
+uint64_t core_quota_coordinator(const struct core *core, const char *namespace_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, model_kind_namespace.kind, "", namespace_name)
+               ? core_coordinator(core, model_key_format(&key, text))
+               : core->node;
+}
+
+bool core_quota_has_open_charge(const struct core *core, const char *namespace_name)
+{
+    for (size_t i = 0; i < core->commits->count; i++) {
+        const struct commit *commit = core->commits->items[i];
+        struct model_key key;
+        if (commit->request.charges_quota && commit->phase < COMMIT_REPLICATING &&
+            model_key_parse(commit->key, &key) && strcmp(key.namespace_name, namespace_name) == 0)
+            return true;
+    }
+    return deferred_charges_quota(core, namespace_name);
+}
