@@ -40,6 +40,7 @@
 #include "../../src/node/network/nft.h"
 #include "../../src/node/network/podnet_internal.h"
 #include "pool/pool.h"
+#include "problems.h"
 
 #define POD_NETWORK 0x0ac80000 /* 10.200.0.0/16 */
 /* The pods of one workload are nearly alike, so only the first few of a step get a pod spec. */
@@ -120,6 +121,21 @@ int __wrap_podnet_write_service_routes(struct podnet *podnet, struct error *erro
 {
     (void)podnet, (void)error;
     return 0;
+}
+
+WRAP(agent_problem);
+void __wrap_agent_problem(struct agent *agent, const char *reason, enum problem_level level,
+                          const char *message)
+{
+    (void)agent;
+    (void)core_problem_of(reason, level, message);
+}
+
+WRAP(agent_failure);
+void __wrap_agent_failure(struct agent *agent, const char *reason, const char *what,
+                          const struct error *error)
+{
+    (void)agent, (void)reason, (void)what, (void)error;
 }
 
 WRAP(podnet_is_port_held);
