@@ -30,8 +30,6 @@ void gossip_handle(struct api_request *request);
 
 /* ---- trace.c */
 void trace_handle(struct api_request *request);
-void traces_tick(struct api *api);
-boot_ms_t traces_deadline(const struct api *api);
 
 /* ---- keys.c */
 void keys_list(struct api_request *request);

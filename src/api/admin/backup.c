@@ -1,32 +1,17 @@
 /* /shoal/v1/backup[?keys=true]: streams a backup of this node's state. */
 #include "api/host/backup.h"
 #include "admin.h"
-#include "base/memory.h"
 #include "request/outflow.h"
-#include "request/pending.h"
-
-struct backup {
-    struct api_request *request; /* NULL if the client left during the snapshot. */
-    struct api *api;
-};
 
 static void on_created(void *user, void *handle, const struct error *error)
 {
-    struct backup *backup = user;
-    struct api_request *request = backup->request;
-    const struct api_host *host = &backup->api->host;
-    mem_free(backup);
-    if (request == NULL) {
-        if (handle != NULL)
-            host->backup->close(host->context, handle);
-        return;
-    }
-    request->pending = (struct pending){.state = NULL};
-    const struct outflow_source source = {.read = host->backup->read, .close = host->backup->close};
-    if (handle == NULL)
-        respond_error(request, error->code, error->message);
-    else
-        outflow_begin(outflow_new(request, &source), handle);
+    const struct api_host *host = &((struct api_request *)user)->api->host;
+    struct api_request *request = request_resume(user);
+    if (request != NULL)
+        outflow_begin(request, (struct outflow_source){host->backup->read, host->backup->close},
+                      handle, handle == NULL ? error : NULL);
+    else if (handle != NULL)
+        host->backup->close(host->context, handle);
 }
 
 void backup_handle(struct api_request *request)
@@ -38,8 +23,6 @@ void backup_handle(struct api_request *request)
                         "node itself");
         return;
     }
-    struct backup *backup = MEM_NEW(struct backup);
-    backup->api = api;
-    pending_wait(request, &backup->request, false);
-    api->host.backup->begin(api->host.context, request_flag(request, "keys"), on_created, backup);
+    api->host.backup->begin(api->host.context, request_flag(request, "keys"), on_created,
+                            request_await(request, false));
 }

@@ -34,16 +34,11 @@ void blobs_handle(struct api_request *request)
         return;
     }
     void *blob = NULL;
-    struct outflow *outflow =
-        outflow_new(request, &(struct outflow_source){.read = host->images->blob_read,
-                                                      .close = host->images->blob_close});
-    if (host->images->blob_open(host->context, &wanted, outflow_on_more, outflow, &blob, &error) <
-        0) {
-        outflow_free(outflow);
-        respond_error(request, error.code, error.message);
-        return;
-    }
-    if (wanted.stride > 0)
+    if (host->images->blob_open(host->context, &wanted, outflow_on_more, request, &blob, &error) ==
+            0 &&
+        wanted.stride > 0)
         respond_header(request, API_BLOB_STRIDE_HEADER, request_query(request, "stride"));
-    outflow_begin(outflow, blob);
+    outflow_begin(request,
+                  (struct outflow_source){host->images->blob_read, host->images->blob_close}, blob,
+                  &error);
 }

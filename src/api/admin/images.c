@@ -4,10 +4,8 @@
 
 #include "admin.h"
 #include "api/host/images.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "kinds/namespace_lifecycle.h"
-#include "request/pending.h"
 
 const char *images_namespace(const struct api_request *request)
 {
@@ -47,23 +45,17 @@ void images_list_namespace(struct api_request *request)
 }
 
 struct load {
-    struct api_request *request; /* NULL if the client has disconnected. */
-    void *handle;                /* NULL if the load did not begin. */
+    struct api_request *request;
+    void *handle; /* NULL if the load did not begin, or has all its data. */
     struct error error;
-    bool finishing;
 };
 
 static void load_cancel(void *state)
 {
     struct load *load = state;
     struct api *api = load->request->api;
-    if (load->finishing) {
-        load->request = NULL; /* `load_done` frees the load. */
-        return;
-    }
     if (load->handle != NULL)
         api->host.images->load_abort(api->host.context, load->handle);
-    mem_free(load);
 }
 
 static void load_resume(void *state)
@@ -97,12 +89,9 @@ static json_t *lines_of(const char *text)
 
 static void load_done(void *user, const char *references, const struct error *error)
 {
-    struct load *load = user;
-    struct api_request *request = load->request;
-    mem_free(load);
+    struct api_request *request = request_resume(user);
     if (request == NULL)
         return;
-    request->pending = (struct pending){.state = NULL};
     if (error != NULL) {
         respond_error(request, error->code, error->message);
         return;
@@ -118,23 +107,21 @@ static void load_end(void *state)
     struct api_request *request = load->request;
     struct api *api = request->api;
     if (load->handle == NULL) {
-        struct error error = load->error;
-        request->pending = (struct pending){.state = NULL};
-        mem_free(load);
-        respond_error(request, error.code, error.message);
+        respond_error(request, load->error.code, load->error.message);
         return;
     }
     load_resume(load);
-    load->finishing = true;
-    request->pending.body = NULL;
-    request->pending.body_end = NULL;
-    api->host.images->load_finish(api->host.context, load->handle, load_done, load);
+    api->host.images->load_finish(api->host.context, load->handle, load_done,
+                                  request_await(request, false));
+    load->handle = NULL;
 }
 
 void images_load_begin(struct api_request *request)
 {
     struct api *api = request->api;
-    struct load *load = MEM_NEW(struct load);
+    struct load *load = request_suspend(
+        request, sizeof(*load),
+        (struct pending){.release = load_cancel, .body = load_body, .body_end = load_end});
     load->request = request;
     const char *namespace_name = images_namespace(request);
     if (namespace_name != NULL &&
@@ -144,25 +131,16 @@ void images_load_begin(struct api_request *request)
     else if (api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
                                           &load->error) < 0)
         load->handle = NULL;
-    request->pending = (struct pending){
-        .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
 }
 
 /* ---- Remove */
 
-struct removal {
-    struct api_request *request; /* NULL if the client has disconnected. */
-};
-
 static void on_removed(void *user, const char *names, uint64_t freed_bytes,
                        const struct error *error)
 {
-    struct removal *removal = user;
-    struct api_request *request = removal->request;
-    mem_free(removal);
+    struct api_request *request = request_resume(user);
     if (request == NULL)
         return;
-    request->pending = (struct pending){.state = NULL};
     if (error != NULL)
         respond_error(request, error->code, error->message);
     else
@@ -175,9 +153,8 @@ static void on_removed(void *user, const char *names, uint64_t freed_bytes,
 static void on_name_removed(void *user, enum error_code code, const char *message,
                             struct bytes object)
 {
-    const struct removal *removal = user;
     struct error error = ERROR_INIT;
-    const char *name = removal->request != NULL ? request_query(removal->request, "image") : "";
+    const char *name = request_query(user, "image");
     (void)object;
     if (code != ERROR_NONE)
         (void)error_set(&error, code, "%s", message);
@@ -193,13 +170,12 @@ static void remove_images(struct api_request *request, bool unused)
         respond_failure(request, 400, "BadRequest", NULL, "the image parameter is required");
         return;
     }
-    struct removal *removal = MEM_NEW(struct removal);
-    pending_wait(request, &removal->request, false);
+    request = request_await(request, false);
     if (namespace_name != NULL)
         api->host.images->remove_in_namespace(api->host.context, namespace_name, name,
-                                              on_name_removed, removal);
+                                              on_name_removed, request);
     else
-        api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
+        api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, request);
 }
 
 void images_remove(struct api_request *request)
@@ -223,14 +199,13 @@ static void pulling_cancel(void *state)
 {
     struct pulling *pulling = state;
     struct api *api = pulling->request->api;
-    api->host.images->pull_leave(api->host.context, pulling->pull);
-    mem_free(pulling);
+    if (pulling->pull != NULL)
+        api->host.images->pull_leave(api->host.context, pulling->pull);
 }
 
 static void on_pulling(void *user, const struct api_pull *state)
 {
-    struct pulling *pulling = user;
-    struct api_request *request = pulling->request;
+    struct api_request *request = user;
     if (!state->ended) {
         respond_line(request, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
                                         "totalBytes", (json_int_t)state->total_bytes));
@@ -240,8 +215,6 @@ static void on_pulling(void *user, const struct api_pull *state)
         respond_line(request, json_pack("{s:s}", "error", state->error->message));
     else
         respond_line(request, json_pack("{s:s}", "node", request->api->host.node_name));
-    request->pending = (struct pending){.state = NULL};
-    pulling_cancel(pulling);
     respond_end(request);
 }
 
@@ -250,15 +223,13 @@ void images_pull(struct api_request *request)
     struct api *api = request->api;
     struct error error = ERROR_INIT;
     const char *image = request_query(request, "image");
-    struct pulling *pulling = MEM_NEW(struct pulling);
+    struct pulling *pulling =
+        request_suspend(request, sizeof(*pulling), (struct pending){.release = pulling_cancel});
     pulling->request = request;
     if (api->host.images->pull(api->host.context, images_namespace(request),
-                               image != NULL ? image : "", on_pulling, pulling, &pulling->pull,
-                               &error) < 0) {
-        mem_free(pulling);
+                               image != NULL ? image : "", on_pulling, request, &pulling->pull,
+                               &error) < 0)
         respond_error(request, error.code, error.message);
-        return;
-    }
-    request->pending = (struct pending){.state = pulling, .cancel = pulling_cancel};
-    respond_begin(request, 200, "application/json");
+    else
+        respond_begin(request, 200, "application/json");
 }

@@ -91,27 +91,25 @@ void keys_list(struct api_request *request)
 /* ---- Rotation steps */
 
 struct step {
-    struct api_request *request; /* NULL if the client has disconnected. */
     uint8_t key_id;
     bool renewed;
 };
 
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct step *step = user;
+    struct api_request *request = request_resume(user);
     (void)object;
-    if (step->request != NULL) {
-        step->request->pending = (struct pending){.state = NULL};
-        if (code != ERROR_NONE) {
-            respond_error(step->request, code, message);
-        } else {
-            json_t *ring = present_ring(step->request->api);
-            (void)json_object_set_new(ring, "id", json_integer(step->key_id));
-            (void)json_object_set_new(ring, "renewed", json_boolean(step->renewed));
-            respond_json(step->request, 200, ring);
-        }
+    if (request == NULL)
+        return;
+    const struct step *step = request->pending.state;
+    if (code != ERROR_NONE) {
+        respond_error(request, code, message);
+        return;
     }
-    mem_free(step);
+    json_t *ring = present_ring(request->api);
+    (void)json_object_set_new(ring, "id", json_integer(step->key_id));
+    (void)json_object_set_new(ring, "renewed", json_boolean(step->renewed));
+    respond_json(request, 200, ring);
 }
 
 static bool verb_of(const char *action, enum core_verb *ret_verb)
@@ -132,10 +130,9 @@ static void submit(struct api_request *request, const struct core_request *core_
                    uint8_t key_id, bool renewed)
 {
     struct api *api = request->api;
-    struct step *step = MEM_NEW(struct step);
+    struct step *step = request_suspend(request, sizeof(*step), (struct pending){.state = NULL});
     *step = (struct step){.key_id = key_id, .renewed = renewed};
-    pending_wait(request, &step->request, true);
-    api->host.submit(api->host.context, core_request, on_reply, step);
+    api->host.submit(api->host.context, core_request, on_reply, request_await(request, true));
 }
 
 /* ---- The certificate authority */

@@ -7,7 +7,6 @@
 #include "api/host/node.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
-#include "request/pending.h"
 #include "volumes/stranded.h"
 
 /* Default time to wait for the node's pods to start elsewhere, including image pulls. */
@@ -16,7 +15,7 @@
 
 struct leaving {
     struct api *api;
-    struct api_request *request; /* NULL if the client has disconnected. */
+    struct api_request *request; /* Awaited. The node leaves even if its client disconnects. */
     uint32_t move_ms;
     bool force, keeps_volumes;
 };
@@ -25,15 +24,13 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
 {
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
+    struct api_request *request = request_resume(leaving->request);
     (void)object;
-    if (leaving->request != NULL) {
-        leaving->request->pending = (struct pending){.state = NULL};
-        if (code == ERROR_NONE)
-            respond_json(leaving->request, 200,
-                         json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));
-        else
-            respond_error(leaving->request, code, message);
-    }
+    if (request != NULL && code == ERROR_NONE)
+        respond_json(request, 200,
+                     json_pack("{s:s, s:s}", "kind", "Left", "node", host->node_name));
+    else if (request != NULL)
+        respond_error(request, code, message);
     mem_free(leaving);
 }
 
@@ -77,9 +74,9 @@ static void on_measured(void *user, json_t *disk)
 {
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
-    if (leaving->request == NULL) {
+    if (!request_is_running(leaving->request)) {
         json_decref(disk);
-        mem_free(leaving);
+        on_reply(leaving, ERROR_UNAVAILABLE, "the client has left", (struct bytes){0});
     } else if (!rejects(leaving, disk, on_reply) &&
                !host->ingress->drain(host->context, on_last_request, leaving)) {
         on_reply(leaving, ERROR_CONFLICT, "this node is already leaving", (struct bytes){0});
@@ -88,37 +85,34 @@ static void on_measured(void *user, json_t *disk)
 
 static void on_checked(void *user, json_t *disk)
 {
-    struct leaving *leaving = user;
+    struct api_request *request = request_resume(user);
     struct buf why = BUF_INIT;
-    if (leaving->request != NULL) {
-        json_t *volumes = stranded_find(leaving->api, disk, &why);
-        leaving->request->pending = (struct pending){.state = NULL};
-        respond_json(leaving->request, 200,
-                     json_pack("{s:s, s:o, s:s*}", "node", leaving->api->host.node_name, "volumes",
+    if (request != NULL) {
+        json_t *volumes = stranded_find(request->api, disk, &why);
+        respond_json(request, 200,
+                     json_pack("{s:s, s:o, s:s*}", "node", request->api->host.node_name, "volumes",
                                volumes, "refusal", why.size_bytes > 0 ? buf_text(&why) : NULL));
     }
     buf_fini(&why);
     json_decref(disk);
-    mem_free(leaving);
 }
 
-static void begin(struct api_request *request, uint32_t move_ms,
-                  void (*measured)(void *user, json_t *disk))
+static void begin(struct api_request *request, uint32_t move_ms)
 {
     struct api *api = request->api;
     struct leaving *leaving = MEM_NEW(struct leaving);
     *leaving = (struct leaving){.api = api,
-                                .request = request,
+                                .request = request_await(request, false),
                                 .move_ms = move_ms,
                                 .force = request_flag(request, "force"),
                                 .keeps_volumes = request_flag(request, "keepVolumes")};
-    pending_wait(request, &leaving->request, false);
-    api->host.volumes->measure(api->host.context, measured, leaving);
+    api->host.volumes->measure(api->host.context, on_measured, leaving);
 }
 
 void leave_check(struct api_request *request)
 {
-    begin(request, 0, on_checked);
+    const struct api_host *host = &request->api->host;
+    host->volumes->measure(host->context, on_checked, request_await(request, false));
 }
 
 void leave_handle(struct api_request *request)
@@ -129,5 +123,5 @@ void leave_handle(struct api_request *request)
         respond_failure(request, 400, "BadRequest", NULL, "timeoutSeconds must be between 0 and %d",
                         MOVE_S_MAX);
     else
-        begin(request, (uint32_t)seconds * 1000, on_measured);
+        begin(request, (uint32_t)seconds * 1000);
 }

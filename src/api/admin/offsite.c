@@ -173,18 +173,13 @@ static void operate_here(struct api_request *request, const json_t *body)
     const struct api_host *host = &request->api->host;
     const struct outflow_source source = {.read = host->backup->operation_read,
                                           .close = host->backup->operation_close};
-    struct outflow *outflow = outflow_new(request, &source);
     struct error error = ERROR_INIT;
     void *operation = NULL;
-    if (host->backup->operation_open(host->context, request->name, body, outflow_on_more, outflow,
-                                     &operation, &error) == 0) {
-        outflow_begin(outflow, operation);
-        return;
-    }
-    outflow_free(outflow);
-    if (error.code == ERROR_UNAVAILABLE)
+    if (host->backup->operation_open(host->context, request->name, body, outflow_on_more, request,
+                                     &operation, &error) < 0 &&
+        error.code == ERROR_UNAVAILABLE)
         respond_header(request, "Retry-After", "1");
-    respond_error(request, error.code, error.message);
+    outflow_begin(request, source, operation, &error);
 }
 
 void offsite_start_operation(struct api_request *request)

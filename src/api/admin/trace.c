@@ -8,7 +8,6 @@
 
 #include "admin.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 
 /* Maximum concurrent traces. Each adds a line of output for every protocol message. */
@@ -17,7 +16,6 @@
 struct trace {
     LIST_ENTRY(trace) entry;
     struct api_request *request;
-    boot_ms_t end_boot_ms; /* BOOT_MS_NEVER to run until the client disconnects. */
     uint64_t lost_count;
 };
 
@@ -27,7 +25,6 @@ static void trace_cancel(void *state)
     struct api *api = trace->request->api;
     LIST_REMOVE(trace, entry);
     api->traces_count--;
-    mem_free(trace);
 }
 
 static json_t *event_of(struct api *api, const struct api_event *event)
@@ -53,6 +50,14 @@ bool api_is_tracing(const struct api *api)
     return !LIST_EMPTY(&api->traces);
 }
 
+static void report_lost(struct trace *trace)
+{
+    if (trace->lost_count > 0)
+        respond_line(trace->request, json_pack("{s:s, s:I}", "event", "lost", "count",
+                                               (json_int_t)trace->lost_count));
+    trace->lost_count = 0;
+}
+
 void api_traced(struct api *api, const struct api_event *event)
 {
     struct trace *trace;
@@ -61,40 +66,16 @@ void api_traced(struct api *api, const struct api_event *event)
             trace->lost_count++;
             continue;
         }
-        if (trace->lost_count > 0)
-            respond_line(trace->request, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                                   (json_int_t)trace->lost_count));
-        trace->lost_count = 0;
+        report_lost(trace);
         respond_line(trace->request, event_of(api, event));
     }
 }
 
-boot_ms_t traces_deadline(const struct api *api)
+static void finish(void *state)
 {
-    boot_ms_t deadline_boot_ms = BOOT_MS_NEVER;
-    const struct trace *trace;
-    LIST_FOREACH (trace, &api->traces, entry)
-        if (trace->end_boot_ms < deadline_boot_ms)
-            deadline_boot_ms = trace->end_boot_ms;
-    return deadline_boot_ms;
-}
-
-void traces_tick(struct api *api)
-{
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
-    struct trace *next = NULL;
-    for (struct trace *trace = LIST_FIRST(&api->traces); trace != NULL; trace = next) {
-        next = LIST_NEXT(trace, entry);
-        if (trace->end_boot_ms > now_boot_ms)
-            continue;
-        struct api_request *request = trace->request;
-        if (trace->lost_count > 0)
-            respond_line(trace->request, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                                   (json_int_t)trace->lost_count));
-        request->pending = (struct pending){.state = NULL};
-        trace_cancel(trace);
-        respond_end(request);
-    }
+    struct trace *trace = state;
+    report_lost(trace);
+    respond_end(trace->request);
 }
 
 static void serve_local(struct api_request *request, uint64_t duration_ms)
@@ -105,13 +86,14 @@ static void serve_local(struct api_request *request, uint64_t duration_ms)
                         "%d clients are already tracing this node; stop one first", TRACES_MAX);
         return;
     }
-    struct trace *trace = MEM_NEW(struct trace);
+    struct trace *trace = request_suspend(
+        request, sizeof(*trace),
+        (struct pending){.release = trace_cancel,
+                         .due = duration_ms > 0 ? finish : NULL,
+                         .due_boot_ms = api->host.now(api->host.context).boot_ms + duration_ms});
     trace->request = request;
-    trace->end_boot_ms =
-        duration_ms > 0 ? api->host.now(api->host.context).boot_ms + duration_ms : BOOT_MS_NEVER;
     LIST_INSERT_HEAD(&api->traces, trace, entry);
     api->traces_count++;
-    request->pending = (struct pending){.state = trace, .cancel = trace_cancel};
     respond_begin(request, 200, "application/json");
 }
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "peers/peer_request.h"
 
 #define HEADER "Shoal-Incarnation"
@@ -42,7 +41,6 @@ static void cancel(void *state)
     if (forward->peer != NULL)
         host->peers->close(host->context, forward->peer);
     buf_fini(&forward->response);
-    mem_free(forward);
 }
 
 static void respond_when_known(void *state)
@@ -58,9 +56,7 @@ static void respond_when_known(void *state)
         request->pending.due_boot_ms = now_boot_ms + POLL_MS;
         return;
     }
-    request->pending = (struct pending){.state = NULL};
     respond_raw(request, (struct bytes){forward->response.data, forward->response.size_bytes});
-    cancel(forward);
     respond_raw_end(request);
 }
 
@@ -83,8 +79,6 @@ static void on_closed(void *context, const struct error *error)
     const struct api_host *host = &request->api->host;
     forward->peer = NULL;
     if (forward->response.size_bytes == 0 || forward->response.overflowed) {
-        request->pending = (struct pending){.state = NULL};
-        cancel(forward);
         respond_failure(request, 502, "BadGateway", NULL, "the node is not responding: %s",
                         error != NULL ? error->message : "connection closed");
         return;
@@ -98,18 +92,15 @@ static void on_closed(void *context, const struct error *error)
 void node_forward(struct api_request *request, uint64_t node)
 {
     struct error error = ERROR_INIT;
-    struct forward *forward = MEM_NEW(struct forward);
+    struct forward *forward =
+        request_suspend(request, sizeof(*forward), (struct pending){.release = cancel});
     *forward = (struct forward){.request = request, .node = node};
     buf_init(&forward->response, RESPONSE_BYTES_MAX);
     const struct api_peer_callbacks callbacks = {
         .context = forward, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
     struct peer_target target = relay_target(request);
     const struct peer_request outgoing = {.target = &target, .client = request};
-    if (peer_request_send(request->api, node, &outgoing, &callbacks, &forward->peer, &error) < 0) {
-        mem_free(forward);
+    if (peer_request_send(request->api, node, &outgoing, &callbacks, &forward->peer, &error) < 0)
         respond_error(request, error.code, error.message);
-    } else {
-        request->pending = (struct pending){.state = forward, .cancel = cancel};
-    }
     peer_target_fini(&target);
 }

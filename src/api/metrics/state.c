@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
@@ -14,7 +13,6 @@
 #include "state_families.h"
 
 struct scrape {
-    struct work work;
     struct api_request *request;
     struct api *api;
     uint64_t self;
@@ -135,46 +133,39 @@ static const struct {
     {&model_kind_pod, add_waiting_pods},   {&model_kind_pod, add_objects},
 };
 
-static void scrape_free(void *state)
+static void scrape_fini(void *state)
 {
     struct scrape *scrape = state;
-    work_cancel(scrape->api, &scrape->work);
     state_samples_free(scrape->samples);
     buf_fini(&scrape->text);
-    mem_free(scrape);
 }
 
-static void pump(void *state)
+static bool pump(void *state)
 {
     struct scrape *scrape = state;
-    struct api_request *request = scrape->request;
     scrape->has_advanced = scrape->is_paused = false;
     for (; scrape->stage < sizeof(stages) / sizeof(stages[0]); scrape->stage++) {
         scrape->kind = stages[scrape->stage].kind;
         stages[scrape->stage].add(scrape);
-        if (scrape->is_paused) {
-            work_later(scrape->api, &scrape->work);
-            return;
-        }
+        if (scrape->is_paused)
+            return true;
         scrape->after[0] = '\0';
         scrape->assignment = (struct core_assignment_cursor){.node = 0};
     }
     state_samples_write(scrape->samples, &scrape->text);
-    request->pending = (struct pending){.state = NULL};
-    metrics_respond(request, &scrape->text);
-    scrape_free(scrape);
+    metrics_respond(scrape->request, &scrape->text);
+    return false;
 }
 
 void metrics_respond_with_state(struct api_request *request, struct buf *text)
 {
-    struct scrape *scrape = MEM_NEW(struct scrape);
-    *scrape = (struct scrape){.work = {.run = pump, .state = scrape},
-                              .request = request,
+    struct scrape *scrape = request_suspend(
+        request, sizeof(*scrape), (struct pending){.release = scrape_fini, .produce = pump});
+    *scrape = (struct scrape){.request = request,
                               .api = request->api,
                               .self = relay_self(request->api),
                               .text = *text,
                               .samples = state_samples_new()};
     *text = BUF_INIT;
-    request->pending = (struct pending){.state = scrape, .cancel = scrape_free};
-    pump(scrape);
+    request_produce(request);
 }

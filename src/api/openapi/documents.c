@@ -5,7 +5,6 @@
 
 #include "aggregation/aggregation.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "custom/definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -20,7 +19,6 @@
 enum part { PART_PATHS, PART_KINDS, PART_TYPES };
 
 struct document {
-    struct work work;
     struct api_request *request;
     bool is_protobuf;
     /* An `enum model_kind`, or the name and version of a definition, which may be deleted during
@@ -192,47 +190,26 @@ static bool put_next(struct document *document)
 
 /* ---- The response */
 
-static void document_free(void *state)
+static void document_fini(void *state)
 {
     struct document *document = state;
-    work_cancel(document->request->api, &document->work);
     json_decref(document->kinds);
     buf_fini(&document->text);
-    mem_free(document);
 }
 
-static void flush(struct document *document)
-{
-    respond_chunk(document->request, bytes_of_buf(&document->text));
-    buf_clear(&document->text);
-}
-
-static void pump(void *state)
+static bool pump(void *state)
 {
     struct document *document = state;
-    struct api_request *request = document->request;
-    while (!respond_is_full(request)) {
-        if (!put_next(document)) {
-            put_punctuation(document, "}}\n", "}}}\n");
-            flush(document);
-            request->pending = (struct pending){.state = NULL};
-            document_free(document);
-            respond_end(request);
-            return;
-        }
-        if (document->text.size_bytes >= CHUNK_BYTES)
-            flush(document);
-        if (!work_has_budget(request->api)) {
-            work_later(request->api, &document->work);
-            return;
-        }
+    const bool has_more = put_next(document);
+    if (!has_more)
+        put_punctuation(document, "}}\n", "}}}\n");
+    if (!has_more || document->text.size_bytes >= CHUNK_BYTES) {
+        respond_chunk(document->request, bytes_of_buf(&document->text));
+        buf_clear(&document->text);
     }
-}
-
-static void on_writable(void *state)
-{
-    struct document *document = state;
-    work_later(document->request->api, &document->work);
+    if (!has_more)
+        respond_end(document->request);
+    return has_more;
 }
 
 /* Lists the kinds of a group version, or all kinds if `group` is NULL. */
@@ -253,17 +230,15 @@ static json_t *kinds_of(struct api *api, const char *group, const char *version)
 /* Takes ownership of `kinds`. */
 static void serve(struct api_request *request, json_t *kinds, bool is_v2, bool is_protobuf)
 {
-    struct document *document = MEM_NEW(struct document);
-    document->work = (struct work){.run = pump, .state = document};
+    struct document *document = request_suspend(
+        request, sizeof(*document), (struct pending){.release = document_fini, .produce = pump});
     document->request = request;
     document->kinds = kinds;
     document->is_protobuf = is_protobuf;
     document->types.is_v2 = is_v2;
-    request->pending =
-        (struct pending){.state = document, .cancel = document_free, .writable = on_writable};
     respond_begin(request, 200, is_protobuf ? PROTOBUF_TYPE : "application/json");
     put_head(document);
-    pump(document);
+    request_produce(request);
 }
 
 void openapi_v2_document(struct api_request *request)

@@ -27,7 +27,7 @@ struct gather {
     bool querying; /* Prevents an immediate response from reentering `proceed`. */
 };
 
-static void gather_free(void *context)
+static void gather_fini(void *context)
 {
     struct gather *gather = context;
     const struct api_host *host = &gather->request->api->host;
@@ -39,16 +39,12 @@ static void gather_free(void *context)
     gather->handler->free(gather->state);
     mem_free(gather->nodes);
     peer_target_fini(&gather->target);
-    mem_free(gather);
 }
 
 static void finish(void *context)
 {
     struct gather *gather = context;
-    struct api_request *request = gather->request;
-    request->pending = (struct pending){.state = NULL};
-    gather->handler->finish(gather->state, request);
-    gather_free(gather);
+    gather->handler->finish(gather->state, gather->request); /* May release `gather`. */
 }
 
 /* Handles a complete response, which ends when the peer closes the stream. */
@@ -127,7 +123,11 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state)
 {
     struct api *api = request->api;
-    struct gather *gather = MEM_NEW(struct gather);
+    struct gather *gather = request_suspend(
+        request, sizeof(*gather),
+        (struct pending){.release = gather_fini,
+                         .due = finish,
+                         .due_boot_ms = api->host.now(api->host.context).boot_ms + GATHER_MS_MAX});
     gather->request = request;
     gather->handler = handler;
     gather->state = state;
@@ -135,11 +135,5 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
     handler->take(state, own);
     json_decref(own);
     core_each_member(api->host.core, note_node, gather);
-    request->pending = (struct pending){
-        .state = gather,
-        .cancel = gather_free,
-        .due = finish,
-        .due_boot_ms = api->host.now(api->host.context).boot_ms + GATHER_MS_MAX,
-    };
     proceed(gather);
 }

@@ -9,7 +9,8 @@
 struct gather_handler {
     /* Receives the response of one node, including this one. The JSON is borrowed. */
     void (*take)(void *state, const json_t *response);
-    /* Sends the response once all nodes have responded or timed out. `free` is called afterward. */
+    /* Responds once all nodes have responded or timed out. `free` is called when the request ends
+     * or is suspended again. */
     void (*finish)(void *state, struct api_request *request);
     void (*free)(void *state);
 };

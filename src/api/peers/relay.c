@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "api/host/peers.h"
-#include "base/memory.h"
 #include "peer_request.h"
 #include "request/pending.h"
 
@@ -16,32 +15,28 @@
 struct relay {
     struct api_request *request;
     const char *who;
-    bool restarts; /* See `relay_or_restart`. */
-    void *peer;
+    bool restarts;                /* See `relay_or_restart`. */
+    void *peer;                   /* NULL once it has closed. */
     char status[SWITCHING_BYTES]; /* The first bytes of the response. */
     size_t status_bytes;
     struct buf early; /* Client input received before the peer's response status. */
 };
 
-static void relay_free(struct relay *relay)
-{
-    buf_fini(&relay->early);
-    mem_free(relay);
-}
-
 static void relay_cancel(void *state)
 {
     struct relay *relay = state;
     struct api *api = relay->request->api;
-    api->host.peers->close(api->host.context, relay->peer);
-    relay_free(relay);
+    if (relay->peer != NULL)
+        api->host.peers->close(api->host.context, relay->peer);
+    buf_fini(&relay->early);
 }
 
-static void relay_writable(void *state)
+static void relay_pause(void *state, bool paused)
 {
     struct relay *relay = state;
     const struct api_host *host = &relay->request->api->host;
-    host->peers->pause(host->context, relay->peer, false);
+    if (relay->peer != NULL)
+        host->peers->pause(host->context, relay->peer, paused);
 }
 
 static void relay_on_writable(void *context)
@@ -50,8 +45,7 @@ static void relay_on_writable(void *context)
     request_pause_input(relay->request, false);
 }
 
-/* Forwards client input. A failed write would corrupt the stream, so it aborts the connection. May
- * free `relay`. */
+/* Forwards client input. A failed write would corrupt the stream, so it aborts the connection. */
 static void relay_input(void *state, struct bytes data)
 {
     struct relay *relay = state;
@@ -75,13 +69,9 @@ static void relay_input(void *state, struct bytes data)
 static void relay_on_data(void *context, struct bytes data)
 {
     struct relay *relay = context;
-    struct api_request *request = relay->request;
-    const struct api_host *host = &request->api->host;
     for (size_t i = 0; i < data.size_bytes && relay->status_bytes < SWITCHING_BYTES; i++)
         relay->status[relay->status_bytes++] = (char)data.data[i];
-    respond_raw(request, data);
-    if (respond_is_full(request))
-        host->peers->pause(host->context, relay->peer, true);
+    respond_raw(relay->request, data);
     if (relay->status_bytes == SWITCHING_BYTES && relay->early.size_bytes > 0) {
         struct buf early = relay->early;
         relay->early = BUF_INIT;
@@ -100,7 +90,7 @@ static void relay_on_closed(void *context, const struct error *error)
 {
     struct relay *relay = context;
     struct api_request *request = relay->request;
-    request->pending = (struct pending){.state = NULL};
+    relay->peer = NULL;
     if (relay->status_bytes > 0)
         respond_raw_end(request);
     else if (relay->restarts)
@@ -108,7 +98,6 @@ static void relay_on_closed(void *context, const struct error *error)
     else
         respond_failure(request, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
                         error != NULL ? error->message : "connection closed");
-    relay_free(relay);
 }
 
 struct peer_target relay_target(const struct api_request *request)
@@ -129,7 +118,13 @@ static void begin(struct api_request *request, uint64_t node, const char *who, b
                         "nodes disagree about which of them should handle this request; try again");
         return;
     }
-    struct relay *relay = MEM_NEW(struct relay);
+    /* A pod may never respond, so a proxy request must notice that its client has left. */
+    const bool has_input = peer_request_upgrades(request) || request->tail != NULL;
+    struct relay *relay =
+        request_suspend(request, sizeof(*relay),
+                        (struct pending){.release = relay_cancel,
+                                         .pause = relay_pause,
+                                         .input = has_input ? relay_input : NULL});
     relay->request = request;
     relay->who = who;
     relay->restarts = restarts;
@@ -142,16 +137,8 @@ static void begin(struct api_request *request, uint64_t node, const char *who, b
     };
     struct peer_target target = relay_target(request);
     const struct peer_request outgoing = {.target = &target, .client = request};
-    if (peer_request_send(request->api, node, &outgoing, &callbacks, &relay->peer, &error) < 0) {
-        relay_free(relay);
+    if (peer_request_send(request->api, node, &outgoing, &callbacks, &relay->peer, &error) < 0)
         respond_error(request, error.code, error.message);
-    } else {
-        request->pending =
-            (struct pending){.state = relay, .cancel = relay_cancel, .writable = relay_writable};
-        /* A pod may never respond, so a proxy request must notice that its client has left. */
-        if (peer_request_upgrades(request) || request->tail != NULL)
-            request->pending.input = relay_input;
-    }
     peer_target_fini(&target);
 }
 

@@ -3,26 +3,22 @@
 
 #include "auth/authorize.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
 #include "problems.h"
 
 struct problems_response {
-    struct work work;
     struct api_request *request;
     struct problem_scan *scan;
     size_t next, written_count;
     struct buf text;
 };
 
-static void response_free(void *state)
+static void response_fini(void *state)
 {
     struct problems_response *response = state;
-    work_cancel(response->request->api, &response->work);
     problem_scan_free(response->scan);
     buf_fini(&response->text);
-    mem_free(response);
 }
 
 static bool may_list(struct api_request *request, const struct model_kind_info *kind,
@@ -78,7 +74,7 @@ static void write_problem(const struct problem *problem, const char *cause, stru
     buf_fini(&summary);
 }
 
-static void pump(void *state)
+static bool pump(void *state)
 {
     struct problems_response *response = state;
     struct api_request *request = response->request;
@@ -92,17 +88,11 @@ static void pump(void *state)
         if (!work_has_budget(request->api))
             break;
     }
-    if (list == NULL || response->next < list->count) {
-        work_later(request->api, &response->work);
-        return;
-    }
-    struct buf text = response->text;
-    response->text = BUF_INIT;
-    request->pending = (struct pending){.state = NULL};
-    response_free(response);
-    buf_append_text(&text, "]}\n");
-    respond(request, 200, "application/json", bytes_of_buf(&text));
-    buf_fini(&text);
+    if (list == NULL || response->next < list->count)
+        return true;
+    buf_append_text(&response->text, "]}\n");
+    respond(request, 200, "application/json", bytes_of_buf(&response->text));
+    return false;
 }
 
 void problems_handle(struct api_request *request)
@@ -114,14 +104,12 @@ void problems_handle(struct api_request *request)
         respond_failure(request, 400, "BadRequest", NULL, "the namespace name is invalid");
         return;
     }
-    struct problems_response *response = MEM_NEW(struct problems_response);
+    struct problems_response *response = request_suspend(
+        request, sizeof(*response), (struct pending){.release = response_fini, .produce = pump});
     *response = (struct problems_response){
-        .work = {.run = pump, .state = response},
-        .request = request,
-        .scan = problem_scan_new(request->api, namespace_name, &request->user)};
+        .request = request, .scan = problem_scan_new(request->api, namespace_name, &request->user)};
     buf_append_text(&response->text, "{\"kind\":\"ProblemList\",\"node\":");
     model_json_write_string(bytes_of_string(request->api->host.node_name), &response->text);
     buf_printf(&response->text, ",\"namespace\":\"%s\",\"items\":[", namespace_name);
-    request->pending = (struct pending){.state = response, .cancel = response_free};
-    pump(response);
+    request_produce(request);
 }

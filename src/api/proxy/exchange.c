@@ -7,7 +7,6 @@
 #include "api/host/https.h"
 #include "auth/sessions.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
 #include "links.h"
@@ -92,7 +91,7 @@ static const struct api_host *host_of(const struct exchange *exchange)
     return &exchange->request->api->host;
 }
 
-static void exchange_free(void *state)
+static void exchange_fini(void *state)
 {
     struct exchange *exchange = state;
     const struct api_host *host = host_of(exchange);
@@ -102,41 +101,31 @@ static void exchange_free(void *state)
     buf_fini(&exchange->early);
     buf_fini(&exchange->pod_host);
     links_fini(&exchange->links);
-    mem_free(exchange);
-}
-
-/* Frees the exchange, and returns its connection. */
-static struct api_request *detach(struct exchange *exchange)
-{
-    struct api_request *request = exchange->request;
-    request->pending = (struct pending){.state = NULL};
-    request->keep_alive = false;
-    request_pause_input(request, false);
-    exchange_free(exchange);
-    return request;
 }
 
 /* Ends the exchange. If the response has begun, the client sees that it is incomplete. */
 static void fail(struct exchange *exchange, const char *message)
 {
+    exchange->request->keep_alive = false;
     if (exchange->stage != STAGE_HEAD)
-        respond_raw_end(detach(exchange));
+        respond_raw_end(exchange->request);
     else
-        respond_failure(detach(exchange), 503, "ServiceUnavailable", NULL,
+        respond_failure(exchange->request, 503, "ServiceUnavailable", NULL,
                         "error trying to reach service: %s", message);
 }
 
 static void finish(struct exchange *exchange)
 {
     struct buf rest = BUF_INIT;
+    exchange->request->keep_alive = false;
     if (!exchange->request->response.is_chunked) {
-        respond_raw_end(detach(exchange));
+        respond_raw_end(exchange->request);
         return;
     }
     links_end(&exchange->links, &rest);
     respond_chunk(exchange->request, (struct bytes){rest.data, rest.size_bytes});
     buf_fini(&rest);
-    respond_end(detach(exchange));
+    respond_end(exchange->request);
 }
 
 /* ---- Data from the client */
@@ -164,10 +153,11 @@ static void on_sent(void *user)
     request_pause_input(exchange->request, false);
 }
 
-static void on_writable(void *state)
+static void on_pause(void *state, bool paused)
 {
     struct exchange *exchange = state;
-    exchange->io.pause(host_of(exchange)->context, exchange->dial, false);
+    if (exchange->dial != NULL)
+        exchange->io.pause(host_of(exchange)->context, exchange->dial, paused);
 }
 
 /* ---- The response */
@@ -214,7 +204,7 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
     buf_fini(&url);
 }
 
-/* Sends what follows the head to the client. May free the exchange. */
+/* Sends what follows the head to the client.  */
 static void send_body(struct exchange *exchange, struct bytes data)
 {
     struct api_request *request = exchange->request;
@@ -237,8 +227,6 @@ static void send_body(struct exchange *exchange, struct bytes data)
         fail(exchange, "the response body is malformed");
     else if (is_body && exchange->body.done)
         finish(exchange);
-    else if (respond_is_full(request))
-        exchange->io.pause(host_of(exchange)->context, exchange->dial, true);
 }
 
 /* Parses the head of the final response, and discards informational responses before it. */
@@ -263,6 +251,8 @@ static void on_data(void *user, struct bytes data)
 {
     struct exchange *exchange = user;
     struct http1_head head;
+    if (!request_is_running(exchange->request))
+        return;
     if (exchange->stage != STAGE_HEAD) {
         send_body(exchange, data);
         return;
@@ -277,7 +267,8 @@ static void on_data(void *user, struct bytes data)
         return;
     /* A client would send its credentials to the new location (CVE-2022-3172). */
     if (exchange->is_extension && head.status / 100 == 3 && find_field(&head, "location") != NULL) {
-        respond_failure(detach(exchange), 502, "InternalError", NULL,
+        exchange->request->keep_alive = false;
+        respond_failure(exchange->request, 502, "InternalError", NULL,
                         "the backend attempted to redirect this request, which is not permitted");
         return;
     }
@@ -306,7 +297,9 @@ static void on_ended(void *user, const struct error *error)
 static struct exchange *exchange_new(struct api_request *request,
                                      struct api_dial_callbacks *ret_callbacks)
 {
-    struct exchange *exchange = MEM_NEW(struct exchange);
+    struct exchange *exchange = request_suspend(
+        request, sizeof(*exchange),
+        (struct pending){.release = exchange_fini, .pause = on_pause, .input = on_input});
     exchange->request = request;
     buf_init(&exchange->early, EARLY_BYTES_MAX);
     *ret_callbacks = (struct api_dial_callbacks){
@@ -318,11 +311,7 @@ static void send_request(struct exchange *exchange, const struct buf *head)
 {
     struct api_request *request = exchange->request;
     void *context = host_of(exchange)->context;
-    request->pending = (struct pending){.state = exchange,
-                                        .cancel = exchange_free,
-                                        .writable = on_writable,
-                                        .input = on_input,
-                                        .times_out = exchange->is_extension};
+    request->pending.times_out = exchange->is_extension;
     exchange->io.write(context, exchange->dial, bytes_of_buf(head));
     exchange->io.write(context, exchange->dial, bytes_of_buf(&request->body));
 }

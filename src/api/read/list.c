@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "custom/conversion.h"
 #include "kinds/implicit.h"
@@ -89,7 +90,6 @@ bool list_each(struct api *api, const struct resource_path *path, struct list_cu
 /* ---- The response */
 
 struct list_response {
-    struct work work;
     struct api_request *request;
     struct view view;
     struct resource_path path;
@@ -107,17 +107,15 @@ struct list_response {
     struct buf text;
 };
 
-static void list_response_free(void *state)
+static void list_response_fini(void *state)
 {
     struct list_response *list_response = state;
-    work_cancel(list_response->request->api, &list_response->work);
     conversion_queue_free(list_response->queue);
     json_decref(list_response->cursor_memo);
     view_fini(&list_response->view);
     buf_fini(&list_response->text);
     mem_free(list_response->namespace_name);
     mem_free(list_response->name);
-    mem_free(list_response);
 }
 
 static bool is_full(const struct list_response *list_response)
@@ -221,47 +219,29 @@ static void end(struct list_response *list_response)
         buf_append_text(&list_response->text, ",\"continue\":\"\"");
     }
     buf_append_text(&list_response->text, "}}\n");
-    request->pending = (struct pending){.state = NULL};
-    bool chunked = request->response.is_chunked;
-    struct buf text = list_response->text;
-    if (chunked)
-        flush(list_response);
-    else
-        list_response->text = BUF_INIT;
-    list_response_free(list_response);
-    if (chunked) {
-        respond_end(request);
+    if (!request->response.is_chunked) {
+        respond(request, 200, "application/json", bytes_of_buf(&list_response->text));
         return;
     }
-    respond(request, 200, "application/json", (struct bytes){text.data, text.size_bytes});
-    buf_fini(&text);
+    flush(list_response);
+    respond_end(request);
 }
 
-static void pump(void *state)
+static bool pump(void *state)
 {
     struct list_response *list_response = state;
     list_response->taken = false;
-    if (is_full(list_response))
-        return; /* Wait for the client to read, or for the conversion. */
+    if (conversion_queue_is_full(list_response->queue))
+        return false;
     if (!list_response->listed)
         list_response->listed = list_each(list_response->request->api, &list_response->path,
                                           &list_response->cursor, put_item, list_response) ||
                                 list_response->more;
     if (!list_response->listed && !conversion_queue_is_full(list_response->queue))
-        work_later(list_response->request->api, &list_response->work);
-    else if (conversion_queue_flush(list_response->queue))
+        return true;
+    if (conversion_queue_flush(list_response->queue))
         end(list_response);
-}
-
-/* Starting a slice has a cost of its own, so it waits until there is time for more than one item.
- */
-static void on_writable(void *state)
-{
-    struct list_response *list_response = state;
-    if (work_has_budget(list_response->request->api))
-        pump(list_response);
-    else
-        work_later(list_response->request->api, &list_response->work);
+    return false;
 }
 
 /* A list that fails after its first chunk can only be cut off. */
@@ -269,13 +249,9 @@ static void resume(void *state, const char *failure)
 {
     struct list_response *list_response = state;
     struct api_request *request = list_response->request;
-    if (failure == NULL) {
-        work_later(request->api, &list_response->work);
-        return;
-    }
-    request->pending = (struct pending){.state = NULL};
-    list_response_free(list_response);
-    if (request->response.is_chunked)
+    if (failure == NULL)
+        request_produce(request);
+    else if (request->response.is_chunked)
         respond_raw_end(request);
     else
         conversion_respond_failure(request, failure);
@@ -313,12 +289,13 @@ static void put_list(struct api_request *request, const struct resource_path *pa
                      const struct view *view, const struct list_options *options)
 {
     struct api *api = request->api;
-    struct list_response *list_response = MEM_NEW(struct list_response);
+    struct list_response *list_response =
+        request_suspend(request, sizeof(*list_response),
+                        (struct pending){.release = list_response_fini, .produce = pump});
     bool has_revision = (options->continues || options->exact) && options->revision != 0;
     changes_follow(api, path->kind);
     *list_response =
-        (struct list_response){.work = {.run = pump, .state = list_response},
-                               .request = request,
+        (struct list_response){.request = request,
                                .view = *view,
                                .path = *path,
                                .cursor = options->cursor,
@@ -336,14 +313,12 @@ static void put_list(struct api_request *request, const struct resource_path *pa
         mem_strdup(path->namespace_name);
     list_response->path.name = list_response->name =
         path->name != NULL ? mem_strdup(path->name) : NULL;
-    request->pending = (struct pending){
-        .state = list_response, .cancel = list_response_free, .writable = on_writable};
     /* A user who lists one name may not be allowed to learn about others. */
     if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL &&
         access_attrs_of(request).name[0] == '\0')
         api_kind(path->kind)->warn(request, path->namespace_name);
     view_list_head(view, api, &list_response->text);
-    pump(list_response);
+    request_produce(request);
 }
 
 void list_handle(struct api_request *request, const struct resource_path *path)

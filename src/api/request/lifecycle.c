@@ -91,6 +91,7 @@ void request_drop_pending(struct api_request *request)
 {
     const struct pending pending = request->pending;
     request->pending = (struct pending){.state = NULL};
+    request->has_more = request->pauses_source = false;
     work_cancel(request->api, &request->work);
     if (pending.cancel != NULL)
         pending.cancel(pending.state);
@@ -117,6 +118,12 @@ void request_yield(struct api_request *request, void (*run)(void *state))
     request->work.run = run;
     request->work.state = request->pending.state;
     work_later(request->api, &request->work);
+}
+
+void request_produce(struct api_request *request)
+{
+    request->has_more = true;
+    request_make_ready(request);
 }
 
 struct api_request *request_await(struct api_request *request, bool times_out)

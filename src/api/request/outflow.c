@@ -1,6 +1,6 @@
 #include "outflow.h"
 
-#include "base/memory.h"
+#include "base/bytes.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
@@ -10,56 +10,52 @@ struct outflow {
     void *handle;
 };
 
-struct outflow *outflow_new(struct api_request *request, const struct outflow_source *source)
-{
-    struct outflow *outflow = MEM_NEW(struct outflow);
-    *outflow = (struct outflow){.request = request, .source = *source};
-    return outflow;
-}
-
-void outflow_free(struct outflow *outflow)
-{
-    mem_free(outflow);
-}
-
-static void cancel(void *state)
+static void outflow_fini(void *state)
 {
     struct outflow *outflow = state;
     outflow->source.close(outflow->request->api->host.context, outflow->handle);
-    mem_free(outflow);
 }
 
-void outflow_on_more(void *state)
+void outflow_on_more(void *user)
 {
-    struct outflow *outflow = state;
-    struct api_request *request = outflow->request;
-    void *context = request->api->host.context;
+    struct api_request *request = user;
+    const struct outflow *outflow = request->pending.state;
     enum api_log_state next = API_LOG_MORE;
     struct error error = ERROR_INIT;
     struct buf data = BUF_INIT;
     int result = 0;
     while (result == 0 && next == API_LOG_MORE && !respond_is_full(request)) {
         buf_clear(&data);
-        result = outflow->source.read(context, outflow->handle, &data, READ_BYTES, &next, &error);
-        respond_chunk(request, (struct bytes){data.data, data.size_bytes});
+        result = outflow->source.read(request->api->host.context, outflow->handle, &data,
+                                      READ_BYTES, &next, &error);
+        respond_chunk(request, bytes_of_buf(&data));
     }
     buf_fini(&data);
-    if (result == 0 && next != API_LOG_END)
-        return;
-    request->pending = (struct pending){.state = NULL};
-    cancel(outflow);
-    if (result == 0)
-        respond_end(request);
-    else
+    if (result != 0)
         respond_raw_end(request);
+    else if (next == API_LOG_END)
+        respond_end(request);
+    else if (next == API_LOG_MORE)
+        request->pauses_source = true;
 }
 
-void outflow_begin(struct outflow *outflow, void *handle)
+/* Images and volumes are copied as fast as the client reads, whatever lists do with their time. */
+static void on_pause(void *state, bool paused)
 {
-    struct api_request *request = outflow->request;
-    outflow->handle = handle;
-    request->pending =
-        (struct pending){.state = outflow, .cancel = cancel, .writable = outflow_on_more};
+    if (!paused)
+        outflow_on_more(((struct outflow *)state)->request);
+}
+
+void outflow_begin(struct api_request *request, struct outflow_source source, void *handle,
+                   const struct error *error)
+{
+    if (error != NULL && error->code != ERROR_NONE) {
+        respond_error(request, error->code, error->message);
+        return;
+    }
+    struct outflow *outflow = request_suspend(
+        request, sizeof(*outflow), (struct pending){.release = outflow_fini, .pause = on_pause});
+    *outflow = (struct outflow){.request = request, .source = source, .handle = handle};
     respond_begin(request, 200, "application/octet-stream");
-    outflow_on_more(outflow);
+    outflow_on_more(request);
 }

@@ -4,24 +4,18 @@
 
 #include "request.h"
 
-/* Callbacks that read and close the stream, such as `blob_read` and `blob_close` of `struct
- * api_host`. */
+/* The functions of the host that read and close a stream, such as `blob_read` and `blob_close`. */
 struct outflow_source {
     int (*read)(void *context, void *handle, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *handle);
 };
 
-struct outflow;
-
-/* Creates a stream. Pass the stream and `outflow_on_more` to the agent function that opens its
- * source. */
-struct outflow *outflow_new(struct api_request *request, const struct outflow_source *source);
-void outflow_on_more(void *outflow);
-/* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted, so
- * that the client sees a truncated response. */
-void outflow_begin(struct outflow *outflow, void *handle);
-/* Frees a stream whose source could not be opened. */
-void outflow_free(struct outflow *outflow);
+/* Pass this function and the request to the function of the host that opens the source. */
+void outflow_on_more(void *request);
+/* Streams the opened `handle`, or responds with `error` if it is set. After a read error, the final
+ * chunk is omitted, so that the client sees a truncated response. */
+void outflow_begin(struct api_request *request, struct outflow_source source, void *handle,
+                   const struct error *error);
 
 #endif

@@ -1,10 +1,8 @@
 #include "pending.h"
 
-#include "base/memory.h"
 #include "shoal/coordinator.h"
 
 struct submission {
-    struct api_request *request;               /* NULL if the client has disconnected. */
     void (*done)(struct api_request *request); /* If NULL, `response` is sent. */
     json_t *response;
 };
@@ -23,29 +21,32 @@ void pending_wait(struct api_request *request, struct api_request **slot, bool t
 
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct submission *submission = user;
-    struct api_request *request = submission->request;
+    struct api_request *request = request_resume(user);
     (void)object;
-    if (request != NULL) {
-        request->pending = (struct pending){.state = NULL};
-        if (code != ERROR_NONE)
-            respond_error(request, code, message);
-        else if (submission->done != NULL)
-            submission->done(request);
-        else
-            respond_json(request, 200, json_incref(submission->response));
-    }
-    json_decref(submission->response);
-    mem_free(submission);
+    if (request == NULL)
+        return;
+    const struct submission *submission = request->pending.state;
+    if (code != ERROR_NONE)
+        respond_error(request, code, message);
+    else if (submission->done != NULL)
+        submission->done(request);
+    else
+        respond_json(request, 200, json_incref(submission->response));
+}
+
+static void submission_fini(void *state)
+{
+    json_decref(((struct submission *)state)->response);
 }
 
 static void submit(struct api_request *request, const struct core_request *core_request,
                    struct submission initial)
 {
-    struct submission *submission = MEM_NEW(struct submission);
+    const struct api_host *host = &request->api->host;
+    struct submission *submission =
+        request_suspend(request, sizeof(*submission), (struct pending){.release = submission_fini});
     *submission = initial;
-    pending_wait(request, &submission->request, true);
-    request->api->host.submit(request->api->host.context, core_request, on_reply, submission);
+    host->submit(host->context, core_request, on_reply, request_await(request, true));
 }
 
 void pending_submit(struct api_request *request, const struct core_request *core_request,
@@ -62,10 +63,8 @@ void pending_submit_json(struct api_request *request, const struct core_request 
 
 static void on_fetched(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct submission *submission = user;
-    struct api_request *request = submission->request;
+    struct api_request *request = request_resume(user);
     (void)code, (void)message, (void)object; /* After a failure, this node's copy has to do. */
-    mem_free(submission);
     if (request != NULL)
         request_restart(request);
 }
@@ -76,9 +75,7 @@ void pending_fetch_key(struct api_request *request, const struct model_key *key)
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const struct core_request core_request = {.verb = CORE_FETCH,
                                               .key = model_key_format(key, text)};
-    struct submission *submission = MEM_NEW(struct submission);
-    pending_wait(request, &submission->request, true);
-    host->submit(host->context, &core_request, on_fetched, submission);
+    host->submit(host->context, &core_request, on_fetched, request_await(request, true));
 }
 
 bool pending_fetch(struct api_request *request, const struct resource_path *path)

@@ -88,7 +88,12 @@ struct pending {
     void (*release)(void *state);
     /* Without `request_suspend`: called if the request ends before its response is complete. */
     void (*cancel)(void *state);
-    void (*writable)(void *state); /* `respond_is_full` may have become false. */
+    /* A stream that is generated: appends a piece to the response. Returns true if it has more, and
+     * false if it is complete or waits for something, which then calls `request_produce`. The
+     * server calls it in time slices, and only while the client keeps up. */
+    bool (*produce)(void *state);
+    /* A stream that is forwarded: stops its source while the client is behind, and resumes it. */
+    void (*pause)(void *state, bool paused);
     /* If set by a route's `begin`, receives the body in pieces. */
     void (*body)(void *state, struct bytes data);
     void (*body_end)(void *state);
@@ -130,7 +135,9 @@ struct api_request {
     void *on_response_user;
     boot_ms_t began_boot_ms;
     struct pending pending;
-    struct work work; /* See `request_yield`. */
+    struct work work;   /* See `request_yield`. */
+    bool has_more;      /* `pending.produce` is to be called. */
+    bool pauses_source; /* `pending.pause` has stopped the source. */
     bool pauses_input;
     struct api_response response;
 
@@ -200,6 +207,8 @@ bool request_is_running(const struct api_request *request);
 void *request_suspend(struct api_request *request, size_t state_bytes, struct pending pending);
 /* Calls `run` with the request's state in a later slice, unless it has a response by then. */
 void request_yield(struct api_request *request, void (*run)(void *state));
+/* Asks the server to call `pending.produce`. */
+void request_produce(struct api_request *request);
 /* Waits for a callback that cannot be canceled, and that may come after the request has ended.
  * Returns `request`, which the callback must pass to `request_resume`. */
 struct api_request *request_await(struct api_request *request, bool times_out);
@@ -277,7 +286,7 @@ void respond_raw_end(struct api_request *request);
 /* Disconnects the client, and discards what it has not read. */
 void respond_abort(struct api_request *request);
 
-/* Returns true if a stream must wait for `pending.writable` before it produces more. */
+/* Returns true if the client is so far behind that a stream must wait. */
 bool respond_is_full(const struct api_request *request);
 
 /* ---- body.c. A function that returns false or NULL has responded with an error. */

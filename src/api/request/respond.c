@@ -116,6 +116,15 @@ void respond_begin(struct api_request *request, int status, const char *content_
     request_make_ready(request);
 }
 
+static void note_output(struct api_request *request)
+{
+    request_make_ready(request);
+    if (request->pending.pause == NULL || !respond_is_full(request))
+        return;
+    request->pauses_source = true;
+    request->pending.pause(request->pending.state, true);
+}
+
 void respond_chunk(struct api_request *request, struct bytes data)
 {
     struct buf *body = &request->response.body;
@@ -125,7 +134,7 @@ void respond_chunk(struct api_request *request, struct bytes data)
     buf_printf(body, "%zx\r\n", data.size_bytes);
     buf_append_bytes(body, data);
     buf_append_text(body, "\r\n");
-    request_make_ready(request);
+    note_output(request);
 }
 
 void respond_line(struct api_request *request, json_t *json)
@@ -152,7 +161,7 @@ void respond_raw(struct api_request *request, struct bytes data)
     if (!is_open(request))
         return;
     buf_append_bytes(&request->response.raw, data);
-    request_make_ready(request);
+    note_output(request);
 }
 
 void respond_raw_end(struct api_request *request)

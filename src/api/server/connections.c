@@ -92,8 +92,7 @@ void api_connection_writable(struct api_connection *connection)
     if (request == NULL || request->state != REQUEST_RUNNING)
         return;
 
-    if (request->pending.writable != NULL)
-        request->pending.writable(request->pending.state);
+    request_make_ready(request);
     api_flush(connection->api);
 }
 

@@ -13,10 +13,29 @@
  * well below the limit of the agent's watchdog (docs/adr/0140). */
 #define DIRECT_BUDGET_US 1000000
 
+static void produce(void *state)
+{
+    struct api_request *request = state;
+    if (!request->has_more || request->state != REQUEST_RUNNING || respond_is_full(request))
+        return;
+    request->has_more = false;
+    if (request->pending.produce(request->pending.state))
+        request_produce(request);
+}
+
+/* The first piece of a stream needs no time budget, so that a short list never waits. */
 static void run(void *state)
 {
     request_enter(state, REQUEST_RUNNING);
     route(state);
+    produce(state);
+}
+
+static void run_later(struct api_request *request, void (*task)(void *state))
+{
+    request->work.run = task;
+    request->work.state = request;
+    work_later(request->api, &request->work);
 }
 
 /* The request of a tenant waits while other work does, or while this iteration of the event loop
@@ -37,8 +56,7 @@ static void dispatch(struct api_request *request)
         run(request);
         return;
     }
-    request->work = (struct work){.run = run, .state = request};
-    work_later(api, &request->work);
+    run_later(request, run);
 }
 
 void driver_end(struct api_request *request)
@@ -81,13 +99,27 @@ static void pass_input(struct api_connection *connection, const struct pending *
     buf_fini(&input);
 }
 
+/* Lets a stream continue if its client has caught up. */
+static void continue_stream(struct api_request *request)
+{
+    if ((!request->pauses_source && !request->has_more) || respond_is_full(request))
+        return;
+    if (request->pauses_source) {
+        request->pauses_source = false;
+        request->pending.pause(request->pending.state, false);
+    } else if (work_has_budget(request->api)) {
+        produce(request);
+    } else {
+        run_later(request, produce);
+    }
+}
+
 /* May free the connection. */
 static void serve(struct api_connection *connection)
 {
     struct api_request *request = connection->request;
     const struct api_response *response = &request->response;
     const struct pending *pending = &request->pending;
-    const bool was_full = respond_is_full(request);
     if (response->is_aborted || response->raw.overflowed || response->body.overflowed) {
         driver_end(request);
         connection->closing = true;
@@ -100,9 +132,8 @@ static void serve(struct api_connection *connection)
         return;
     }
     set_paused(connection, request->pauses_input);
-    /* A transport that takes everything at once does not report that it has become writable. */
-    if (was_full && !respond_is_full(request) && pending->writable != NULL)
-        pending->writable(pending->state);
+    if (request->state == REQUEST_RUNNING)
+        continue_stream(request);
     if (request->state == REQUEST_RUNNING && pending->input != NULL &&
         connection->input.size_bytes > 0)
         pass_input(connection, pending);

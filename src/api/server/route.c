@@ -133,7 +133,7 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/volumes/failover", volumes_failover_plan, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/volumes/failover", volumes_failover, NULL, RULE_OWNER},
-    {HTTP1_GET, "/shoal/v1/volumes/here", volumes_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP1_GET, "/shoal/v1/volumes/here", volumes_list, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/volumes/move", volumes_move_cancel, NULL, RULE_OWNER},

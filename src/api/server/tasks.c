@@ -91,7 +91,6 @@ boot_ms_t api_deadline(const struct api *api)
     const boot_ms_t deadlines[] = {driver_deadline(api),
                                    connections_deadline(api),
                                    watches_deadline(api),
-                                   traces_deadline(api),
                                    events_deadline(api),
                                    backends_deadline(api),
                                    calls_deadline(api),
@@ -126,7 +125,6 @@ void api_tick(struct api *api)
     api_flush(api);
     driver_tick(api);
     connections_tick(api);
-    traces_tick(api);
     events_tick(api);
     backends_tick(api);
     calls_tick(api);

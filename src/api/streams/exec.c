@@ -32,15 +32,13 @@ static void on_output(void *user, bool is_error, struct bytes data)
 {
     struct exec_session *session = user;
     session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
-    if (respond_is_full(session->request))
-        operations_of(session)->pause(host_of(session)->context, session->exec, true);
 }
 
-static void session_writable(void *state)
+static void session_pause(void *state, bool paused)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
-        operations_of(session)->pause(host_of(session)->context, session->exec, false);
+        operations_of(session)->pause(host_of(session)->context, session->exec, paused);
 }
 
 static json_t *status_of(int exit_code, const struct error *error)
@@ -56,14 +54,6 @@ static json_t *status_of(int exit_code, const struct error *error)
     return json_pack("{s:{}, s:s, s:s+, s:s, s:{s:[{s:s, s:s}]}}", "metadata", "status", "Failure",
                      "message", "command terminated with non-zero exit code: ", code, "reason",
                      "NonZeroExitCode", "details", "causes", "reason", "ExitCode", "message", code);
-}
-
-static void free_session(struct exec_session *session)
-{
-    if (session->wire != NULL)
-        session->wire->free(session->wire_state);
-    buf_fini(&session->size);
-    mem_free(session);
 }
 
 /* Reports how the process ended. The subprotocols before v4 report only failures, as plain text. */
@@ -82,30 +72,27 @@ static void send_status(struct exec_session *session, const json_t *status)
 static void on_ended(void *user, int exit_code, const struct error *error)
 {
     struct exec_session *session = user;
-    struct api_request *request = session->request;
     json_t *status = status_of(exit_code, error);
+    session->exec = NULL;
     send_status(session, status);
     session->wire->end(session->wire_state);
     json_decref(status);
-    free_session(session);
-    respond_raw_end(request);
+    respond_raw_end(session->request);
 }
 
-static void session_cancel(void *state)
+static void session_fini(void *state)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
         operations_of(session)->close(host_of(session)->context, session->exec);
-    free_session(session);
+    session->wire->free(session->wire_state);
+    buf_fini(&session->size);
 }
 
 void exec_abort(struct exec_session *session)
 {
-    struct api_request *request = session->request;
     session->wire->end(session->wire_state);
-    request->pending = (struct pending){.state = NULL};
-    session_cancel(session);
-    respond_raw_end(request);
+    respond_raw_end(session->request);
 }
 
 /* ---- Input from the client */
@@ -148,7 +135,7 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
 
 /* ---- Starting a session */
 
-bool exec_begin(struct exec_session *session)
+void exec_begin(struct exec_session *session)
 {
     const struct api_host *host = host_of(session);
     const struct api_request *request = session->request;
@@ -175,13 +162,10 @@ bool exec_begin(struct exec_session *session)
     bool begun = operations_of(session)->open(host->context, session->pod_uid, &options, &callbacks,
                                               &session->exec, &error) == 0;
     mem_free(argv);
-    if (!begun) {
-        session->request->pending = (struct pending){.state = NULL};
+    if (!begun)
         on_ended(session, -1, &error);
-    } else if (!request_flag(request, "stdin")) {
+    else if (!request_flag(request, "stdin"))
         operations_of(session)->end_input(host->context, session->exec);
-    }
-    return begun;
 }
 
 static void serve(struct api_request *request, const struct wire_assignment *assignment,
@@ -207,14 +191,14 @@ static void serve(struct api_request *request, const struct wire_assignment *ass
                                              : "a path to copy is required");
         return;
     }
-    struct exec_session *session = MEM_NEW(struct exec_session);
+    struct exec_session *session =
+        request_suspend(request, sizeof(*session),
+                        (struct pending){.release = session_fini, .pause = session_pause});
     session->request = request;
     session->protocol = protocol;
     session->kind = kind;
     memcpy(session->pod_uid, assignment->pod_uid, sizeof(session->pod_uid));
     buf_init(&session->size, SIZE_BYTES_MAX);
-    request->pending =
-        (struct pending){.state = session, .cancel = session_cancel, .writable = session_writable};
     upgrade_accept(request, protocol);
     if (upgrade_kind(request) == UPGRADE_SPDY)
         exec_spdy(session);

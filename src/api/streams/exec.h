@@ -29,20 +29,19 @@ struct exec_session {
     const char *protocol; /* The subprotocol; "" if the client named none. */
     uint8_t pod_uid[16];
     enum api_exec_kind kind;
-    void *exec;      /* The agent's handle; NULL until the process starts. */
+    void *exec;      /* The agent's handle; NULL unless the process runs. */
     struct buf size; /* A partial EXEC_SIZE message. */
 };
 
-/* Starts the requested operation. On failure, reports the error to the client, frees the session
- * and returns false. */
-bool exec_begin(struct exec_session *session);
+/* Starts the requested operation. On failure, reports the error to the client. */
+void exec_begin(struct exec_session *session);
 /* Handles data from the client. `last` marks the end of a message, or EOF on EXEC_INPUT. */
 void exec_receive(struct exec_session *session, enum exec_channel channel, struct bytes data,
                   bool last);
 /* Terminates the process and closes the connection after a disconnect or protocol error. */
 void exec_abort(struct exec_session *session);
 
-/* Both functions run the session over the upgraded connection, which then owns the session. */
+/* Both functions run the session over the upgraded connection. */
 void exec_websocket(struct exec_session *session);
 void exec_spdy(struct exec_session *session);
 

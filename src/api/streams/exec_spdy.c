@@ -54,8 +54,7 @@ static void streams_free(void *state)
 static const struct exec_framing wire = {
     .send = streams_send, .end = streams_end, .free = streams_free};
 
-/* Returns false if the session has been freed. */
-static bool open_stream(struct streams *streams, const struct spdy_event *event)
+static void open_stream(struct streams *streams, const struct spdy_event *event)
 {
     const char *type = spdy_header(event, "streamtype");
     const struct api_request *request = streams->session->request;
@@ -67,7 +66,8 @@ static bool open_stream(struct streams *streams, const struct spdy_event *event)
         complete =
             complete && (streams->streams[i] != 0 || !is_wanted(request, (enum exec_channel)i));
     }
-    return !complete || streams->session->exec != NULL || exec_begin(streams->session);
+    if (complete && streams->session->exec == NULL)
+        exec_begin(streams->session);
 }
 
 static void on_stream_data(struct streams *streams, const struct spdy_event *event)
@@ -80,15 +80,13 @@ static void on_stream_data(struct streams *streams, const struct spdy_event *eve
                          i == EXEC_INPUT ? event->last : true);
 }
 
-/* Returns false if the session has been freed. */
-static bool on_event(void *context, const struct spdy_event *event)
+static void on_event(void *context, const struct spdy_event *event)
 {
     struct streams *streams = context;
     if (event->kind == SPDY_OPEN)
-        return open_stream(streams, event);
-    if (event->kind == SPDY_DATA)
+        open_stream(streams, event);
+    else if (event->kind == SPDY_DATA)
         on_stream_data(streams, event);
-    return true;
 }
 
 static void on_input(void *state, struct bytes data)

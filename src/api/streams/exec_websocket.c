@@ -91,14 +91,9 @@ static void on_input(void *state, struct bytes data)
     struct socket *socket = session->wire_state;
     struct websocket_part part;
     int result = 0;
-    while ((result = websocket_read(&socket->reader, &data, &part)) > 0) {
-        if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(socket->session->request, WEBSOCKET_PONG, part.data,
-                               (struct bytes){.data = NULL});
-        else if (part.opcode == WEBSOCKET_CLOSE ||
-                 (part.opcode != WEBSOCKET_PONG && !on_message(socket, &part)))
+    while ((result = upgrade_read(session->request, &socket->reader, &data, &part)) > 0)
+        if (!on_message(socket, &part))
             break;
-    }
     if (result != 0)
         exec_abort(session);
 }
@@ -107,10 +102,9 @@ void exec_websocket(struct exec_session *session)
 {
     struct socket *socket = MEM_NEW(struct socket);
     socket->session = session;
-    socket->reader.from_client = true;
     socket->is_base64 = upgrade_is_base64(session->protocol);
     session->wire = &wire;
     session->wire_state = socket;
     session->request->pending.input = on_input;
-    (void)exec_begin(session);
+    exec_begin(session);
 }

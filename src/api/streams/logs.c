@@ -16,43 +16,35 @@
 
 struct local_log {
     struct api_request *request;
-    void *log;
-    struct work work;
+    void *log;                       /* NULL if it could not be opened. */
     struct buf why_none;             /* The error to return if the log is empty. May be empty. */
     const char *protocol;            /* The WebSocket subprotocol; NULL for a plain response. */
     struct websocket_reader *reader; /* Set once the connection has been upgraded. */
 };
 
-static void local_cancel(void *state)
+static void local_fini(void *state)
 {
     struct local_log *local = state;
     struct api *api = local->request->api;
-    work_cancel(api, &local->work);
-    api->host.logs->close(api->host.context, local->log);
+    if (local->log != NULL)
+        api->host.logs->close(api->host.context, local->log);
     buf_fini(&local->why_none);
     mem_free(local->reader);
-    mem_free(local);
 }
 
 static void end(struct local_log *local)
 {
     struct api_request *request = local->request;
-    struct buf why_none = local->why_none;
-    bool is_upgraded = local->reader != NULL;
-    local->why_none = BUF_INIT;
-    request->pending = (struct pending){.state = NULL};
-    local_cancel(local);
-    if (is_upgraded) {
+    if (local->reader != NULL) {
         upgrade_send_close(request);
         respond_raw_end(request);
     } else if (request->response.is_chunked) {
         respond_end(request);
-    } else if (why_none.size_bytes > 0) {
-        respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&why_none));
+    } else if (local->why_none.size_bytes > 0) {
+        respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
     } else {
         respond(request, 200, "text/plain", (struct bytes){.data = NULL});
     }
-    buf_fini(&why_none);
 }
 
 /* Handles the control frames of a WebSocket client, and ignores its messages. */
@@ -61,12 +53,10 @@ static void local_input(void *state, struct bytes data)
     struct local_log *local = state;
     struct websocket_part part;
     int result = 0;
-    while ((result = websocket_read(local->reader, &data, &part)) > 0 &&
-           part.opcode != WEBSOCKET_CLOSE)
-        if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(local->request, WEBSOCKET_PONG, part.data,
-                               (struct bytes){.data = NULL});
-    if (result != 0)
+    do
+        result = upgrade_read(local->request, local->reader, &data, &part);
+    while (result > 0);
+    if (result < 0)
         end(local);
 }
 
@@ -76,7 +66,6 @@ static void put_frame(struct local_log *local, struct bytes text)
     const struct bytes none = {.data = NULL};
     if (local->reader == NULL) {
         local->reader = MEM_NEW(struct websocket_reader);
-        local->reader->from_client = true;
         request->pending.input = local_input;
         upgrade_accept(request, local->protocol);
     }
@@ -100,44 +89,30 @@ static void put(struct local_log *local, const struct buf *text)
     respond_chunk(local->request, bytes);
 }
 
-static void pump(struct local_log *local)
+static bool pump(void *user)
 {
-    struct api_request *request = local->request;
-    struct api *api = request->api;
+    struct local_log *local = user;
+    const struct api_host *host = &local->request->api->host;
     enum api_log_state state = API_LOG_MORE;
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
-    bool has_read = false;
-    while (state == API_LOG_MORE && !respond_is_full(request)) {
-        if (has_read && !work_has_budget(api)) {
-            work_later(api, &local->work);
-            break;
-        }
-        has_read = true;
-        buf_clear(&text);
-        if (api->host.logs->read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
-            0) {
-            buf_printf(&text, "shoal: cannot read the rest of the log: %s\n", error.message);
-            state = API_LOG_END;
-        }
-        /* A WebSocket client needs the handshake even if the log is empty. */
-        if (text.size_bytes > 0 || state == API_LOG_WAIT ||
-            (local->protocol != NULL && local->why_none.size_bytes == 0))
-            put(local, &text);
+    if (host->logs->read(host->context, local->log, &text, READ_BYTES, &state, &error) < 0) {
+        buf_printf(&text, "shoal: cannot read the rest of the log: %s\n", error.message);
+        state = API_LOG_END;
     }
+    /* A WebSocket client needs the handshake even if the log is empty. */
+    if (text.size_bytes > 0 || state == API_LOG_WAIT ||
+        (local->protocol != NULL && local->why_none.size_bytes == 0))
+        put(local, &text);
     buf_fini(&text);
     if (state == API_LOG_END)
         end(local);
+    return state == API_LOG_MORE;
 }
 
 static void local_more(void *user)
 {
-    pump(user);
-}
-
-static void local_writable(void *state)
-{
-    pump(state);
+    request_produce(user);
 }
 
 static int64_t number(const struct api_request *request, const char *name, int64_t otherwise)
@@ -251,13 +226,14 @@ static bool read_options(struct api_request *request, struct api_log_options *re
     return true;
 }
 
-static void begin(struct local_log *local)
+static struct local_log *begin(struct api_request *request)
 {
-    local->work = (struct work){.run = local_more, .state = local};
-    local->protocol = protocol_of(local->request);
-    local->request->pending =
-        (struct pending){.state = local, .cancel = local_cancel, .writable = local_writable};
-    pump(local);
+    struct local_log *local = request_suspend(
+        request, sizeof(*local), (struct pending){.release = local_fini, .produce = pump});
+    local->request = request;
+    local->protocol = protocol_of(request);
+    request_produce(request);
+    return local;
 }
 
 static void serve_local(struct api_request *request, const struct wire_assignment *assignment)
@@ -267,21 +243,16 @@ static void serve_local(struct api_request *request, const struct wire_assignmen
     struct api_log_options options;
     if (!read_options(request, &options))
         return;
-    struct local_log *local = MEM_NEW(struct local_log);
-    local->request = request;
+    struct local_log *local = begin(request);
     if (!options.previous)
         explain_none(assignment, options.container, &local->why_none);
-    if (api->host.logs->open(api->host.context, assignment->pod_uid, &options, local_more, local,
-                             &local->log, &error) < 0) {
-        if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
-            respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
-        else
-            respond_error(request, error.code, error.message);
-        buf_fini(&local->why_none);
-        mem_free(local);
+    if (api->host.logs->open(api->host.context, assignment->pod_uid, &options, local_more, request,
+                             &local->log, &error) == 0)
         return;
-    }
-    begin(local);
+    if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
+        respond_failure(request, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
+    else
+        respond_error(request, error.code, error.message);
 }
 
 void logs_serve_archive(struct api_request *request, const char *namespace_name,
@@ -290,18 +261,11 @@ void logs_serve_archive(struct api_request *request, const char *namespace_name,
     struct api *api = request->api;
     struct error error = ERROR_INIT;
     struct api_log_options options;
-    void *log = NULL;
     if (!read_options(request, &options))
         return;
-    if (api->host.logs->open_archive(api->host.context, namespace_name, archive, &options, &log,
-                                     &error) < 0) {
+    if (api->host.logs->open_archive(api->host.context, namespace_name, archive, &options,
+                                     &begin(request)->log, &error) < 0)
         respond_error(request, error.code, error.message);
-        return;
-    }
-    struct local_log *local = MEM_NEW(struct local_log);
-    local->request = request;
-    local->log = log;
-    begin(local);
 }
 
 /* ---- Finding the pod's node */

@@ -53,13 +53,13 @@ static void cancel(void *state)
     while (!LIST_EMPTY(&forwarding->all))
         free_forwarded(LIST_FIRST(&forwarding->all));
     spdy_link_fini(&forwarding->spdy);
-    mem_free(forwarding);
 }
 
 /* ---- Data from the pod */
 
-static void pause_pods(struct forwarding *forwarding, bool paused)
+static void pause_pods(void *state, bool paused)
 {
+    struct forwarding *forwarding = state;
     const struct api_host *host = host_of(forwarding);
     struct forwarded *one = NULL;
     LIST_FOREACH (one, &forwarding->all, link)
@@ -70,15 +70,7 @@ static void pause_pods(struct forwarding *forwarding, bool paused)
 static void on_data(void *user, struct bytes data)
 {
     const struct forwarded *one = user;
-    struct forwarding *forwarding = one->forwarding;
-    spdy_link_send(&forwarding->spdy, one->data_stream, data, false);
-    if (respond_is_full(forwarding->request))
-        pause_pods(forwarding, true);
-}
-
-static void writable(void *state)
-{
-    pause_pods(state, false);
+    spdy_link_send(&one->forwarding->spdy, one->data_stream, data, false);
 }
 
 static void on_sent(void *user)
@@ -179,24 +171,19 @@ static void on_stream_data(struct forwarding *forwarding, const struct spdy_even
         request_pause_input(forwarding->request, true);
 }
 
-static bool on_event(void *context, const struct spdy_event *event)
+static void on_event(void *context, const struct spdy_event *event)
 {
     if (event->kind == SPDY_OPEN)
         open_stream(context, event);
     else
         on_stream_data(context, event);
-    return true;
 }
 
 static void on_input(void *state, struct bytes data)
 {
     struct forwarding *forwarding = state;
-    struct api_request *request = forwarding->request;
-    if (spdy_link_receive(&forwarding->spdy, data, on_event, forwarding))
-        return;
-    request->pending = (struct pending){.state = NULL};
-    cancel(forwarding);
-    respond_raw_end(request);
+    if (!spdy_link_receive(&forwarding->spdy, data, on_event, forwarding))
+        respond_raw_end(forwarding->request);
 }
 
 /* ---- Starting a session */
@@ -216,13 +203,13 @@ static void serve_local(struct api_request *request, const struct wire_assignmen
         portforward_ports(request, assignment, protocol);
         return;
     }
-    struct forwarding *forwarding = MEM_NEW(struct forwarding);
+    struct forwarding *forwarding = request_suspend(
+        request, sizeof(*forwarding),
+        (struct pending){.release = cancel, .pause = pause_pods, .input = on_input});
     forwarding->request = request;
     memcpy(forwarding->pod_uid, assignment->pod_uid, sizeof(forwarding->pod_uid));
     LIST_INIT(&forwarding->all);
     spdy_link_init(&forwarding->spdy, request, upgrade_kind(request) == UPGRADE_WEBSOCKET);
-    request->pending = (struct pending){
-        .state = forwarding, .cancel = cancel, .writable = writable, .input = on_input};
     upgrade_accept(request, protocol);
 }
 

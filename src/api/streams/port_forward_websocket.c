@@ -7,15 +7,12 @@
 
 #include "api/host/exec.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "port_forward.h"
 #include "upgrade.h"
 
 #define PORTS_MAX 64
 /* Control channel. Its message names a channel that the client has finished writing to. */
 #define CHANNEL_CLOSE 255
-
-static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};
 
 struct ports;
 
@@ -53,24 +50,19 @@ static void cancel(void *state)
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i].dial != NULL)
             host->dial->close(host->context, ports->items[i].dial);
-    mem_free(ports);
 }
 
 static void finish(struct ports *ports)
 {
-    struct api_request *request = ports->request;
-    upgrade_send_frame(ports->request, WEBSOCKET_CLOSE,
-                       (struct bytes){close_normal, sizeof(close_normal)},
-                       (struct bytes){.data = NULL});
-    request->pending = (struct pending){.state = NULL};
-    cancel(ports);
-    respond_raw_end(request);
+    upgrade_send_close(ports->request);
+    respond_raw_end(ports->request);
 }
 
 /* ---- Data from the pod */
 
-static void pause_pods(struct ports *ports, bool paused)
+static void pause_pods(void *state, bool paused)
 {
+    const struct ports *ports = state;
     const struct api_host *host = host_of(ports);
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i].dial != NULL)
@@ -79,15 +71,7 @@ static void pause_pods(struct ports *ports, bool paused)
 
 static void on_data(void *user, struct bytes data)
 {
-    struct port *port = user;
-    send_channel(port, false, data);
-    if (respond_is_full(port->ports->request))
-        pause_pods(port->ports, true);
-}
-
-static void writable(void *state)
-{
-    pause_pods(state, false);
+    send_channel(user, false, data);
 }
 
 static void on_sent(void *user)
@@ -138,15 +122,9 @@ static void on_input(void *state, struct bytes data)
     struct ports *ports = state;
     struct websocket_part part;
     int result = 0;
-    while ((result = websocket_read(&ports->reader, &data, &part)) > 0) {
-        if (part.opcode == WEBSOCKET_CLOSE)
-            break;
-        if (part.opcode == WEBSOCKET_PING)
-            upgrade_send_frame(ports->request, WEBSOCKET_PONG, part.data,
-                               (struct bytes){.data = NULL});
-        else if (part.opcode == WEBSOCKET_BINARY)
+    while ((result = upgrade_read(ports->request, &ports->reader, &data, &part)) > 0)
+        if (part.opcode == WEBSOCKET_BINARY)
             on_message(ports, &part);
-    }
     if (result != 0)
         finish(ports);
 }
@@ -184,35 +162,29 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
         send_channel(port, false, (struct bytes){number, 2});
         send_channel(port, true, (struct bytes){number, 2});
     }
-    for (size_t i = 0, count = ports->count; i < count; i++) {
+    for (size_t i = 0; i < ports->count; i++) {
         struct port *port = &ports->items[i];
         const struct api_dial_callbacks callbacks = {
             .user = port, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
         struct error error = ERROR_INIT;
-        bool last = ports->open_count == 1;
         if (host->dial->open(host->context, pod_uid, port->number, &callbacks, &port->dial,
-                             &error) < 0) {
+                             &error) < 0)
             on_ended(port, &error);
-            if (last)
-                return; /* `on_ended` has freed `ports`. */
-        }
     }
 }
 
 void portforward_ports(struct api_request *request, const struct wire_assignment *assignment,
                        const char *protocol)
 {
-    struct ports *ports = MEM_NEW(struct ports);
+    struct ports *ports = request_suspend(
+        request, sizeof(*ports),
+        (struct pending){.release = cancel, .pause = pause_pods, .input = on_input});
     ports->request = request;
-    ports->reader.from_client = true;
     if (parse(request, ports) < 0) {
-        mem_free(ports);
         respond_failure(request, 400, "BadRequest", NULL,
                         "specify ports from 1 to 65535, for example ?ports=80,443");
         return;
     }
-    request->pending =
-        (struct pending){.state = ports, .cancel = cancel, .writable = writable, .input = on_input};
     upgrade_accept(request, protocol);
     begin(ports, assignment->pod_uid);
 }

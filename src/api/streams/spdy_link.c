@@ -1,14 +1,14 @@
 #include "spdy_link.h"
 
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "upgrade.h"
 
 void spdy_link_init(struct spdy_link *link, struct api_request *request, bool in_websocket)
 {
     *link = (struct spdy_link){.request = request, .spdy = spdy_new()};
-    if (in_websocket) {
+    if (in_websocket)
         link->websocket = MEM_NEW(struct websocket_reader);
-        link->websocket->from_client = true;
-    }
 }
 
 void spdy_link_fini(struct spdy_link *link)
@@ -19,22 +19,12 @@ void spdy_link_fini(struct spdy_link *link)
 
 static void send_bytes(struct spdy_link *link, struct buf *bytes)
 {
-    struct buf frame = BUF_INIT;
-    const struct bytes data = {bytes->data, bytes->size_bytes};
     if (link->websocket != NULL)
-        websocket_write(&frame, WEBSOCKET_BINARY, data, (struct bytes){.data = NULL}, NULL);
-    respond_raw(link->request,
-                link->websocket != NULL ? (struct bytes){frame.data, frame.size_bytes} : data);
-    buf_fini(&frame);
+        upgrade_send_frame(link->request, WEBSOCKET_BINARY, bytes_of_buf(bytes),
+                           (struct bytes){.data = NULL});
+    else
+        respond_raw(link->request, bytes_of_buf(bytes));
     buf_fini(bytes);
-}
-
-static void send_pong(struct spdy_link *link, struct bytes data)
-{
-    struct buf frame = BUF_INIT;
-    websocket_write(&frame, WEBSOCKET_PONG, data, (struct bytes){.data = NULL}, NULL);
-    respond_raw(link->request, (struct bytes){frame.data, frame.size_bytes});
-    buf_fini(&frame);
 }
 
 void spdy_link_accept(struct spdy_link *link, uint32_t stream)
@@ -58,41 +48,36 @@ void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, 
     send_bytes(link, &out);
 }
 
-/* Passes each frame to `take`. Returns 1 to continue, 0 if the link was freed, or -1 to close
- * it. */
-static int take_frames(struct spdy_link *link, struct bytes data, spdy_link_event take,
-                       void *context)
+/* Passes each frame to `take`. Returns false if the link must close. */
+static bool take_frames(struct spdy_link *link, struct bytes data, spdy_link_event take,
+                        void *context)
 {
     struct spdy_event event;
     int result = 0;
-    while ((result = spdy_read(link->spdy, &data, &event)) > 0) {
+    while (request_is_running(link->request) &&
+           (result = spdy_read(link->spdy, &data, &event)) > 0) {
+        struct buf out = BUF_INIT;
         if (event.kind == SPDY_GOAWAY)
-            return -1;
+            return false;
         if (event.kind == SPDY_PING) {
-            struct buf out = BUF_INIT;
             spdy_write_ping(event.stream, &out);
             send_bytes(link, &out);
-        } else if (!take(context, &event)) {
-            return 0;
+        } else {
+            take(context, &event);
         }
     }
-    return result < 0 ? -1 : 1;
+    return result >= 0;
 }
 
 bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_event take,
                        void *context)
 {
     struct websocket_part part;
-    int result = 1, read = 0;
+    int result = 0;
     if (link->websocket == NULL)
-        return take_frames(link, data, take, context) >= 0;
-    while (result > 0 && (read = websocket_read(link->websocket, &data, &part)) > 0) {
-        if (part.opcode == WEBSOCKET_CLOSE)
+        return take_frames(link, data, take, context);
+    while ((result = upgrade_read(link->request, link->websocket, &data, &part)) > 0)
+        if (part.opcode == WEBSOCKET_BINARY && !take_frames(link, part.data, take, context))
             return false;
-        if (part.opcode == WEBSOCKET_PING)
-            send_pong(link, part.data);
-        else if (part.opcode == WEBSOCKET_BINARY)
-            result = take_frames(link, part.data, take, context);
-    }
-    return result >= 0 && read >= 0;
+    return result == 0;
 }

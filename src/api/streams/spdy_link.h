@@ -20,8 +20,7 @@ void spdy_link_accept(struct spdy_link *link, uint32_t stream);
 void spdy_link_reset(struct spdy_link *link, uint32_t stream);
 void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, bool last);
 
-/* Returns false if the link has been freed. */
-typedef bool (*spdy_link_event)(void *context, const struct spdy_event *event);
+typedef void (*spdy_link_event)(void *context, const struct spdy_event *event);
 /* Handles input and responds to pings. Returns false after a disconnect or protocol error. */
 bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_event take,
                        void *context);

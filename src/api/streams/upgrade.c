@@ -67,6 +67,21 @@ void upgrade_send_frame(struct api_request *request, enum websocket_opcode opcod
     buf_fini(&frame);
 }
 
+int upgrade_read(struct api_request *request, struct websocket_reader *reader, struct bytes *data,
+                 struct websocket_part *ret_part)
+{
+    int result = 0;
+    reader->from_client = true;
+    while ((result = websocket_read(reader, data, ret_part)) > 0) {
+        if (ret_part->opcode == WEBSOCKET_PING)
+            upgrade_send_frame(request, WEBSOCKET_PONG, ret_part->data,
+                               (struct bytes){.data = NULL});
+        else if (ret_part->opcode != WEBSOCKET_PONG)
+            return ret_part->opcode == WEBSOCKET_CLOSE ? -1 : 1;
+    }
+    return result;
+}
+
 bool upgrade_is_base64(const char *protocol)
 {
     return strstr(protocol, "base64.") != NULL;

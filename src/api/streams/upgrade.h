@@ -17,6 +17,10 @@ void upgrade_accept(struct api_request *request, const char *protocol);
 /* Sends one WebSocket frame whose payload is `head` followed by `body`. */
 void upgrade_send_frame(struct api_request *request, enum websocket_opcode opcode,
                         struct bytes head, struct bytes body);
+/* Takes the next part of a WebSocket message from `*data`, and responds to pings. Returns 1 for a
+ * part, 0 if more input is needed, and -1 after a close frame or a protocol error. */
+int upgrade_read(struct api_request *request, struct websocket_reader *reader, struct bytes *data,
+                 struct websocket_part *ret_part);
 /* Returns true for a subprotocol that sends its data in base64, in text frames. */
 bool upgrade_is_base64(const char *protocol);
 /* Sends one text frame whose payload is `head` followed by `body` in base64. */

@@ -32,23 +32,11 @@ static uint64_t number_of(const struct api_request *request, const char *name, i
     return strtoull(text_of(request, name), NULL, base);
 }
 
-static struct outflow *new_outflow(struct api_request *request)
+/* Streams `handle`, unless opening it has failed. */
+static void begin_response(struct api_request *request, void *handle, const struct error *error)
 {
     const struct api_host_volumes *volumes = request->api->host.volumes;
-    return outflow_new(request,
-                       &(struct outflow_source){.read = volumes->read, .close = volumes->close});
-}
-
-/* Streams `handle`, unless opening it has failed. */
-static void begin_response(struct api_request *request, struct outflow *outflow, void *handle,
-                           const struct error *error)
-{
-    if (error->code == ERROR_NONE) {
-        outflow_begin(outflow, handle);
-        return;
-    }
-    outflow_free(outflow);
-    respond_error(request, error->code, error->message);
+    outflow_begin(request, (struct outflow_source){volumes->read, volumes->close}, handle, error);
 }
 
 void volumes_data(struct api_request *request)
@@ -61,10 +49,9 @@ void volumes_data(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the request does not name the receiving node");
         return;
     }
-    struct outflow *outflow = new_outflow(request);
     (void)host->volumes->open(host->context, text_of(request, "claim"), to, outflow_on_more,
-                              outflow, &handle, &error);
-    begin_response(request, outflow, handle, &error);
+                              request, &handle, &error);
+    begin_response(request, handle, &error);
 }
 
 void volumes_delta(struct api_request *request)
@@ -85,10 +72,9 @@ void volumes_delta(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the request needs a valid source and node");
         return;
     }
-    struct outflow *outflow = new_outflow(request);
-    (void)host->volumes->open_delta(host->context, &wanted, outflow_on_more, outflow, &handle,
+    (void)host->volumes->open_delta(host->context, &wanted, outflow_on_more, request, &handle,
                                     &error);
-    begin_response(request, outflow, handle, &error);
+    begin_response(request, handle, &error);
 }
 
 void volumes_index(struct api_request *request)
@@ -101,8 +87,7 @@ void volumes_index(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the request needs a volume");
         return;
     }
-    struct outflow *outflow = new_outflow(request);
-    (void)host->volumes->open_index(host->context, volume, outflow_on_more, outflow, &handle,
+    (void)host->volumes->open_index(host->context, volume, outflow_on_more, request, &handle,
                                     &error);
-    begin_response(request, outflow, handle, &error);
+    begin_response(request, handle, &error);
 }

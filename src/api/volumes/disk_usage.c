@@ -1,17 +1,13 @@
 /* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
  * /shoal/v1/volumes/here covers only this node. */
 #include "disk_usage.h"
+
+#include <string.h>
+
 #include "api/host/volumes.h"
-#include "base/memory.h"
 #include "peers/gather.h"
-#include "request/pending.h"
 
-struct listing {
-    struct api_request *request; /* NULL if the client has disconnected. */
-    bool only_here;
-};
-
-/* ---- All nodes */
+#define HERE "/shoal/v1/volumes/here"
 
 static void take(void *state, const json_t *response)
 {
@@ -30,38 +26,19 @@ static void release(void *state)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
 
-/* ---- This node */
-
 static void on_measured(void *user, json_t *volumes)
 {
-    struct listing *listing = user;
-    struct api_request *request = listing->request;
-    if (request != NULL)
-        request->pending = (struct pending){.state = NULL};
+    struct api_request *request = request_resume(user);
     if (request == NULL)
         json_decref(volumes);
-    else if (listing->only_here)
+    else if (strcmp(request->path, HERE) == 0)
         respond_json(request, 200, volumes);
     else
-        gather(request, PEER_TARGET("/shoal/v1/volumes/here"), volumes, &handler, json_array());
-    mem_free(listing);
-}
-
-static void begin(struct api_request *request, bool only_here)
-{
-    const struct api_host *host = &request->api->host;
-    struct listing *listing = MEM_NEW(struct listing);
-    listing->only_here = only_here;
-    pending_wait(request, &listing->request, true);
-    host->volumes->measure(host->context, on_measured, listing);
+        gather(request, PEER_TARGET(HERE), volumes, &handler, json_array());
 }
 
 void volumes_list(struct api_request *request)
 {
-    begin(request, false);
-}
-
-void volumes_local(struct api_request *request)
-{
-    begin(request, true);
+    const struct api_host *host = &request->api->host;
+    host->volumes->measure(host->context, on_measured, request_await(request, true));
 }

@@ -5,6 +5,5 @@
 #include "request/request.h"
 
 void volumes_list(struct api_request *request);
-void volumes_local(struct api_request *request);
 
 #endif

@@ -24,14 +24,13 @@ static boot_ms_t now_boot_ms(const struct api *api)
     return api->host.now(api->host.context).boot_ms;
 }
 
-static void watch_free(void *state)
+static void watch_fini(void *state)
 {
     struct watch *watch = state;
     struct api *api = watch->request->api;
     TAILQ_REMOVE(&api->watches, watch, link);
     api->watches_count--;
     changes_watch_closed(api, watch->path.kind);
-    work_cancel(api, &watch->work);
     keyset_fini(&watch->overlap.matched);
     keyset_fini(&watch->overlap.added);
     keyset_fini(&watch->selected);
@@ -39,15 +38,6 @@ static void watch_free(void *state)
     view_fini(&watch->view);
     mem_free(watch->namespace_name);
     mem_free(watch->name);
-    mem_free(watch);
-}
-
-static void finish(struct watch *watch)
-{
-    struct api_request *request = watch->request;
-    request->pending = (struct pending){.state = NULL};
-    watch_free(watch);
-    respond_end(request);
 }
 
 static bool is_full(const struct watch *watch)
@@ -95,7 +85,7 @@ static bool visit_existing(void *context, json_t *item)
     return true;
 }
 
-static void begin(void *state)
+static bool begin(void *state)
 {
     struct watch *watch = state;
     struct api *api = watch->request->api;
@@ -103,15 +93,13 @@ static void begin(void *state)
                   model_query_can_change(&watch->view.query) ||
                   conversion_queue_selects(watch->queue);
     watch->taken = false;
-    if (is_full(watch))
-        return; /* Wait for the client to read, or for the conversion. */
+    if (conversion_queue_is_full(watch->queue))
+        return false;
     if (visits && !list_each(api, &watch->path, &watch->cursor, visit_existing, watch) &&
-        !conversion_queue_is_full(watch->queue)) {
-        work_later(api, &watch->work);
-        return;
-    }
+        !conversion_queue_is_full(watch->queue))
+        return true;
     if (!conversion_queue_flush(watch->queue))
-        return;
+        return false;
     if (watch->start != WATCH_SENDS_ADDED)
         watch->unexamined = change_log_newest(api->change_log, watch->path.kind->kind);
     watch->begun = true;
@@ -119,29 +107,21 @@ static void begin(void *state)
     if (watch->marks_initial_end)
         watch_send_bookmark(watch, true);
     api->host.wake(api->host.context);
-}
-
-static void on_writable(void *state)
-{
-    struct watch *watch = state;
-    struct api *api = watch->request->api;
-    if (watch->begun && is_behind(watch))
-        api->host.wake(api->host.context);
-    if (watch->begun)
-        return;
-    work_cancel(api, &watch->work); /* Otherwise `begin` would run twice. */
-    begin(watch);
+    return false;
 }
 
 static void on_converted(void *state, const char *failure)
 {
     struct watch *watch = state;
-    if (failure == NULL) {
-        on_writable(watch);
-        return;
+    const struct api_host *host = &watch->request->api->host;
+    if (failure != NULL) {
+        watch_send_error(watch, conversion_failure_status(failure));
+        respond_end(watch->request);
+    } else if (watch->begun) {
+        host->wake(host->context);
+    } else {
+        request_produce(watch->request);
     }
-    watch_send_error(watch, conversion_failure_status(failure));
-    finish(watch);
 }
 
 /* ---- Starting a watch */
@@ -159,9 +139,9 @@ static struct watch *watch_new(struct api_request *request, const struct resourc
                                const struct view *view)
 {
     struct api *api = request->api;
-    struct watch *watch = MEM_NEW(struct watch);
+    struct watch *watch = request_suspend(
+        request, sizeof(*watch), (struct pending){.release = watch_fini, .produce = begin});
     struct model_key key;
-    watch->work = (struct work){.run = begin, .state = watch};
     watch->request = request;
     watch->client = client_of(request);
     watch->path = *path;
@@ -194,18 +174,16 @@ void watch_handle(struct api_request *request, const struct resource_path *path,
     watch->bookmark_boot_ms = boot_ms + BOOKMARK_MS;
     watch->end_boot_ms =
         options->timeout_s > 0 ? boot_ms + options->timeout_s * 1000 : BOOT_MS_NEVER;
-    request->pending =
-        (struct pending){.state = watch, .cancel = watch_free, .writable = on_writable};
     respond_begin(request, 200, "application/json");
     if (options->initial_events || options->revision == 0) {
         watch->start_revision = revision_now(api);
         watch->position = revision_position(api, watch->start_revision);
     } else if (!watch_find_position(watch, options->revision)) {
         watch_send_expired(watch);
-        finish(watch);
+        respond_end(watch->request);
         return;
     }
-    begin(watch);
+    request_produce(request);
 }
 
 /* ---- Following the log */
@@ -226,8 +204,7 @@ static void follow(struct watch *watch)
     (void)conversion_queue_flush(watch->queue);
 }
 
-/* Sends events until the time budget is spent. It never ends a request, because that would start
- * the connection's next one. */
+/* Sends events until the time budget is spent. */
 static void follow_all(struct api *api)
 {
     if (api->watches_count == 0)
@@ -289,7 +266,6 @@ boot_ms_t watches_deadline(const struct api *api)
     return deadline;
 }
 
-/* Runs the timers of one watch, and may free it. */
 static void run_timers(struct watch *watch, boot_ms_t boot_ms)
 {
     struct watch_overlap *overlap = &watch->overlap;
@@ -307,7 +283,7 @@ static void run_timers(struct watch *watch, boot_ms_t boot_ms)
     if (expired)
         watch_send_expired(watch);
     if (expired || ends)
-        finish(watch);
+        respond_end(watch->request);
 }
 
 void watches_tick(struct api *api)
@@ -315,11 +291,7 @@ void watches_tick(struct api *api)
     boot_ms_t boot_ms = now_boot_ms(api);
     changes_tick(api);
     follow_all(api);
-    /* Finishing a watch can open or close others, so no pointer into the list is kept. */
-    for (size_t left = api->watches_count; left > 0 && !TAILQ_EMPTY(&api->watches); left--) {
-        struct watch *watch = TAILQ_FIRST(&api->watches);
-        TAILQ_REMOVE(&api->watches, watch, link);
-        TAILQ_INSERT_TAIL(&api->watches, watch, link);
+    struct watch *watch = NULL;
+    TAILQ_FOREACH (watch, &api->watches, link)
         run_timers(watch, boot_ms);
-    }
 }

@@ -40,7 +40,6 @@ struct watch {
     struct keyset selected;
     uint64_t unexamined;
     enum watch_start start;
-    struct work work; /* Visits the existing objects. */
     struct list_cursor cursor;
     bool taken; /* True if an object was visited in this event loop iteration. */
     bool begun; /* The existing objects have been visited. */
