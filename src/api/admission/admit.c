@@ -6,12 +6,10 @@
 
 #include "auth/authorize.h"
 #include "base/json_text.h"
-#include "base/memory.h"
 #include "custom/rescaler.h"
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "request/answers.h"
 #include "server/route.h"
 #include "shoal/quarantine.h"
 #include "write/delete.h"
@@ -72,9 +70,9 @@ bool admit_is_needed(struct api_request *request, unsigned phases, const char *o
     return admission_may_apply(request->api, phases, described);
 }
 
-static struct admission_chain *start(struct api_request *request, unsigned phases,
-                                     const char *operation, json_t *object, json_t *old_object,
-                                     admission_done done, void *user)
+struct admission_chain *admit_start(struct api_request *request, unsigned phases,
+                                    const char *operation, json_t *object, json_t *old_object,
+                                    admission_done done, void *user)
 {
     const struct model_kind_info *kind = request->subject.kind;
     const json_t *named = object != NULL ? object : old_object;
@@ -104,34 +102,7 @@ static struct admission_chain *start(struct api_request *request, unsigned phase
     return chain;
 }
 
-struct admission_chain *admit_item_deletion(struct api_request *request, json_t *item,
-                                            admission_done done, void *user)
-{
-    return start(request, BOTH_PHASES, "DELETE", NULL, item, done, user);
-}
-
-/* ---- Waiting for the chain */
-
-struct waiter {
-    struct awaited *awaited;
-    struct admission_chain *chain;
-};
-
-static void waiter_cancel(void *state)
-{
-    struct waiter *waiter = state;
-    admission_cancel(waiter->chain);
-    mem_free(waiter);
-}
-
-static void on_result(void *user, const struct admission_result *result)
-{
-    struct waiter *waiter = user;
-    answers_give(waiter->awaited,
-                 json_pack("{s:O*, s:O*, s:O}", "failure", result->failure, "object",
-                           result->object, "warnings", result->warnings));
-    mem_free(waiter);
-}
+/* ---- Asking the chain */
 
 /* Returns true if the request cannot change the status, which Shoal may compute on every read. */
 static bool ignores_status(const struct api_request *request)
@@ -170,30 +141,24 @@ bool admit_accepts(struct api_request *request, json_t *failure, const json_t *w
     return failure == NULL;
 }
 
-/* Returns the answer to one phase, or NULL if the request cannot continue. */
-static const json_t *ask(struct api_request *request, enum admission_phase phase,
-                         const char *operation, json_t *object, json_t *old_object)
+/* Returns the answer to one phase, or NULL if the write cannot continue. */
+static const json_t *ask(struct write *write, enum admission_phase phase, const char *operation,
+                         json_t *object, json_t *old_object)
 {
-    json_t *content = json_pack("[i, o?, o?]", (int)phase, lasting_part(request, object),
-                                lasting_part(request, old_object));
-    const struct question question = question_of("admission", content);
-    const json_t *answer = answers_find(request, &question);
-    json_decref(content);
-    if (answer != NULL)
-        return admit_accepts(request, json_object_get(answer, "failure"),
-                             json_object_get(answer, "warnings"))
-                   ? answer
-                   : NULL;
-    /* The handler may change its own values afterward. */
-    json_t *copy = json_deep_copy(object);
-    struct waiter *waiter = MEM_NEW(struct waiter);
-    waiter->chain = start(request, phase, operation, copy, old_object, on_result, waiter);
-    waiter->awaited = answers_await(request, &question, waiter_cancel, waiter);
-    json_decref(copy);
-    return NULL;
+    struct api_request *request = write->request;
+    const struct write_question question = {
+        .object = object, .old_object = old_object, .phase = phase, .operation = operation};
+    const json_t *answer =
+        write_ask(write, WRITE_NEEDS_ADMISSION, question,
+                  json_pack("[i, o?, o?]", (int)phase, lasting_part(request, object),
+                            lasting_part(request, old_object)));
+    return answer != NULL && admit_accepts(request, json_object_get(answer, "failure"),
+                                           json_object_get(answer, "warnings"))
+               ? answer
+               : NULL;
 }
 
-/* Replaces `*object` with `mutated`, which may be from an attempt with another resourceVersion. A
+/* Replaces `*object` with `mutated`, which may be from before the resourceVersion changed. A
  * webhook cannot move the object to another namespace, whose webhooks would be different. */
 static bool take_mutation(struct api_request *request, const json_t *mutated, json_t **object)
 {
@@ -215,29 +180,35 @@ static bool take_mutation(struct api_request *request, const json_t *mutated, js
     return true;
 }
 
-static bool run(struct api_request *request, unsigned phases, const char *operation,
-                json_t **object, json_t *old_object)
+static bool run_phase(struct write *write, enum admission_phase phase, const char *operation,
+                      json_t **object, json_t *old_object)
 {
-    if ((phases & ADMISSION_MUTATE) != 0 && admit_is_needed(request, ADMISSION_MUTATE, operation)) {
-        const json_t *answer = ask(request, ADMISSION_MUTATE, operation, *object, old_object);
-        const json_t *mutated = json_object_get(answer, "object");
-        if (answer == NULL || (mutated != NULL && !take_mutation(request, mutated, object)))
-            return false;
-    }
-    if ((phases & ADMISSION_VALIDATE) == 0)
+    if (!admit_is_needed(write->request, phase, operation))
         return true;
-    if (admit_is_needed(request, ADMISSION_VALIDATE, operation) &&
-        ask(request, ADMISSION_VALIDATE, operation, *object, old_object) == NULL)
-        return false;
-    request->attempt.is_admitted = true;
-    return true;
+    const json_t *answer = ask(write, phase, operation, *object, old_object);
+    const json_t *mutated = json_object_get(answer, "object");
+    return answer != NULL && (mutated == NULL || take_mutation(write->request, mutated, object));
 }
 
-bool admit_objects(struct api_request *request, unsigned phases, json_t **object,
-                   json_t *old_object)
+/* The stage is repeated after a wait for the second phase, and must then have the same input. */
+static bool run(struct write *write, unsigned phases, const char *operation, json_t **object,
+                json_t *old_object)
+{
+    json_t *result = json_incref(*object);
+    const bool is_admitted = ((phases & ADMISSION_MUTATE) == 0 ||
+                              run_phase(write, ADMISSION_MUTATE, operation, &result, old_object)) &&
+                             ((phases & ADMISSION_VALIDATE) == 0 ||
+                              run_phase(write, ADMISSION_VALIDATE, operation, &result, old_object));
+    if (is_admitted)
+        (void)write_keep(object, json_incref(result));
+    json_decref(result);
+    return is_admitted;
+}
+
+bool admit_objects(struct write *write, unsigned phases, json_t **object, json_t *old_object)
 {
     const char *operation = old_object == NULL ? "CREATE" : *object == NULL ? "DELETE" : "UPDATE";
-    return run(request, phases, operation, object, old_object);
+    return run(write, phases, operation, object, old_object);
 }
 
 void admit_complete(const struct api_request *request, json_t *body)
@@ -253,8 +224,9 @@ void admit_complete(const struct api_request *request, json_t *body)
                                   json_string(request->url.namespace_name));
 }
 
-bool admit_subresource(struct api_request *request, json_t **body, json_t *old_object)
+bool admit_subresource(struct write *write, json_t **body, json_t *old_object)
 {
+    const struct api_request *request = write->request;
     const struct model_kind_info *kind = request->subject.kind;
     admit_complete(request, *body);
     /* Handlers act on the object in the URL, so webhooks must see its name. A Namespace's handler
@@ -262,11 +234,13 @@ bool admit_subresource(struct api_request *request, json_t **body, json_t *old_o
     if (field_text(*body, "metadata.name")[0] == '\0' || !kind->defines_namespace)
         (void)json_object_set_new(json_object_get(*body, "metadata"), "name",
                                   json_string(request->url.name));
-    return admit_objects(request, BOTH_PHASES, body, old_object);
+    write->is_admitted = admit_objects(write, BOTH_PHASES, body, old_object);
+    return write->is_admitted;
 }
 
-bool admit_connection(struct api_request *request)
+bool admit_connection(struct write *write)
 {
+    struct api_request *request = write->request;
     struct attributes attributes;
     /* The node that forwarded the request has admitted it. */
     if (request->client.from_peer || !admit_is_needed(request, BOTH_PHASES, "CONNECT"))
@@ -274,7 +248,7 @@ bool admit_connection(struct api_request *request)
     attributes_init(&attributes, request, "CONNECT");
     json_t *given = admit_connect_options(request, attributes.request.kind);
     json_t *options = json_incref(given);
-    bool admitted = run(request, BOTH_PHASES, "CONNECT", &options, NULL);
+    bool admitted = run(write, BOTH_PHASES, "CONNECT", &options, NULL);
     if (admitted && options != given) {
         respond_failure(request, 500, "InternalError", NULL,
                         "an admission webhook changed the options of a connection, which is not "

@@ -16,14 +16,13 @@
 #include "model/validation/canonical.h"
 #include "model/validation/status.h"
 #include "pods/pod_defaults.h"
-#include "request/field_validation.h"
-#include "request/pending.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 #include "write/defaults.h"
+#include "write/field_validation.h"
 #include "write/managers.h"
-#include "write/pipeline.h"
 #include "write/quota_coordinator.h"
+#include "write/write.h"
 
 /* Takes ownership of `object`, which may be NULL. */
 static json_t *in_request_version(const struct api_request *request, json_t *object)
@@ -35,37 +34,30 @@ static json_t *in_request_version(const struct api_request *request, json_t *obj
 
 /* Returns false if the write is about to conflict. A webhook that compares the object with its old
  * version would deny it, and the client would not know to try again. */
-static bool is_current(struct api_request *request, const struct core_request *core_request,
-                       const json_t *old)
+static bool is_current(struct write *write, const json_t *old)
 {
-    const struct resource_path *path = &request->subject;
-    const uint64_t given = core_request->precondition_hlc, current = status_revision_of(old);
-    if (given == 0 || api_kind(path->kind)->find != NULL ||
+    const uint64_t given = write->core_request.precondition_hlc, current = status_revision_of(old);
+    if (given == 0 || api_kind(write->path.kind)->find != NULL ||
         core_revision_raise(given, 0) == core_revision_raise(current, 0))
         return true;
     if (given >> 16 > current >> 16)
-        return !pending_fetch(request, path);
-    status_respond_conflict(request, path);
+        return !write_fetches(write);
+    status_respond_conflict(write->request, &write->path);
     return false;
 }
 
-/* Gets the object that the request replaces or deletes, or NULL if it creates one. */
-static bool find_old(struct api_request *request, const struct core_request *core_request,
-                     json_t **ret_old)
+/* Sets `current` to the object that the write replaces or deletes, or NULL if it creates one. */
+static bool find_old(struct write *write)
 {
-    const struct resource_path *path = &request->subject;
-    const bool creates_if_missing =
-        core_request->verb == CORE_APPLY ||
-        (core_request->verb == CORE_REPLACE && path->kind->unreplicated);
-    *ret_old = NULL;
+    const struct resource_path *path = &write->path;
+    const enum core_verb verb = write->core_request.verb;
     if (path->name == NULL)
         return true;
-    *ret_old = in_request_version(request, object_find(request->api, path));
-    if (*ret_old == NULL && !creates_if_missing) {
-        pending_fetch_missing(request, path);
-        return false;
-    }
-    return *ret_old == NULL || is_current(request, core_request, *ret_old);
+    if (write_keep(&write->current,
+                   in_request_version(write->request, object_find(write->api, path))))
+        return is_current(write, write->current);
+    return verb == CORE_APPLY || (verb == CORE_REPLACE && path->kind->unreplicated) ||
+           write_lacks_object(write);
 }
 
 static bool may_apply(struct api_request *request, unsigned phases, enum core_verb verb)
@@ -91,23 +83,20 @@ static void copy_metadata(const json_t *from, const char *name, json_t *object)
 static json_t *decode(const struct write *write)
 {
     struct api_request *request = write->request;
-    const struct resource_path *path = write->path;
+    const struct resource_path *path = &write->path;
     struct model_issues issues;
     enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
-    if (!field_validation_parse(request, &unknown) ||
-        !body_matches_url(request, path, write->document))
+    if (!field_validation_parse(write, &unknown) || !write_matches_url(write, write->document))
         return NULL;
     json_t *decoded = admission_decode(request->api, path->kind, write->document, unknown, &issues);
-    bool is_valid = field_validation_allows(request, &issues);
+    bool is_valid = field_validation_allows(write, &issues);
     if (is_valid && model_admission_undecodable(&issues) != NULL) {
         respond_issues(request, 422, "Invalid", &issues);
         is_valid = false;
     }
     model_issues_fini(&issues);
-    if (is_valid) {
-        request->attempt.has_checked_fields = true;
+    if (is_valid)
         return decoded;
-    }
     json_decref(decoded);
     return NULL;
 }
@@ -117,14 +106,14 @@ static bool record_managers(struct write *write, const json_t *decoded)
 {
     static const char *const server_fields[] = {
         "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink"};
-    const struct resource_path *path = write->path;
+    const struct resource_path *path = &write->path;
     struct model_object object = {.canonical = NULL};
     json_t *body = json_deep_copy(decoded);
     for (size_t i = 0; i < sizeof(server_fields) / sizeof(server_fields[0]); i++)
         copy_metadata(NULL, server_fields[i], body);
     if (!path->kind->is_custom || status_is_writable(path->kind))
         (void)json_object_del(body, "status");
-    defaults_match(write->request->api, path, body);
+    defaults_match(write->api, path, body);
     /* A canonical object has a name, which a mutation may still supply. */
     if (!json_is_object(json_object_get(body, "metadata")))
         (void)json_object_set_new(body, "metadata", json_object());
@@ -134,12 +123,9 @@ static bool record_managers(struct write *write, const json_t *decoded)
                        path->name != NULL ? path->name : "(new)");
     object.canonical = model_dump_generated(body, &object.size_bytes);
     json_decref(body);
-    const bool resolved =
-        write->source == WRITE_UPDATE
-            ? managed_update(write->request, path, write->document, &object)
-            : managed_apply(write->request, path, write->live, write->config, &object);
+    const bool resolved = managed_record(write, &object);
     json_t *recorded = model_stored_parse(object.canonical, object.size_bytes);
-    write->managers = json_incref(field_at(recorded, "metadata.managedFields"));
+    (void)write_keep(&write->managers, json_incref(field_at(recorded, "metadata.managedFields")));
     json_decref(recorded);
     model_object_fini(&object);
     return resolved;
@@ -162,7 +148,7 @@ static void show_addresses(const struct write *write, const json_t *old, json_t 
     static const char *const names[] = {"clusterIPs", "ipFamilies", "ipFamilyPolicy"};
     json_t *spec = json_object_get(object, "spec");
     const bool inherits =
-        write->source == WRITE_APPLY &&
+        write->config != NULL &&
         json_equal(field_at(old, "spec.type"), json_object_get(spec, "type")) &&
         json_equal(field_at(old, "spec.clusterIP"), json_object_get(spec, "clusterIP"));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -180,8 +166,8 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
 {
     static const char *const from_old[] = {"uid", "creationTimestamp", "generation",
                                            "deletionTimestamp", "deletionGracePeriodSeconds"};
-    struct api *api = write->request->api;
-    const struct resource_path *path = write->path;
+    struct api *api = write->api;
+    const struct resource_path *path = &write->path;
     json_t *shown = decoded;
     if (old == NULL) {
         shown =
@@ -211,7 +197,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
 /* Sets the namespace, and checks that it accepts the object, as Kubernetes does first. */
 static bool enter_namespace(const struct write *write, json_t *decoded)
 {
-    const struct resource_path *path = write->path;
+    const struct resource_path *path = &write->path;
     json_t *metadata = json_object_get(decoded, "metadata");
     const char *name =
         path->namespace_name[0] != '\0' ? path->namespace_name : field_text(metadata, "namespace");
@@ -227,59 +213,62 @@ static bool enter_namespace(const struct write *write, json_t *decoded)
            namespace_admits(write->request, path, &key);
 }
 
-static bool mutate(struct write *write, bool is_unnamed, json_t *old)
+static bool show_unmutated(struct write *write)
 {
-    struct api_request *request = write->request;
     json_t *decoded = decode(write);
     if (decoded == NULL || !enter_namespace(write, decoded) ||
-        (old == NULL && !write->path->kind->unreplicated &&
-         quota_coordinator_takes_creation(request, write->core_request,
-                                          field_text(decoded, "metadata.namespace"))) ||
+        (write->current == NULL && !write->path.kind->unreplicated &&
+         quota_coordinator_takes_creation(write, field_text(decoded, "metadata.namespace"))) ||
         !record_managers(write, decoded)) {
         json_decref(decoded);
         return false;
     }
-    if (is_unnamed) /* The name is generated after the mutation. */
+    if (write->is_unnamed) /* The name is generated after the mutation. */
         copy_metadata(NULL, "name", decoded);
-    json_t *shown = show_document(write, decoded, old), *result = json_incref(shown);
-    const bool admitted = admit_objects(request, ADMISSION_MUTATE, &result, old);
-    if (admitted && result != shown) {
-        computed_fields_remove(request->api, write->path, result);
-        write->document = write->mutated = json_incref(result);
-    }
-    json_decref(result);
-    json_decref(shown);
-    return admitted;
+    write->has_checked_fields = true;
+    return write_keep(&write->unmutated, show_document(write, decoded, write->current));
 }
 
-bool admit_document(struct write *write)
+bool admit_show_document(struct write *write)
 {
     struct api_request *request = write->request;
-    const bool is_unnamed =
-        write->path->name == NULL && field_text(write->document, "metadata.name")[0] == '\0';
-    json_t *old = NULL;
-    if (request->attempt.is_admitted ||
-        !may_apply(request, ADMISSION_MUTATE, write->core_request->verb))
+    if (!may_apply(request, ADMISSION_MUTATE, write->core_request.verb))
         return true;
-    body_complete(request, write->path, write->document);
-    const bool admitted =
-        find_old(request, write->core_request, &old) &&
-        conversion_require(request, write->path->kind, &old) &&
-        (!admit_is_needed(request, ADMISSION_MUTATE, old != NULL ? "UPDATE" : "CREATE") ||
-         mutate(write, is_unnamed, old));
-    json_decref(old);
-    return admitted;
+    if (write->path.name == NULL && field_text(write->document, "metadata.name")[0] == '\0')
+        write->is_unnamed = true;
+    write_complete(write, write->document);
+    return find_old(write) && conversion_require(request, write->path.kind, &write->current) &&
+           (!admit_is_needed(request, ADMISSION_MUTATE,
+                             write->current != NULL ? "UPDATE" : "CREATE") ||
+            show_unmutated(write));
+}
+
+bool admit_mutate_document(struct write *write)
+{
+    const json_t *unmutated = write->unmutated;
+    if (unmutated == NULL)
+        return true;
+    if (!admit_objects(write, ADMISSION_MUTATE, &write->unmutated, write->current))
+        return false;
+    write->is_mutated = write->unmutated != unmutated;
+    if (write->is_mutated) {
+        computed_fields_remove(write->api, &write->path, write->unmutated);
+        (void)write_keep(&write->document, json_incref(write->unmutated));
+    }
+    (void)write_keep(&write->unmutated, NULL);
+    return true;
 }
 
 /* ---- The validating phase */
 
-/* Chooses the UID of a new object. It is the same in every attempt. */
-static void choose_uid(struct api_request *request, uint8_t ret_uid[static 16])
+/* Chooses the UID of a new object. It is the same each time. */
+static void choose_uid(struct write *write, uint8_t ret_uid[static 16])
 {
-    const uint64_t words[4] = {request->seed, request->arrived_wall_ms, relay_self(request->api)};
-    model_uid_generate(words, 0, request->attempt.new_uid);
-    request->attempt.has_new_uid = true;
-    memcpy(ret_uid, request->attempt.new_uid, 16);
+    const uint64_t words[4] = {write->seed, write->request->arrived_wall_ms,
+                               relay_self(write->api)};
+    model_uid_generate(words, 0, write->core_request.new_uid);
+    write->core_request.has_new_uid = true;
+    memcpy(ret_uid, write->core_request.new_uid, 16);
 }
 
 /* Clients read an autoscaler's replica count. A count that is written takes effect when the
@@ -294,18 +283,19 @@ static void show_written_replicas(struct bytes before, struct bytes after, json_
 }
 
 /* Returns the object as clients would read it after the write. */
-static json_t *show_result(struct api_request *request, const struct core_request *core_request,
-                           const json_t *old)
+static json_t *show_result(struct write *write)
 {
     static const char *const from_old[] = {"resourceVersion", "deletionTimestamp",
                                            "deletionGracePeriodSeconds"};
-    struct api *api = request->api;
-    const struct resource_path *path = &request->subject;
-    struct core_object view = {.created_wall_ms = request->arrived_wall_ms};
+    struct api *api = write->api;
+    const struct resource_path *path = &write->path;
+    const struct core_request *core_request = &write->core_request;
+    const json_t *old = write->current;
+    struct core_object view = {.created_wall_ms = write->request->arrived_wall_ms};
     const bool is_stored = core_request->verb != CORE_CREATE &&
                            core_raw_object(api->host.core, core_request->key, &view);
     if (old == NULL)
-        choose_uid(request, view.uid);
+        choose_uid(write, view.uid);
     const struct bytes before = view.body;
     view.key = core_request->key;
     view.generation += !is_stored || model_changed(before, core_request->body);
@@ -320,23 +310,19 @@ static json_t *show_result(struct api_request *request, const struct core_reques
         copy_metadata(old, "uid", shown);
         copy_metadata(old, "creationTimestamp", shown);
     }
-    return in_request_version(request, shown);
+    return in_request_version(write->request, shown);
 }
 
-bool admit_submission(struct api_request *request, const struct core_request *core_request)
+bool admit_submission(struct write *write)
 {
-    const bool deletes = core_request->verb == CORE_DELETE;
+    const bool deletes = write->core_request.verb == CORE_DELETE;
     const unsigned phases = deletes ? ADMISSION_MUTATE | ADMISSION_VALIDATE : ADMISSION_VALIDATE;
-    json_t *old = NULL, *object = NULL;
-    if (request->attempt.is_admitted || !may_apply(request, phases, core_request->verb))
+    if (write->is_admitted || !may_apply(write->request, phases, write->core_request.verb))
         return true;
-    bool admitted =
-        !quota_coordinator_takes(request, core_request) && find_old(request, core_request, &old);
-    if (admitted) {
-        object = deletes ? NULL : show_result(request, core_request, old);
-        admitted = admit_objects(request, phases, &object, old);
-    }
+    if (quota_coordinator_takes(write) || !find_old(write))
+        return false;
+    json_t *object = deletes ? NULL : show_result(write);
+    const bool is_admitted = admit_objects(write, phases, &object, write->current);
     json_decref(object);
-    json_decref(old);
-    return admitted;
+    return is_admitted;
 }

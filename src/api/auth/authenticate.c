@@ -126,8 +126,9 @@ void credentials_on_change(struct api *api, struct bytes key)
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
     if (is_credential)
         api->credentials.known = false;
-    if (rbac_index_note(api, key) || is_credential || is_account ||
-        bytes_have_prefix(key, SESSION_PREFIX))
+    const bool changes_rights = rbac_index_note(api, key) || is_credential || is_account;
+    api->credentials.changes_count += changes_rights;
+    if (changes_rights || bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     const struct api_request *at = NULL;

@@ -79,11 +79,11 @@ json_t *backend_stored(struct api *api, const char *key);
 void backend_list_fields(struct api *api, const struct model_kind_info *kind, struct buf *text);
 
 /* ---- requests.c */
-/* Handles any request for a kind that has a backend. */
+/* Brings what the request reads into the cache. Then resumes its write, or runs its handler. */
 void backend_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- submit.c: these take the place of the core for a write that has passed admission */
-/* Responds with the result, or runs the request again if the cached object was outdated. */
+/* Responds with the result, or makes the write read again if the cached object was outdated. */
 void backend_submit(struct api_request *request, const struct model_kind_info *kind,
                     const struct core_request *core_request);
 /* Deletes an object without preconditions, and replies as `api_host.submit` does. */

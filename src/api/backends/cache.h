@@ -70,7 +70,5 @@ void scopes_free(struct cache *cache);
 /* ---- requests.c */
 /* Continues the requests that waited for the fetch that has just ended. */
 void waiters_resume(struct cache *cache, const struct backend_listing *listing);
-/* Runs the request's ordinary handler again, in a later event loop iteration. */
-void waiter_retry(struct cache *cache, struct api_request *request);
 
 #endif

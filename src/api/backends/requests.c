@@ -6,7 +6,6 @@
 #include "base/memory.h"
 #include "cache.h"
 #include "request/pending.h"
-#include "write/quarantine.h"
 
 struct waiter {
     TAILQ_ENTRY(waiter) link;
@@ -34,12 +33,13 @@ static void waiter_run(void *state)
     const struct error error = waiter->error;
     waiter_free(waiter);
     request->pending = (struct pending){.state = NULL};
-    request->attempt = (struct attempt){.is_admitted = false};
-    buf_clear(&request->response.headers);
+
     if (error.code != ERROR_NONE)
         respond_error(request, error.code, error.message);
+    else if (request->write != NULL)
+        request_restart(request);
     else
-        quarantine_guard(request, &path, objects_serve);
+        objects_serve(request, &path);
 }
 
 static struct waiter *waiter_new(struct cache *cache, struct api_request *request)
@@ -51,11 +51,6 @@ static struct waiter *waiter_new(struct cache *cache, struct api_request *reques
     TAILQ_INSERT_TAIL(&cache->waiters, waiter, link);
     request->pending = (struct pending){.state = waiter, .cancel = waiter_free, .times_out = true};
     return waiter;
-}
-
-void waiter_retry(struct cache *cache, struct api_request *request)
-{
-    work_later(cache->api, &waiter_new(cache, request)->work);
 }
 
 void waiters_resume(struct cache *cache, const struct backend_listing *listing)

@@ -203,13 +203,15 @@ static void respond_reply(const struct submission *submission, const struct back
         (void)snprintf(holds, sizeof(holds), "%" PRIu64, reply->holds_ms);
         respond_header(request, "Shoal-Lease-Holds-Ms", holds);
     }
-    if (reply->code == ERROR_NONE)
+    if (reply->code == ERROR_NONE) {
         respond_object(request, submission, reply->object,
                        submission->existed ? "configured" : "created");
-    else if (reply->code == ERROR_EXISTS && submission->verb != CORE_CREATE)
-        waiter_retry(submission->cache, request);
-    else
+    } else if (reply->code == ERROR_EXISTS && submission->verb != CORE_CREATE) {
+        write_read_again(request->write);
+        request_restart(request);
+    } else {
         respond_write_error(request, submission->key, reply->code, reply->message);
+    }
 }
 
 static void on_written(void *user, const struct backend_reply *reply)

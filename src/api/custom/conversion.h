@@ -31,8 +31,8 @@ bool conversion_is_throttled(const struct conversion *conversion);
 void conversion_cancel(struct conversion *conversion); /* Accepts NULL. */
 
 /* ---- conversion_requests.c */
-/* Replaces `*object`, which may be NULL or shared. Returns false if the request has been rejected,
- * or waits and will run again (server/answers.h). */
+/* Replaces `*object`, which may be NULL or shared. The request must have a write, and the
+ * function returns as its stages do (write/stages.h). */
 bool conversion_require(struct api_request *request, const struct model_kind_info *kind,
                         json_t **object);
 
@@ -53,7 +53,7 @@ void converter_init(struct api_request *request, const struct model_kind_info *k
 /* Returns like `conversion_require`. */
 bool converter_succeeded(const struct converter *converter);
 
-/* For a request that must not run again: converts `object` and passes it to `send`, or responds
+/* Converts `object` and passes it to `send`, or responds
  * with the failure. Takes ownership of `object`, and so does `send`. */
 void conversion_respond(struct api_request *request, const struct model_kind_info *kind, int status,
                         json_t *object,

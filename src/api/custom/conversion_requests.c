@@ -10,7 +10,7 @@
 #include "definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "request/answers.h"
+#include "write/stages.h"
 
 json_t *conversion_failure_status(const char *failure)
 {
@@ -24,41 +24,18 @@ void conversion_respond_failure(struct api_request *request, const char *failure
     respond_json(request, 500, conversion_failure_status(failure));
 }
 
-/* ---- Before a request has had an effect */
-
-struct wait {
-    struct conversion *conversion;
-    struct awaited *awaited;
-};
-
-static void wait_cancel(void *state)
-{
-    struct wait *wait = state;
-    conversion_cancel(wait->conversion);
-    mem_free(wait);
-}
-
-/* The answer is the object, or the message of the failure. */
-static void on_answer(void *user, json_t *objects, const char *failure)
-{
-    struct wait *wait = user;
-    answers_give(wait->awaited, objects != NULL ? json_incref(json_array_get(objects, 0))
-                                                : present_text(bytes_of_string(failure)));
-    mem_free(wait);
-}
+/* ---- For writes */
 
 /* Only these parts of the metadata can affect a conversion. Others, such as the times in
- * managedFields, differ each time that a request runs. */
-static struct question question_for(const struct model_kind_info *kind, json_t *object)
+ * managedFields, differ each time that a stage runs. */
+static json_t *conversion_input(const struct model_kind_info *kind, json_t *object)
 {
     json_t *content = json_copy(object);
     (void)json_object_set_new(
         content, "metadata",
         json_pack("[s, s, O?, O?]", kind->api_version, field_text(object, "metadata.name"),
                   field_at(object, "metadata.labels"), field_at(object, "metadata.annotations")));
-    const struct question question = question_of("conversion", content);
-    json_decref(content);
-    return question;
+    return content;
 }
 
 /* Returns a copy of `converted` with the current metadata of `object`. */
@@ -93,22 +70,15 @@ static void convert(struct converter *converter, const struct model_kind_info *k
         *object = custom_in_version(request->api, kind, *object);
         return;
     }
-    const struct question question = question_for(kind, *object);
-    const json_t *answer = answers_find(request, &question);
+    /* The caller continues after a need, and may change the object. */
+    const struct write_question question = {.object = json_deep_copy(*object), .kind = kind};
+    const json_t *answer = write_ask(request->write, WRITE_NEEDS_CONVERSION, question,
+                                     conversion_input(kind, *object));
+    json_decref(question.object);
     converter->failure = json_is_string(answer) ? json_text(answer) : NULL;
     converter->waits = answer == NULL;
-    if (json_is_object(answer)) {
-        json_t *converted = with_metadata_of(*object, answer);
-        json_decref(*object);
-        *object = converted;
-    } else if (converter->waits) {
-        struct wait *wait = MEM_NEW(struct wait);
-        json_t *objects = json_pack("[o]", json_deep_copy(*object));
-        wait->conversion =
-            conversion_start(request->api, access_tenant(request), kind, objects, on_answer, wait);
-        wait->awaited = answers_await(request, &question, wait_cancel, wait);
-        json_decref(objects);
-    }
+    if (json_is_object(answer))
+        (void)write_keep(object, with_metadata_of(*object, answer));
 }
 
 static void convert_for_model(struct model_converter *model, const char *api_version,

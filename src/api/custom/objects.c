@@ -184,7 +184,7 @@ int custom_load(struct api_request *request, const struct resource_path *path, j
     const bool is_converted = find_current(request, path, &old);
     ASSERT(is_converted);
     const struct model_custom_write write = {definitions_load(request->api, path->kind), json, old,
-                                             unknown, request->skips_schema};
+                                             unknown, write_skips_schema(request)};
     int result =
         model_custom_load(&write, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
                           ret_object, ret_issues);

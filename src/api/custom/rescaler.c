@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/peer_target.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
@@ -11,6 +10,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "shoal/autoscaling.h"
@@ -64,10 +64,7 @@ void rescaler_free(struct rescaler *rescaler)
 static void on_response(void *user, const struct api_request *request)
 {
     struct rescale *write = user;
-    /* The response is raw if another node has handled the request. */
-    const char *relayed = strstr(buf_text(&request->response.raw), "\r\n\r\n");
-    json_t *json =
-        json_loads(relayed != NULL ? relayed : buf_text(&request->response.body), 0, NULL);
+    json_t *json = json_loads(buf_text(&request->response.body), 0, NULL);
     const bool failed = strcmp(field_text(json, "kind"), "Scale") != 0;
     struct buf message = BUF_INIT;
     if (failed)
@@ -90,29 +87,27 @@ static void on_response(void *user, const struct api_request *request)
     rescale_free(write);
 }
 
-/* The resourceVersion keeps the write from undoing another, such as one that stops the target. */
-static void format_request(const struct autoscaled *target, int64_t replicas,
-                           struct api_request *request)
+/* Returns an update of the target's Scale. Its resourceVersion keeps the write from undoing
+ * another, such as one that stops the target. */
+static struct api_request *scale_request(struct api *api, const struct autoscaled *target)
 {
-    struct peer_target url = PEER_TARGET("/apis");
-    peer_target_segment(&url, target->kind->group);
-    peer_target_segment(&url, target->kind->version);
-    peer_target_segment(&url, "namespaces");
-    peer_target_segment(&url, field_text(target->scale, "metadata.namespace"));
-    peer_target_segment(&url, target->kind->plural);
-    peer_target_segment(&url, field_text(target->scale, "metadata.name"));
-    peer_target_segment(&url, "scale");
-    peer_target_query(&url, "fieldManager", "horizontal-pod-autoscaler");
-    request->method = HTTP1_PATCH;
-    request_parse_target(request, buf_text(&url.text));
-    buf_append_text(&request->content_type, "application/merge-patch+json");
-    buf_append_text(&request->as_user, RESCALER_USER);
-    buf_append_text(&request->as_group, "system:masters");
-    buf_printf(&request->body,
-               "{\"metadata\":{\"resourceVersion\":\"%s\"},\"spec\":{\"replicas\":%d}}",
-               field_text(target->scale, "metadata.resourceVersion"), (int)replicas);
-
-    peer_target_fini(&url);
+    const struct model_kind_info *kind = target->kind;
+    const char *namespace_name = field_text(target->scale, "metadata.namespace");
+    const char *name = field_text(target->scale, "metadata.name");
+    const char *const parts[] = {"apis",         kind->group,  kind->version, "namespaces",
+                                 namespace_name, kind->plural, name,          "scale"};
+    struct buf path = BUF_INIT;
+    struct api_request *request = request_new(api, &(struct api_client){.local = true});
+    request->user = (struct access_user){.name = RESCALER_USER, .role = ACCESS_ADMIN};
+    request->method = HTTP1_PUT;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        request->parts[request->parts_count++] = mem_strdup(parts[i]);
+        buf_printf(&path, "/%s", parts[i]);
+    }
+    request->path = (char *)buf_take(&path, NULL);
+    buf_append_text(&request->user_agent, "horizontal-pod-autoscaler"); /* The field manager. */
+    model_json_write(target->scale, &request->body);
+    return request;
 }
 
 static void start(struct rescaler *rescaler, const struct model_key *autoscaler,
@@ -126,7 +121,6 @@ static void start(struct rescaler *rescaler, const struct model_key *autoscaler,
     rescaler->writes_count++;
     request->on_response = on_response;
     request->on_response_user = write;
-    access_authenticate(request);
     request_start(request);
 }
 
@@ -156,10 +150,9 @@ static void apply(struct rescaler *rescaler, const struct core_object *object,
     const int64_t current = field_number(target.scale, "spec.replicas", 0);
     const int64_t wanted = field_number(spec, "replicas", current);
     if (wanted != current && field_number(spec, "fromReplicas", -1) == current) {
-        struct api_request *request =
-            request_new(rescaler->api, &(struct api_client){.local = true});
-        format_request(&target, wanted, request);
-        start(rescaler, key, object->uid, request);
+        (void)json_object_set_new(json_object_get(target.scale, "spec"), "replicas",
+                                  json_integer(wanted));
+        start(rescaler, key, object->uid, scale_request(rescaler->api, &target));
     }
     json_decref(spec);
     json_decref(target.scale);

@@ -71,7 +71,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
 json_t *nodes_present(struct api *api, const struct core_member *member);
 void nodes_write(struct api_request *request, const struct resource_path *path);
-void nodes_remove(struct api_request *request, const struct resource_path *path);
+bool nodes_remove(struct write *write); /* The only stage of its write. */
 /* Responds with a node's heartbeat as a Lease in kube-node-lease. Returns false if `path` names no
  * node there. */
 bool nodes_lease_serve(struct api_request *request, const struct resource_path *path);
@@ -105,10 +105,9 @@ struct api_kind {
     /* Optional. For an object that is stored on its first write, returns what would be stored, as
      * `object_stored` does. */
     json_t *(*unstored)(struct api *api, const struct model_key *key);
-    /* Optional. Admits and submits the validated write of such an object, or of one that was stored
-     * that way. Returns false, without responding, for any other object. */
-    bool (*write_generated)(struct api_request *request, const struct model_object *object,
-                            struct core_request *core_request, json_t *(*present)(json_t *object));
+    /* Optional. A stage that admits and submits the validated write of such an object, or of one
+     * that was stored that way. It does nothing for any other object. */
+    bool (*write_generated)(struct write *write);
     /* Returns the status as a new reference. The hook is NULL if the kind has no status. */
     json_t *(*status)(struct api *api, const struct core_object *object);
     /* Optional. Replaces `status` for an object that only a dry run creates. */

@@ -169,32 +169,43 @@ bool namespace_choose(struct api_request *request, const struct resource_path *p
     return true;
 }
 
+static bool read_finalization(struct write *write)
+{
+    return write_keep(&write->body, body_document(write->request)) &&
+           status_is_unchanged(write->request, &write->path, write->body) &&
+           write_keep(&write->current, write_current(write));
+}
+
 /* Unlike Kubernetes, this ignores the rest of the body, whose labels set the Pod Security level. */
-void namespace_finalize_handle(struct api_request *request, const struct resource_path *path)
+static bool finalize_namespace(struct write *write)
 {
     static const char *const copied[] = {"name", "uid", "resourceVersion"};
-    struct core_request core_request = {.verb = CORE_REPLACE};
-    if (!write_begin(request, path->kind, &core_request))
-        return;
-    json_t *given = body_document(request);
-    json_t *object = given != NULL && status_is_unchanged(request, path, given)
-                         ? write_current(request, path)
-                         : NULL;
-    if (object != NULL && admit_subresource(request, &given, object)) {
-        json_t *metadata = json_object_get(object, "metadata");
-        json_t *finalizers = field_at(given, "spec.finalizers");
-        for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
-            (void)json_object_del(metadata, copied[i]);
-            (void)json_object_set(metadata, copied[i],
-                                  json_object_get(json_object_get(given, "metadata"), copied[i]));
-        }
-        model_namespace_set_finalizers(object, finalizers == NULL || json_is_null(finalizers)
-                                                   ? json_array()
-                                                   : json_incref(finalizers));
-        write_document(request, path, object, &core_request, NULL);
+    if (!admit_subresource(write, &write->body, write->current))
+        return false;
+    write->document = json_incref(write->current);
+    json_t *metadata = json_object_get(write->document, "metadata");
+    json_t *finalizers = field_at(write->body, "spec.finalizers");
+    for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
+        (void)json_object_del(metadata, copied[i]);
+        (void)json_object_set(metadata, copied[i],
+                              json_object_get(json_object_get(write->body, "metadata"), copied[i]));
     }
-    json_decref(object);
-    json_decref(given);
+    model_namespace_set_finalizers(write->document, finalizers == NULL || json_is_null(finalizers)
+                                                        ? json_array()
+                                                        : json_incref(finalizers));
+    return write_document(write);
+}
+
+void namespace_finalize_handle(struct api_request *request, const struct resource_path *path)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_finalization},
+        {WRITE_REVIEWING, finalize_namespace},
+        WRITE_STAGES_END,
+    };
+    (void)path;
+    write_start(request, stages);
 }
 
 /* ---- Admission */

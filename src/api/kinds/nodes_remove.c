@@ -116,19 +116,18 @@ static void remove_member(struct api_request *request, const struct core_member 
     json_decref(stranded);
 }
 
-void nodes_remove(struct api_request *request, const struct resource_path *path)
+bool nodes_remove(struct write *write)
 {
-    struct removal_target target = {.text = path->name};
+    struct api_request *request = write->request;
+    struct removal_target target = {.text = write->path.name};
     struct core_request core_request = {.verb = CORE_APPLY};
-    core_each_member(request->api->host.core, consider_target, &target);
-    if (target.rank == 0) {
-        respond_not_found(request, path->kind, path->name);
-        return;
-    }
-    json_t *node = nodes_present(request->api, &target.member), *none = NULL;
-    if (read_removal_options(request, node, &core_request) &&
-        admit_objects(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, &none, node))
-        remove_member(request, &target.member, node, &core_request);
-    json_decref(none);
-    json_decref(node);
+    core_each_member(write->api->host.core, consider_target, &target);
+    if (target.rank == 0)
+        respond_not_found(request, write->path.kind, write->path.name);
+    else if (write_keep(&write->current, nodes_present(write->api, &target.member)) &&
+             read_removal_options(request, write->current, &core_request) &&
+             admit_objects(write, ADMISSION_MUTATE | ADMISSION_VALIDATE, &write->document,
+                           write->current))
+        remove_member(request, &target.member, write->current, &core_request);
+    return false;
 }

@@ -13,26 +13,39 @@
 #include "write/drain_warning.h"
 #include "write/write.h"
 
-/* Applies the request to `*node`. Sends an error response and returns false on failure. */
-static bool apply_change(struct api_request *request, json_t *old, json_t **node)
+/* `current` is the Node, and `document` is what the client wants. */
+static bool read_node(struct write *write)
+{
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
+    const json_t *node = write->current = nodes_find(write->api, "", path->name);
+    if (node == NULL)
+        respond_not_found(request, path->kind, path->name);
+    else if (field_true(node, "status.shoal.self") && request->method == HTTP1_PUT)
+        return write_keep(&write->document, body_document(request));
+    else if (field_true(node, "status.shoal.self"))
+        return write_keep(&write->document, json_deep_copy(node)) &&
+               write_patch(request, &write->document, NULL);
+    else if (request->client.from_peer)
+        respond_failure(request, 409, "Conflict", NULL, "node %s has been renamed", path->name);
+    else
+        node_forward(request, strtoull(field_text(node, "status.shoal.id"), NULL, 16));
+    return false;
+}
+
+static bool mutate_node(struct write *write)
+{
+    return admit_objects(write, ADMISSION_MUTATE, &write->document, write->current);
+}
+
+static bool review_node(struct write *write)
 {
     struct error error = ERROR_INIT;
-    bool patch = request->method == HTTP1_PATCH;
-    if (patch && !write_patch(request, node, NULL))
-        return false;
-    if (!patch) {
-        json_decref(*node);
-        *node = body_document(request);
-        if (*node == NULL)
-            return false;
-    }
-    if (!admit_objects(request, ADMISSION_MUTATE, node, old))
-        return false;
-    if (json_object_size(field_at(*node, "metadata.annotations")) > 0)
-        respond_warning(request, "node annotations are not stored");
-    if (model_node_check_labels_and_taints(*node, &error) == 0)
-        return admit_objects(request, ADMISSION_VALIDATE, node, old);
-    respond_failure(request, 422, "Invalid",
+    if (json_object_size(field_at(write->document, "metadata.annotations")) > 0)
+        respond_warning(write->request, "node annotations are not stored");
+    if (model_node_check_labels_and_taints(write->document, &error) == 0)
+        return admit_objects(write, ADMISSION_VALIDATE, &write->document, write->current);
+    respond_failure(write->request, 422, "Invalid",
                     json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",
                               error.message, strcspn(error.message, ":"), "message",
                               strstr(error.message, ": ") + 2),
@@ -49,45 +62,40 @@ static bool confirm_cordon(struct api_request *request, const json_t *old, const
     return respond_allows_harm(request);
 }
 
-static void write_local(struct api_request *request, const struct resource_path *path, json_t *old)
+static bool change_node(struct write *write)
 {
-    json_t *node = json_deep_copy(old);
-    const struct api_host *host = &request->api->host;
+    struct api_request *request = write->request;
+    const struct api_host *host = &write->api->host;
     const char *dry_run = request_query(request, "dryRun");
-    if (apply_change(request, old, &node) && confirm_cordon(request, old, node)) {
-        if (dry_run == NULL || dry_run[0] == '\0') {
-            access_log(request, http1_method_str(request->method), path->name);
-            host->node->set_metadata(host->context, node);
-            node_forward_stamp(request);
-            json_decref(node);
-            node = nodes_find(request->api, "", path->name);
-        }
-        respond_json(request, 200, json_incref(node));
+    if (!confirm_cordon(request, write->current, write->document))
+        return false;
+    if (dry_run == NULL || dry_run[0] == '\0') {
+        access_log(request, http1_method_str(request->method), write->path.name);
+        host->node->set_metadata(host->context, write->document);
+        node_forward_stamp(request);
+        (void)write_keep(&write->document, nodes_find(write->api, "", write->path.name));
     }
-    json_decref(node);
+    respond_json(request, 200, json_incref(write->document));
+    return true;
 }
 
 void nodes_write(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = request->method;
-    if (path->name != NULL && method == HTTP1_DELETE) {
-        nodes_remove(request, path);
-        return;
-    }
-    json_t *node = path->name != NULL ? nodes_find(request->api, "", path->name) : NULL;
-    if (path->name == NULL || (method != HTTP1_PATCH && method != HTTP1_PUT)) {
+    static const struct write_stage removal[] = {{WRITE_VALIDATING, nodes_remove},
+                                                 WRITE_STAGES_END};
+    static const struct write_stage update[] = {
+        {WRITE_READING, read_node},
+        {WRITE_MUTATING, mutate_node},
+        {WRITE_REVIEWING, review_node},
+        {WRITE_VALIDATING, change_node},
+        WRITE_STAGES_END,
+    };
+    if (path->name != NULL && request->method == HTTP1_DELETE)
+        write_start(request, removal);
+    else if (path->name != NULL && (request->method == HTTP1_PATCH || request->method == HTTP1_PUT))
+        write_start(request, update);
+    else
         respond_failure(request, 405, "MethodNotAllowed", NULL,
                         "nodes cannot be created through the API, and are deleted one at a time: "
                         "use `shoal node add` and `shoal node remove`");
-    } else if (node == NULL) {
-        respond_not_found(request, path->kind, path->name);
-    } else if (field_true(node, "status.shoal.self")) {
-        write_local(request, path, node);
-    } else if (request->client.from_peer) {
-        respond_failure(request, 409, "Conflict", NULL, "node %s has been renamed", path->name);
-    } else {
-        uint64_t id = strtoull(field_text(node, "status.shoal.id"), NULL, 16);
-        node_forward(request, id);
-    }
-    json_decref(node);
 }

@@ -134,34 +134,54 @@ static void issue_token(struct api_request *request, const struct resource_path 
     buf_fini(&token);
 }
 
-/* As in Kubernetes, a TokenRequest gets the identity of its account between the two phases. */
-static bool admit_request(struct api_request *request, const json_t *account, json_t **document)
+/* `current` is the account, and `body` is the TokenRequest. */
+static bool read_token_request(struct write *write)
 {
-    json_t *name = field_at(account, "metadata.name");
-    admit_complete(request, *document);
-    (void)json_object_set_new(*document, "status", json_pack("{s:s}", "token", ""));
-    (void)managed_response(request, json_object_get(*document, "spec"), *document);
-    if (field_at(*document, "metadata.name") != NULL)
-        (void)json_object_set(json_object_get(*document, "metadata"), "name", name);
-    if (!admit_objects(request, ADMISSION_MUTATE, document, NULL))
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
+    if (!write_keep(&write->current,
+                    serviceaccounts_find(write->api, path->namespace_name, path->name))) {
+        respond_not_found(request, path->kind, path->name);
         return false;
-    (void)json_object_update_new(json_object_get(*document, "metadata"),
-                                 json_pack("{s:O*, s:O*, s:o}", "name", name, "uid",
-                                           field_at(account, "metadata.uid"), "creationTimestamp",
-                                           present_time(request->arrived_wall_ms)));
-    return admit_objects(request, ADMISSION_VALIDATE, document, NULL);
+    }
+    if (!write_keep(&write->body, body_document(request)))
+        return false;
+    admit_complete(request, write->body);
+    (void)json_object_set_new(write->body, "status", json_pack("{s:s}", "token", ""));
+    (void)managed_response(request, json_object_get(write->body, "spec"), write->body);
+    if (field_at(write->body, "metadata.name") != NULL)
+        (void)json_object_set(json_object_get(write->body, "metadata"), "name",
+                              field_at(write->current, "metadata.name"));
+    return true;
+}
+
+static bool mutate_token_request(struct write *write)
+{
+    return admit_objects(write, ADMISSION_MUTATE, &write->body, NULL);
+}
+
+/* As in Kubernetes, a TokenRequest gets the identity of its account between the two phases. */
+static bool grant_token_request(struct write *write)
+{
+    (void)json_object_update_new(
+        json_object_get(write->body, "metadata"),
+        json_pack("{s:O*, s:O*, s:o}", "name", field_at(write->current, "metadata.name"), "uid",
+                  field_at(write->current, "metadata.uid"), "creationTimestamp",
+                  present_time(write->request->arrived_wall_ms)));
+    if (!admit_objects(write, ADMISSION_VALIDATE, &write->body, NULL))
+        return false;
+    issue_token(write->request, &write->path, write->current, write->body);
+    return true;
 }
 
 void serviceaccounts_token_handle(struct api_request *request, const struct resource_path *path)
 {
-    json_t *account = serviceaccounts_find(request->api, path->namespace_name, path->name);
-    if (account == NULL) {
-        respond_not_found(request, path->kind, path->name);
-        return;
-    }
-    json_t *document = body_document(request);
-    if (document != NULL && admit_request(request, account, &document))
-        issue_token(request, path, account, document);
-    json_decref(document);
-    json_decref(account);
+    static const struct write_stage stages[] = {
+        {WRITE_READING, read_token_request},
+        {WRITE_MUTATING, mutate_token_request},
+        {WRITE_REVIEWING, grant_token_request},
+        WRITE_STAGES_END,
+    };
+    (void)path;
+    write_start(request, stages);
 }

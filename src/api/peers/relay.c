@@ -80,12 +80,6 @@ static void relay_on_data(void *context, struct bytes data)
     }
 }
 
-static void restart(struct api_request *request)
-{
-    request->relay_failed = true;
-    request_restart(request);
-}
-
 static void relay_on_closed(void *context, const struct error *error)
 {
     struct relay *relay = context;
@@ -94,7 +88,7 @@ static void relay_on_closed(void *context, const struct error *error)
     if (relay->status_bytes > 0)
         respond_raw_end(request);
     else if (relay->restarts)
-        restart(request);
+        request_restart(request);
     else
         respond_failure(request, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
                         error != NULL ? error->message : "connection closed");

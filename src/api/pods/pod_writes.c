@@ -16,7 +16,6 @@
 #include "model/pod/scheduling.h"
 #include "shoal/pod_objects.h"
 #include "write/managers.h"
-#include "write/pipeline.h"
 #include "write/quarantine.h"
 
 /* The pod that a write is about. */
@@ -174,24 +173,24 @@ static bool build_update(struct api_request *request, const struct model_object 
     return admission_allows_usage(request, core_request->key, object);
 }
 
-bool pods_write(struct api_request *request, const struct model_object *object,
-                struct core_request *core_request, json_t *(*present)(json_t *object))
+bool pods_write(struct write *write)
 {
+    struct api_request *request = write->request;
+    const struct model_object *object = &write->object;
+    struct core_request *core_request = &write->core_request;
     struct target target;
-    struct buf body = BUF_INIT;
-    bool is_of_workload = find_target(request->api, &object->key, &target);
-    if (is_of_workload && core_request->verb == CORE_CREATE) {
+    bool is_done = !find_target(write->api, &object->key, &target);
+    if (!is_done && core_request->verb == CORE_CREATE) {
         respond_failure(request, 409, "AlreadyExists", NULL, "pods \"%s\" already exists",
                         object->key.name);
-    } else if (is_of_workload && quarantine_admits(request, &object->key) &&
+    } else if (!is_done && quarantine_admits(request, &object->key) &&
                (target.is_stored || begin_storing(request, object, &target, core_request)) &&
-               build_update(request, object, &target, core_request, &body)) {
-        core_request->body = (struct bytes){body.data, body.size_bytes};
-        write_submit(request, &model_kind_pod, core_request, present);
+               build_update(request, object, &target, core_request, &write->text)) {
+        core_request->body = bytes_of_buf(&write->text);
+        is_done = write_continue(write, write_submit_stages);
     }
-    buf_fini(&body);
     buf_fini(&target.body);
-    return is_of_workload;
+    return is_done;
 }
 
 /* ---- Deferred scheduling */
@@ -223,60 +222,67 @@ static bool is_of_workload(struct api *api, const struct resource_path *path)
     return found;
 }
 
-static void bind_pod(struct api_request *request, const struct resource_path *path,
-                     const json_t *binding, struct core_request *core_request)
+static bool read_binding(struct write *write)
+{
+    write->present = present_binding;
+    if (!write_keep(&write->body, body_document(write->request)))
+        return false;
+    admit_complete(write->request, write->body);
+    (void)managed_response(write->request, NULL, write->body);
+    return true;
+}
+
+static bool admit_binding(struct write *write)
+{
+    return admit_subresource(write, &write->body, NULL);
+}
+
+static bool check_binding(struct write *write)
+{
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
+    const char *target_kind = field_text(write->body, "target.kind");
+    (void)write_keep(&write->current, pods_find(write->api, path->namespace_name, path->name));
+    const char *conflict = binding_conflict(write->current);
+    if (conflict == NULL && is_of_workload(write->api, path))
+        conflict = "only its workload can place the pod";
+    if (field_text(write->body, "target.name")[0] == '\0' ||
+        (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))
+        respond_failure(request, 422, "Invalid", NULL, "target: must name a Node");
+    else if (write->current == NULL)
+        respond_not_found(request, path->kind, path->name);
+    else if (conflict != NULL)
+        respond_failure(request, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on pods/binding \"%s\": %s", path->name,
+                        conflict);
+    else
+        return true;
+    return false;
+}
+
+static bool bind_pod(struct write *write)
 {
     static const char *const preconditions[] = {"uid", "resourceVersion"};
-    json_t *pod = write_current(request, path);
-    if (pod == NULL)
-        return;
+    if (!write_keep(&write->document, write_current(write)))
+        return false;
+    json_t *pod = write->document;
     (void)json_object_set(json_object_get(pod, "spec"), "nodeName",
-                          field_at(binding, "target.name"));
+                          field_at(write->body, "target.name"));
     for (size_t i = 0; i < sizeof(preconditions) / sizeof(preconditions[0]); i++) {
-        json_t *value = json_object_get(json_object_get(binding, "metadata"), preconditions[i]);
+        json_t *value = json_object_get(json_object_get(write->body, "metadata"), preconditions[i]);
         if (json_string_length(value) > 0)
             (void)json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);
     }
-    write_run(&(struct write){.request = request,
-                              .path = path,
-                              .source = WRITE_BINDING,
-                              .core_request = core_request,
-                              .document = pod,
-                              .present = present_binding});
-    json_decref(pod);
+    return write_binding(write);
 }
 
 void binding_handle(struct api_request *request, const struct resource_path *path)
 {
-    struct core_request core_request = {.verb = CORE_REPLACE};
-    json_t *binding =
-        write_begin(request, path->kind, &core_request) ? body_document(request) : NULL;
-    if (binding == NULL)
-        return;
-    admit_complete(request, binding);
-    (void)managed_response(request, NULL, binding);
-    if (!admit_subresource(request, &binding, NULL)) {
-        json_decref(binding);
-        return;
-    }
-    const char *target_kind = field_text(binding, "target.kind");
-    json_t *shown = pods_find(request->api, path->namespace_name, path->name);
-    if (field_text(binding, "target.name")[0] == '\0' ||
-        (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))
-        respond_failure(request, 422, "Invalid", NULL, "target: must name a Node");
-    else if (shown == NULL)
-        respond_not_found(request, path->kind, path->name);
-    else if (binding_conflict(shown) != NULL)
-        respond_failure(request, 409, "Conflict", NULL,
-                        "Operation cannot be fulfilled on pods/binding \"%s\": %s", path->name,
-                        binding_conflict(shown));
-    else if (is_of_workload(request->api, path))
-        respond_failure(request, 409, "Conflict", NULL,
-                        "Operation cannot be fulfilled on pods/binding \"%s\": only its workload "
-                        "can place the pod",
-                        path->name);
-    else
-        bind_pod(request, path, binding, &core_request);
-    json_decref(shown);
-    json_decref(binding);
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options}, {WRITE_READING, read_binding},
+        {WRITE_REVIEWING, admit_binding},    {WRITE_VALIDATING, check_binding},
+        {WRITE_VALIDATING, bind_pod},        WRITE_STAGES_END,
+    };
+    (void)path;
+    write_start(request, stages);
 }

@@ -7,8 +7,7 @@
 
 /* Hooks for `struct api_kind`. */
 json_t *pods_unstored(struct api *api, const struct model_key *key);
-bool pods_write(struct api_request *request, const struct model_object *object,
-                struct core_request *core_request, json_t *(*present)(json_t *object));
+bool pods_write(struct write *write);
 
 /* The binding subresource, with which another scheduler assigns a Pod to a node. */
 void binding_handle(struct api_request *request, const struct resource_path *path);

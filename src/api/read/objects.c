@@ -106,12 +106,10 @@ void objects_serve(struct api_request *request, const struct resource_path *path
         get_object(request, path);
     else if (api_kind(path->kind)->write != NULL)
         api_kind(path->kind)->write(request, path);
-    else if (method == HTTP1_POST && path->name == NULL)
-        write_object(request, path, CORE_CREATE);
-    else if (method == HTTP1_PUT && path->name != NULL)
-        write_object(request, path, CORE_REPLACE);
+    else if (method == (path->name == NULL ? HTTP1_POST : HTTP1_PUT))
+        write_object(request);
     else if (method == HTTP1_PATCH && path->name != NULL)
-        patch_object(request, path);
+        patch_object(request);
     else if (method == HTTP1_DELETE && path->name != NULL)
         delete_object(request, path);
     else if (method == HTTP1_DELETE)
@@ -127,7 +125,9 @@ void objects_handle(struct api_request *request, const struct resource_path *pat
 {
     if (!media_types_allow(request))
         return;
-    if (path->kind->unreplicated)
+    /* The write of a single object asks for its copy itself. */
+    if (path->kind->unreplicated &&
+        (path->name == NULL || request->method == HTTP1_GET || request->method == HTTP1_HEAD))
         backend_handle(request, path);
     else
         objects_serve(request, path);

@@ -1,22 +1,16 @@
-/* Parses a request body into one object, fills in fields from the URL and validates the result. */
+/* Parses a request body into one object, and reports what is wrong with it. */
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/memory.h"
-#include "custom/custom.h"
-#include "field_validation.h"
 #include "kinds/kinds.h"
-#include "kinds/namespace_lifecycle.h"
 #include "model/encoding/duplicate_fields.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/object/harm.h"
 #include "model/schema/limits.h"
-#include "write/defaults.h"
-#include "write/runtime_classes.h"
-#include "write/write.h"
+#include "read/read.h"
 
 /* ---- Errors and warnings */
 
@@ -132,13 +126,13 @@ void respond_harm(struct api_request *request, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     respond_warning(request, buf_text(&text));
-    request->attempt.is_harmful = true;
+    request->response.is_harmful = true;
     buf_fini(&text);
 }
 
 bool respond_allows_harm(struct api_request *request)
 {
-    if (!request->attempt.is_harmful || request->confirm.size_bytes == 0)
+    if (!request->response.is_harmful || request->confirm.size_bytes == 0)
         return true;
     respond_failure(request, MODEL_CONFIRM_STATUS, "ConfirmationRequired", NULL,
                     "the request has warnings that need a confirmation; to accept them, repeat it "
@@ -228,148 +222,6 @@ json_t *body_document(struct api_request *request)
             (void)json_object_set_new(json, "kind", json_string(kind->name));
     }
     return json;
-}
-
-/* The suffix of generated names, as in Kubernetes. The alphabet has no vowels, to avoid words. */
-#define NAME_SUFFIX_CHARS 5
-#define NAME_PREFIX_CHARS_MAX                                                                      \
-    58 /* A longer prefix is truncated, so that the name is a valid label. */
-static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
-
-/* Sets the name to metadata.generateName plus five characters. */
-static void generate_name(uint64_t number, json_t *metadata)
-{
-    const char *prefix = field_text(metadata, "generateName");
-    struct buf name = BUF_INIT;
-    buf_append(&name, prefix, strnlen(prefix, NAME_PREFIX_CHARS_MAX));
-    for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)
-        buf_append_byte(&name, (uint8_t)name_letters[number % (sizeof(name_letters) - 1)]);
-    (void)json_object_set_new(metadata, "name", present_text(bytes_of_buf(&name)));
-    buf_fini(&name);
-}
-
-void body_complete(const struct api_request *request, const struct resource_path *path,
-                   json_t *json)
-{
-    json_t *metadata = json_object_get(json, "metadata");
-    body_drop_marks(json);
-    if (json_object_get(json, "kind") == NULL)
-        (void)json_object_set_new(json, "kind", json_string(path->kind->name));
-    if (json_object_get(json, "apiVersion") == NULL) {
-        (void)json_object_set_new(json, "apiVersion", json_string(path->kind->api_version));
-    }
-    if (metadata == NULL) {
-        metadata = json_object();
-        (void)json_object_set_new(json, "metadata", metadata);
-    }
-    if (!json_is_object(metadata) || field_text(metadata, "name")[0] != '\0')
-        return;
-    if (path->name != NULL)
-        (void)json_object_set_new(metadata, "name", json_string(path->name));
-    else if (field_text(metadata, "generateName")[0] != '\0')
-        generate_name(request->seed, metadata);
-}
-
-bool body_matches_url(struct api_request *request, const struct resource_path *path,
-                      const json_t *json)
-{
-    const char *kind = field_text(json, "kind"), *name = field_text(json, "metadata.name");
-    const char *namespace_name = field_text(json, "metadata.namespace");
-    if ((kind[0] == '\0' || strcmp(kind, path->kind->name) == 0) &&
-        (!path->kind->namespaced || path->namespace_name[0] == '\0' || namespace_name[0] == '\0' ||
-         strcmp(namespace_name, path->namespace_name) == 0) &&
-        (path->name == NULL || strcmp(name, path->name) == 0))
-        return true;
-    respond_failure(request, 400, "BadRequest", NULL,
-                    "the body contains %.80s %.80s/%.260s, which does not match the URL", kind,
-                    namespace_name, name);
-    return false;
-}
-
-static void note_name(struct api_request *request, const json_t *json)
-{
-    mem_free(request->subject_name);
-    request->subject_name = mem_strdup(field_text(json, "metadata.name"));
-}
-
-/* Returns true if the stored object breaks a rule that is newer than the object. */
-static bool is_exempt_from_ratchet(struct api *api, const struct resource_path *path)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct model_object object;
-    struct model_issues issues;
-    json_t *stored =
-        path->name != NULL && model_key_of(&key, path->kind, path->namespace_name, path->name)
-            ? object_stored(api, model_key_format(&key, text))
-            : NULL;
-    if (stored == NULL)
-        return false;
-    if (model_load_json_as(stored, NULL, MODEL_UNKNOWN_DROPPED, &object, &issues) == 0)
-        model_object_fini(&object);
-    bool is_exempt = model_issues_have_ratcheted(&issues);
-    model_issues_fini(&issues);
-    json_decref(stored);
-    return is_exempt;
-}
-
-/* Validates the document by the rules of the request's API version. */
-static bool load(struct api_request *request, const struct resource_path *path, json_t *json,
-                 enum model_unknown unknown, struct model_object *ret_object,
-                 struct model_issues *ret_issues)
-{
-    const struct model_legacy_version *version = view_old_version(request, path->kind);
-    const char *namespace_name = path->namespace_name[0] != '\0' ? path->namespace_name : NULL;
-    /* Undo the conversion of `body_document`. Loading repeats it. */
-    if (version != NULL && version->group != NULL &&
-        strcmp(field_text(json, "apiVersion"), path->kind->api_version) == 0)
-        version->from_current(json);
-    bool loaded =
-        (path->kind->is_custom
-             ? custom_load(request, path, json, unknown, ret_object, ret_issues)
-             : model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
-    if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(request->api, path))
-        return loaded;
-    model_issues_ratchet(ret_issues);
-    if (loaded)
-        model_object_fini(ret_object);
-    return false;
-}
-
-bool body_check(struct api_request *request, const struct resource_path *path, json_t *json,
-                struct model_object *ret_object)
-{
-    struct model_issues issues;
-    struct model_object object;
-    enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
-    bool taken = false;
-    body_complete(request, path, json);
-    note_name(request, json);
-    if (!field_validation_parse(request, &unknown) || !body_matches_url(request, path, json))
-        return false;
-    defaults_match(request->api, path, json);
-    if (api_kind(path->kind)->choose != NULL && !api_kind(path->kind)->choose(request, path, json))
-        return false;
-    limitranges_complete(request->api, path, json);
-    runtime_class_complete(request->api, path, json);
-    bool valid = load(request, path, json, unknown, &object, &issues);
-    if (field_validation_allows(request, &issues)) {
-        if (!valid && path->kind->is_custom) /* They are about rules that were ratcheted. */
-            respond_warnings(request, &issues);
-        if (valid)
-            taken = !path->kind->namespaced || namespace_admits(request, path, &object.key);
-        else
-            respond_issues(request, 422, "Invalid", &issues);
-    }
-    if (taken) {
-        respond_warnings(request, &issues);
-        defaults_choose_form(request->api, json, &object);
-        *ret_object = object;
-    } else if (valid) {
-        model_object_fini(&object);
-    }
-    model_issues_fini(&issues);
-    return taken;
 }
 
 /* ---- Preconditions */

@@ -1,5 +1,4 @@
 /* The states of a request, and the ways in which its handler can wait. */
-#include "base/hash.h"
 #include "base/memory.h"
 #include "base/state_table.h"
 #include "request.h"
@@ -49,7 +48,7 @@ void request_start(struct api_request *request)
     struct api *api = request->api;
     ASSERT(request->state == REQUEST_RECEIVING);
     request->arrived_wall_ms = api->host.now(api->host.context).wall_ms;
-    request->seed = hash64_pair(++api->request_seed, request->arrived_wall_ms);
+
     request_enter(request, request->pending.body_end != NULL ? REQUEST_RUNNING : REQUEST_QUEUED);
 }
 
@@ -59,8 +58,8 @@ void request_restart(struct api_request *request)
         return;
     if (!request->pending.owns_state)
         request->pending = (struct pending){.state = NULL};
-    request->attempt = (struct attempt){.is_admitted = false};
-    buf_clear(&request->response.headers);
+    if (request->write == NULL)
+        buf_clear(&request->response.headers);
     request_enter(request, REQUEST_QUEUED);
 }
 

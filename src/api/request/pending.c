@@ -78,24 +78,18 @@ void pending_fetch_key(struct api_request *request, const struct model_key *key)
     host->submit(host->context, &core_request, on_fetched, request_await(request, true));
 }
 
-bool pending_fetch(struct api_request *request, const struct resource_path *path)
-{
-    const struct api_host *host = &request->api->host;
-    struct model_key key;
-    if (request->fetched || !path->kind->writable || path->kind->unreplicated ||
-        !core_has_coordinators(host->core) ||
-        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name))
-        return false;
-    request->fetched = true;
-    pending_fetch_key(request, &key);
-    return true;
-}
-
 void pending_fetch_missing(struct api_request *request, const struct resource_path *path)
 {
-    if (!pending_fetch(request, path))
+    struct model_key key;
+    if (request->fetched || !path->kind->writable || path->kind->unreplicated ||
+        !core_has_coordinators(request->api->host.core) ||
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name)) {
         respond_not_found(request, path->kind, path->name);
+        return;
+    }
+    request->fetched = true;
+    pending_fetch_key(request, &key);
 }
 
 void pending_ignore_reply(void *user, enum error_code code, const char *message,

@@ -16,9 +16,6 @@ void pending_submit_json(struct api_request *request, const struct core_request 
 
 /* Asks the key's coordinator for its version, and then restarts the request. */
 void pending_fetch_key(struct api_request *request, const struct model_key *key);
-/* Asks the coordinator for the object at `path`, and then restarts the request. Returns false, and
- * does nothing, if the request has done so before or the object has no coordinator. */
-bool pending_fetch(struct api_request *request, const struct resource_path *path);
 /* Responds that the object at `path` does not exist, unless its coordinator has it. In that case
  * the request is restarted. */
 void pending_fetch_missing(struct api_request *request, const struct resource_path *path);

@@ -35,7 +35,7 @@ void request_clear(struct api_request *request)
     buf_fini(&request->confirm);
     buf_fini(&request->body);
     json_decref(request->duplicates);
-    json_decref(request->chain.response);
+
     buf_fini(&request->response.headers);
     buf_fini(&request->response.raw);
     buf_fini(&request->response.body);

@@ -38,24 +38,6 @@ struct resource_url {
     const char *group, *version, *namespace_name, *name, *subresource;
 };
 
-/* The state of a request that makes more than one write, or builds its own response. */
-struct write_chain {
-    /* If set, a successful `write_submit` calls this function instead of responding. */
-    void (*then)(struct api_request *request);
-    bool has_written; /* The first write has succeeded. */
-    json_t *response;
-};
-
-/* What one run of a request's handler has found. A restart clears it. */
-struct attempt {
-    bool charges_quota;      /* The write raises the usage of a ResourceQuota. */
-    bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
-    bool is_admitted;        /* See admission/admit.h. */
-    bool has_new_uid;        /* Admission has seen a new object, which must get `new_uid`. */
-    uint8_t new_uid[16];
-    bool is_harmful; /* See `respond_harm`. */
-};
-
 /* Who sent a request, as far as its transport can tell. See `struct api_transport`. */
 struct api_client {
     bool local, needs_auth;
@@ -73,6 +55,7 @@ struct api_response {
     struct buf headers;       /* Further header lines, such as warnings. */
     struct buf raw;           /* Bytes that are sent as they are, before those of `body`. */
     struct buf body;          /* In the chunked coding if `is_chunked`, without the final chunk. */
+    bool is_harmful;          /* See `respond_harm`. */
     bool is_chunked;          /* The body is sent in pieces, as it is produced. */
     bool is_truncated;        /* A chunked body ends without its final chunk. */
     bool is_aborted;          /* The client is disconnected at once. */
@@ -178,18 +161,11 @@ struct api_request {
     bool too_large;
     const char *malformed; /* Why the URL is invalid, or NULL. */
     bool keep_alive;
-    struct write_chain chain;
     bool fetched; /* The object was missing, and its coordinator has been asked for it. */
-    bool fetched_definition; /* Likewise, for the definition of a custom resource. */
-    bool relay_failed;       /* The node that should have handled the request did not respond. */
-    bool skips_schema;       /* The write of a custom object has schemaValidation=Ignore. */
-    struct attempt attempt;
-    struct answers *answers; /* See answers.h; NULL until the request waits for one. */
-    size_t held_bytes;       /* An estimate of the objects and answers that it holds meanwhile. */
-    /* The time and the randomness for the values that the server puts into an object. Every attempt
-     * must produce the same object, or webhooks would be asked about it without end. */
-    wall_ms_t arrived_wall_ms;
-    uint64_t seed;
+    bool fetched_definition;   /* Likewise, for the definition of a custom resource. */
+    struct write *write;       /* See write/stages.h; NULL if it is not writing. */
+    size_t held_bytes;         /* An estimate of the objects that it holds while it waits. */
+    wall_ms_t arrived_wall_ms; /* The time that the server puts into the object of a write. */
 };
 
 /* ---- lifecycle.c */
@@ -197,8 +173,8 @@ struct api_request {
 struct api_request *request_new(struct api *api, const struct api_client *client);
 /* Asks the server to handle a request that has been received in full. */
 void request_start(struct api_request *request);
-/* Asks the server to handle the request again from the beginning. Its timeout keeps running. The
- * previous attempt must have had no effect. */
+/* Asks the server to route the request again. Its timeout keeps running. A write resumes. Any other
+ * handler starts over, and must have had no effect. */
 void request_restart(struct api_request *request);
 /* Returns true from `request_start` until the response is complete. */
 bool request_is_running(const struct api_request *request);
@@ -313,16 +289,6 @@ void body_drop_marks(json_t *json);
 /* Parses the body, JSON or protobuf, within the limits of model/schema/limits.h. Returns a new
  * reference, or NULL with `error`; it does not respond. */
 json_t *body_json(struct api_request *request, struct error *error);
-/* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
- * apiVersion), and generates a name for generateName. */
-void body_complete(const struct api_request *request, const struct resource_path *path,
-                   json_t *json);
-/* Checks that the completed document names the object in the URL. */
-bool body_matches_url(struct api_request *request, const struct resource_path *path,
-                      const json_t *json);
-/* Applies defaults to `json` and validates it. */
-bool body_check(struct api_request *request, const struct resource_path *path, json_t *json,
-                struct model_object *ret_object);
 /* Reads resourceVersion and uid from metadata or DeleteOptions preconditions. `json` may be
  * NULL. */
 bool body_preconditions(struct api_request *request, const json_t *json,
@@ -333,8 +299,8 @@ bool body_preconditions(struct api_request *request, const json_t *json,
  * relays all traffic in both directions. `who` describes the node in errors and must outlive the
  * request. */
 void relay(struct api_request *request, uint64_t node, const char *who);
-/* Like `relay`, for a request that may be repeated. If the node sends no response, this node runs
- * the request again with `relay_failed` set. */
+/* Like `relay`, for a request that may be repeated. If the node sends no response, this node calls
+ * `request_restart`. */
 void relay_or_restart(struct api_request *request, uint64_t node, const char *who);
 uint64_t relay_self(struct api *api);
 

@@ -6,8 +6,8 @@
 #include "base/bytes.h"
 #include "connection.h"
 #include "custom/definitions.h"
-#include "request/answers.h"
 #include "route.h"
+#include "writes.h"
 
 /* The time per iteration for the requests of cluster administrators and peers. It keeps a burst
  * well below the limit of the agent's watchdog (docs/adr/0140). */
@@ -63,7 +63,7 @@ void driver_end(struct api_request *request)
 {
     respond_abort(request);
     request_drop_pending(request);
-    answers_free(request);
+    write_free(request->write);
     definitions_release(request);
     if (request->connection != NULL)
         request->connection->request = NULL;

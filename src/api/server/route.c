@@ -38,6 +38,7 @@
 #include "write/delete.h"
 #include "write/quarantine.h"
 #include "write/write.h"
+#include "writes.h"
 
 #define IN_NAMESPACE "/apis/shoal.dev/v1/namespaces/{namespace}"
 
@@ -361,6 +362,21 @@ static bool is_connection(const struct subresource *subresource)
     return subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
 }
 
+static bool open_connection(struct write *write)
+{
+    if (!admit_connection(write))
+        return false;
+    subresource_find(write->path.kind, write->path.subresource)
+        ->handle(write->request, &write->request->subject);
+    return true;
+}
+
+/* A connection stores nothing, but waits for admission as a write does. */
+static const struct write_stage connection_stages[] = {
+    {WRITE_REVIEWING, open_connection},
+    WRITE_STAGES_END,
+};
+
 static void serve_subresource(struct api_request *request, const struct resource_path *path)
 {
     const struct subresource *found = subresource_find(path->kind, path->subresource);
@@ -377,7 +393,9 @@ static void serve_subresource(struct api_request *request, const struct resource
     }
     for (size_t i = 0; i < found->methods_count; i++)
         if (found->methods[i] == request->method) {
-            if (!is_connection(found) || admit_connection(request))
+            if (is_connection(found))
+                write_start(request, connection_stages);
+            else
                 found->handle(request, path);
             return;
         }
@@ -433,6 +451,17 @@ static const struct model_kind_info *kind_of(const struct resource_url *url)
     return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
 }
 
+/* Calls the handler, unless the request has a write to resume. */
+static void serve_subject(struct api_request *request, const struct resource_path *path)
+{
+    if (request->write == NULL && path->subresource == NULL)
+        objects_handle(request, path);
+    else if (request->write == NULL)
+        serve_subresource(request, path);
+    if (request->write != NULL)
+        writes_run(request->write);
+}
+
 static void serve_resource(struct api_request *request, const struct model_kind_info *kind)
 {
     const struct resource_url *url = &request->url;
@@ -455,10 +484,8 @@ static void serve_resource(struct api_request *request, const struct model_kind_
     changes_follow_writer(request, &path);
     if (api_kind(kind)->deprecation != NULL && path.subresource == NULL)
         respond_warning(request, api_kind(kind)->deprecation);
-    if (path.subresource == NULL)
-        quarantine_guard(request, &path, objects_handle);
-    else if (request->tail != NULL || model_may_be_name(kind, path.name))
-        quarantine_guard(request, &path, serve_subresource);
+    if (path.subresource == NULL || request->tail != NULL || model_may_be_name(kind, path.name))
+        quarantine_guard(request, &path, serve_subject);
     else
         respond_not_found(request, kind, path.name);
 }

@@ -161,7 +161,7 @@ static json_t *admit(struct api_request *request, json_t *pod, json_t *container
 {
     json_t *wanted = json_deep_copy(pod);
     append_container(wanted, container);
-    if (admit_subresource(request, &wanted, pod))
+    if (admit_subresource(request->write, &wanted, pod))
         return wanted;
     json_decref(wanted);
     return NULL;
@@ -201,14 +201,24 @@ static bool serve_unscheduled(struct api_request *request, const struct resource
     return is_unchanged;
 }
 
+static bool add_ephemeral(struct write *write)
+{
+    if (!serve_unscheduled(write->request, &write->path))
+        upgrade_route(write->request, &write->path, "debug", "no container can be added to it",
+                      serve);
+    return false;
+}
+
 void ephemeral_handle(struct api_request *request, const struct resource_path *path)
 {
+    static const struct write_stage stages[] = {{WRITE_VALIDATING, add_ephemeral},
+                                                WRITE_STAGES_END};
     if (request->method == HTTP1_GET)
         objects_handle(request, &(struct resource_path){.kind = path->kind,
                                                         .namespace_name = path->namespace_name,
                                                         .name = path->name});
-    else if (!serve_unscheduled(request, path))
-        upgrade_route(request, path, "debug", "no container can be added to it", serve);
+    else
+        write_start(request, stages);
 }
 
 void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)

@@ -8,7 +8,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/patch/patch.h"
-#include "pipeline.h"
 #include "read/read.h"
 #include "status/status.h"
 #include "write.h"
@@ -93,51 +92,42 @@ static void drop_foreign_fields(struct api_request *request, const struct model_
     json_decref(copy);
 }
 
-void apply_config(struct api_request *request, const struct resource_path *path, json_t *config,
-                  struct core_request *core_request, json_t *(*present)(json_t *object))
+bool apply_merge(struct write *write)
 {
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
     struct author author;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!status_is_unchanged(request, path, config))
-        return;
+    if (!status_is_unchanged(request, path, write->config))
+        return false;
     author_init(request, path, &author);
-    body_complete(request, path, config);
-    json_t *live = NULL;
-    if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                     path->name))
-        live = object_stored(request->api, model_key_format(&key, text));
-    if (!custom_live(request, path, &live)) {
-        json_decref(live);
-        return;
-    }
-    json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
-    if (live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
+    write_complete(write, write->config);
+    if (write_path_key(write, &key))
+        (void)write_keep(&write->live, object_stored(write->api, model_key_format(&key, text)));
+    if (!custom_live(request, path, &write->live))
+        return false;
+    json_t *merged = model_apply_merge(write->live, write->config, path->kind, &author.writer);
+    (void)write_keep(&write->document, merged);
+    if (write->live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
     else
-        drop_foreign_fields(request, &key, live, config, merged);
-    if (converter_succeeded(&author.converter))
-        write_run(&(struct write){.request = request,
-                                  .path = path,
-                                  .source = WRITE_APPLY,
-                                  .core_request = core_request,
-                                  .document = merged,
-                                  .config = config,
-                                  .live = live,
-                                  .present = present});
-    json_decref(merged);
-    json_decref(live);
+        drop_foreign_fields(request, &key, write->live, write->config, merged);
+    return converter_succeeded(&author.converter) && write_document(write);
 }
 
-void apply_object(struct api_request *request, const struct resource_path *path)
+static bool read_config(struct write *write)
 {
-    struct core_request core_request = {.verb = CORE_APPLY};
-    if (!write_begin(request, path->kind, &core_request))
-        return;
-    json_t *config = apply_read_config(request, path->kind->schema);
-    if (config == NULL)
-        return;
-    core_request.commit = commit_of(request, path->kind, config);
-    apply_config(request, path, config, &core_request, NULL);
-    json_decref(config);
+    if (!write_keep(&write->config, apply_read_config(write->request, write->path.kind->schema)))
+        return false;
+    write->core_request.verb = CORE_APPLY;
+    write->core_request.commit = commit_of(write->request, write->path.kind, write->config);
+    return true;
 }
+
+const struct write_stage apply_stages[] = {
+    {WRITE_READING, write_read_options},
+    {WRITE_READING, read_config},
+    {WRITE_READING, apply_merge},
+    WRITE_STAGES_END,
+};

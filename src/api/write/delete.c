@@ -106,41 +106,45 @@ bool delete_options_parse(struct api_request *request, const struct model_kind_i
 
 /* ---- Deleting an object */
 
-void delete_submit(struct api_request *request, const struct resource_path *path,
-                   const struct delete_options *options, json_t *(*present)(json_t *object))
+static bool check_deletion(struct write *write)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    struct core_request core_request = {.verb = CORE_DELETE};
-    if (!write_begin(request, path->kind, &core_request))
-        return;
-    if (!model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name)) {
-        respond_failure(request, 400, "BadRequest", NULL, "invalid object name");
-        return;
-    }
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
     const struct api_kind *hooks = api_kind(path->kind);
-    if (hooks->is_permanent != NULL && hooks->is_permanent(path->name)) {
+    struct model_key key;
+    struct core_object stored;
+    if (!write_path_key(write, &key)) {
+        respond_failure(request, 400, "BadRequest", NULL, "invalid object name");
+        return false;
+    }
+    write->core_request.key = model_key_format(&key, write->key);
+    if (hooks->is_permanent != NULL && hooks->is_permanent(path->name))
         respond_failure(request, 403, "Forbidden", NULL, "the %s %s cannot be deleted",
                         path->kind->singular, path->name);
-        return;
-    }
-    core_request.key = model_key_format(&key, text);
-    struct core_object stored;
-    if (implicit_exists(request->api, path) &&
-        !core_raw_object(request->api->host.core, text, &stored)) {
+    else if (implicit_exists(write->api, path) &&
+             !core_raw_object(write->api->host.core, write->key, &stored))
         implicit_respond_deleted(request, path);
-        return;
-    }
-    core_request.dry_run = core_request.dry_run || options->dry_run;
-    core_request.grace_ms = options->grace_ms;
-    core_request.orphans = options->orphans;
-    core_request.foreground = options->foreground;
-    core_request.precondition_hlc = options->preconditions.hlc;
-    core_request.precondition_uid =
-        options->preconditions.has_uid ? options->preconditions.uid : NULL;
-    if (status_is_unchanged_since(request, path, core_request.precondition_hlc))
-        write_submit(request, path->kind, &core_request, present);
+    else if (status_is_unchanged_since(request, path, write->preconditions.hlc))
+        return write_continue(write, write_submit_stages);
+    return false;
+}
+
+bool delete_submit(struct write *write, const struct delete_options *options)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_VALIDATING, check_deletion},
+        WRITE_STAGES_END,
+    };
+    struct core_request *request = &write->core_request;
+    write->preconditions = options->preconditions;
+    request->verb = CORE_DELETE;
+    request->dry_run = request->dry_run || options->dry_run;
+    request->grace_ms = options->grace_ms;
+    request->orphans = options->orphans;
+    request->foreground = options->foreground;
+    request->precondition_hlc = write->preconditions.hlc;
+    request->precondition_uid = write->preconditions.has_uid ? write->preconditions.uid : NULL;
+    return write_continue(write, stages);
 }
 
 /* Kubernetes returns the deleted object only for these kinds. Typed clients depend on it. */
@@ -208,14 +212,26 @@ json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
                      "status", "Success", "details", details);
 }
 
-void delete_object(struct api_request *request, const struct resource_path *path)
+static bool read_deletion(struct write *write)
 {
     struct delete_options options;
+    write->present = returns_object(write->path.kind) ? NULL : delete_status;
+    return delete_options_parse(write->request, write->path.kind, &options) &&
+           delete_submit(write, &options);
+}
+
+void delete_object(struct api_request *request, const struct resource_path *path)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_deletion},
+        WRITE_STAGES_END,
+    };
     const struct api_kind *kind = api_kind(path->kind);
     if (kind->is_builtin != NULL && kind->is_builtin(path->name))
         respond_failure(request, 403, "Forbidden", NULL,
                         "%s \"%s\" is built in and cannot be changed", path->kind->plural,
                         path->name);
-    else if (delete_options_parse(request, path->kind, &options))
-        delete_submit(request, path, &options, returns_object(path->kind) ? NULL : delete_status);
+    else
+        write_start(request, stages);
 }

@@ -3,6 +3,7 @@
 #define SHOAL_API_WRITE_DELETE_H
 
 #include "auth/authorize.h"
+#include "stages.h"
 
 struct delete_options {
     struct preconditions preconditions;
@@ -19,9 +20,8 @@ bool delete_options_parse(struct api_request *request, const struct model_kind_i
 /* Like `delete_options_parse`, but reads the parsed object `json`, which may be NULL. */
 bool delete_options_read(struct api_request *request, const struct model_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options);
-/* Submits the deletion and responds. See `write_submit` for `present`. */
-void delete_submit(struct api_request *request, const struct resource_path *path,
-                   const struct delete_options *options, json_t *(*present)(json_t *object));
+/* Ends a stage: selects the stages that delete the object. */
+bool delete_submit(struct write *write, const struct delete_options *options);
 
 /* Returns the grace period of a pod's deletion. `given_s` is the client's, or -1. A pod gets none
  * unless it may have running containers. */

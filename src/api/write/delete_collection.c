@@ -229,7 +229,8 @@ static void submit(struct collection *collection)
             request->pending.due = time_out;
             request->held_bytes += request_json_bytes(item->object);
             item->has_uid = model_uid_parse(field_text(item->object, "metadata.uid"), item->uid);
-            item->chain = admit_item_deletion(request, item->object, on_admitted, item);
+            item->chain = admit_start(request, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE",
+                                      NULL, item->object, on_admitted, item);
         }
         json_decref(item->object);
     }

@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "shoal/evictions.h"
+#include "write.h"
 
 #include <string.h>
 
@@ -120,19 +121,39 @@ static bool forwards_early(struct api_request *request, const struct resource_pa
     return coordinator != self;
 }
 
-void evict_handle(struct api_request *request, const struct resource_path *path)
+static bool read_eviction(struct write *write)
+{
+    write->present = success;
+    return write_keep(&write->body, body_document(write->request));
+}
+
+static bool admit_eviction(struct write *write)
+{
+    return !forwards_early(write->request, &write->path) &&
+           admit_subresource(write, &write->body, NULL);
+}
+
+static bool check_eviction(struct write *write)
 {
     struct delete_options options;
-    const char *dry_run = request_query(request, "dryRun");
-    json_t *eviction = body_document(request);
-    if (eviction == NULL)
-        return;
-    if (!forwards_early(request, path) && admit_subresource(request, &eviction, NULL) &&
-        delete_options_read(request, path->kind, json_object_get(eviction, "deleteOptions"),
-                            &options) &&
-        budgets_allow(request, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0'))) {
-        drain_warn_of_eviction(request, path);
-        delete_submit(request, path, &options, success);
-    }
-    json_decref(eviction);
+    if (!delete_options_read(write->request, write->path.kind,
+                             json_object_get(write->body, "deleteOptions"), &options) ||
+        !budgets_allow(write->request, &write->path,
+                       options.dry_run || write->core_request.dry_run))
+        return false;
+    drain_warn_of_eviction(write->request, &write->path);
+    return delete_submit(write, &options);
+}
+
+void evict_handle(struct api_request *request, const struct resource_path *path)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_eviction},
+        {WRITE_REVIEWING, admit_eviction},
+        {WRITE_VALIDATING, check_eviction},
+        WRITE_STAGES_END,
+    };
+    (void)path;
+    write_start(request, stages);
 }

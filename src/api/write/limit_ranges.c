@@ -87,7 +87,7 @@ bool limitrange_choose(struct api_request *request, const struct resource_path *
     (void)path;
     if (field_text(json, "metadata.name")[0] != '\0')
         return true;
-    const uint64_t words[4] = {request->seed, request->arrived_wall_ms};
+    const uint64_t words[4] = {request->write->seed, request->arrived_wall_ms};
     model_uid_generate(words, 0, uid);
     (void)json_object_set_new(json_object_get(json, "metadata"), "name",
                               json_string(model_uid_format(uid, name)));

@@ -167,8 +167,8 @@ static bool shows_computed_fields(const struct api_kind *kind)
     return kind->complete != NULL || (kind->enrich != NULL && !kind->enriches_only_implicit);
 }
 
-bool managed_update(struct api_request *request, const struct resource_path *path,
-                    const json_t *body, struct model_object *object)
+static bool managed_update(struct api_request *request, const struct resource_path *path,
+                           const json_t *body, struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *live = object_stored(request->api, model_key_format(&object->key, key));
@@ -188,13 +188,15 @@ bool managed_update(struct api_request *request, const struct resource_path *pat
     return is_recorded;
 }
 
-bool managed_apply(struct api_request *request, const struct resource_path *path, json_t *live,
-                   json_t *config, struct model_object *object)
+bool managed_record(struct write *write, struct model_object *object)
 {
     struct author author;
-    author_init(request, path, &author);
-    return model_apply_is_unlisted(live, &author.writer) ||
-           record(request, path, (struct model_managed_write){.live = live, .config = config},
+    if (write->config == NULL)
+        return managed_update(write->request, &write->path, write->document, object);
+    author_init(write->request, &write->path, &author);
+    return model_apply_is_unlisted(write->live, &author.writer) ||
+           record(write->request, &write->path,
+                  (struct model_managed_write){.live = write->live, .config = write->config},
                   object);
 }
 

@@ -4,7 +4,7 @@
 
 #include "custom/conversion.h"
 #include "model/patch/managed_fields.h"
-#include "request/request.h"
+#include "stages.h"
 
 /* The field manager of a request. `writer` points into the other members. */
 struct author {
@@ -24,17 +24,12 @@ bool managers_check_options(struct api_request *request, bool is_apply);
 
 /* Computes managedFields for an apply if `write` has a config, otherwise for an update.
  * `*ret_managed` is a new reference or NULL. Responds with 409 and returns false if another manager
- * conflicts. Like the next two functions, it may also return as `conversion_require` does. */
+ * conflicts. Like the next function, it may also return as `conversion_require` does. */
 bool managers_compute(struct api_request *request, const struct resource_path *path,
                       const struct model_managed_write *write, json_t **ret_managed);
-/* Updates managedFields in `object` for the fields that differ from the stored object. `request` is
- * the client's unvalidated input. */
-bool managed_update(struct api_request *request, const struct resource_path *path,
-                    const json_t *body, struct model_object *object);
-/* Like `managed_update`, for the apply of `config` to `live`. Responds with 409 and returns false
- * if another manager conflicts. */
-bool managed_apply(struct api_request *request, const struct resource_path *path, json_t *live,
-                   json_t *config, struct model_object *object);
+/* Updates managedFields in `object`, which is the write's document after validation. Responds with
+ * 409 and returns false if the write is an apply, and another manager conflicts. */
+bool managed_record(struct write *write, struct model_object *object);
 /* Records the client as the manager of `spec` in the response to a request that stores nothing,
  * such as a review, and of the target of a Binding. Returns `response`. */
 json_t *managed_response(struct api_request *request, json_t *spec, json_t *response);

@@ -2,17 +2,18 @@
 #ifndef SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 #define SHOAL_API_WRITE_QUOTA_COORDINATOR_H
 
-#include "request/request.h"
+#include "stages.h"
 
-/* Returns true if the write may be submitted now. Otherwise the request has been forwarded to the
- * namespace's coordinator, or will be restarted after an earlier write. */
-bool quota_coordinator_admits(struct api_request *request, const struct core_request *core_request);
-/* These forward the request before webhooks see it, because the coordinator calls them too. They
- * return false if this node handles it. A mutation can change whether an object raises a usage, so
- * the second one forwards every creation in a namespace with a quota. */
-bool quota_coordinator_takes(struct api_request *request, const struct core_request *core_request);
-bool quota_coordinator_takes_creation(struct api_request *request,
-                                      const struct core_request *core_request,
-                                      const char *namespace_name);
+/* A stage. Returns false if the write needs forwarding to the namespace's coordinator, or must wait
+ * for an earlier write. */
+bool quota_coordinator_admits(struct write *write);
+/* These return true if the write needs forwarding. They run before webhooks see it, because the
+ * coordinator calls them too. A mutation can change whether an object raises a usage, so the second
+ * one forwards every creation in a namespace with a quota. */
+bool quota_coordinator_takes(struct write *write);
+bool quota_coordinator_takes_creation(struct write *write, const char *namespace_name);
+/* Returns true if an earlier write in the namespace is admitted but not counted in the usage yet.
+ */
+bool quota_coordinator_is_busy(const struct write *write);
 
 #endif

@@ -36,7 +36,7 @@ bool quotas_allow(struct api_request *request, const char *key, const struct mod
         return true;
     json_t *implicit = list_implicit(api, object->key.namespace_name);
     if (core_quota_check(api->host.core, implicit, key, body, &rejection))
-        request->attempt.charges_quota = true;
+        request->write->core_request.charges_quota = !request->write->core_request.dry_run;
     bool allowed = rejection.size_bytes == 0;
     if (!allowed)
         respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,

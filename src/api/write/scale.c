@@ -3,10 +3,12 @@
 #include "model/encoding/json_field.h"
 
 #include "admission/admit.h"
+#include "custom/conversion.h"
 #include "managers.h"
 #include "model/custom/definition.h"
 #include "model/object/scale_decision.h"
 #include "read/read.h"
+#include "request/pending.h"
 #include "status/status.h"
 #include "write.h"
 #include <string.h>
@@ -104,136 +106,144 @@ static json_t *present_scale(json_t *workload)
     return present_at(workload, workload_paths);
 }
 
-static void respond_custom(struct api_request *request)
+static void send_scale(struct api_request *request, int status, json_t *workload)
 {
-    json_t *object = object_find(request->api, &request->subject);
-    (void)json_object_set(json_object_get(request->chain.response, "metadata"), "resourceVersion",
-                          field_at(object, "metadata.resourceVersion"));
-    json_decref(object);
-    respond_json(request, 200, json_incref(request->chain.response));
+    respond_json(request, status, present_at(workload, paths_of(request->subject.kind)));
 }
 
-/* Prepares the response for a custom object, because `present_scale` cannot know its paths. */
-static void expect_custom(struct api_request *request, const struct resource_path *path,
-                          json_t *object)
+/* ---- Writes. `current` is the workload, and `body` is its Scale. */
+
+static bool read_workload(struct write *write)
 {
-    struct write_chain *chain = &request->chain;
-    if (path->kind->custom == NULL)
-        return;
-    json_decref(chain->response);
-    chain->response = present_at(json_incref(object), paths_of(path->kind));
-    chain->then = respond_custom;
+    write->present = present_scale;
+    return write_keep(&write->current, write_current(write));
 }
 
-/* Copies the replica count and resourceVersion from `scale` to the workload. */
-static bool apply_scale(struct api_request *request, const struct resource_path *path,
-                        json_t *workload, const json_t *scale)
+static bool read_scale(struct write *write)
 {
-    const json_t *replicas = field_at(scale, "spec.replicas");
-    json_t *metadata = json_object_get(workload, "metadata");
-    const char *version = field_text(scale, "metadata.resourceVersion");
-    const json_t *spec = json_object_get(scale, "spec");
-    if (replicas != NULL ? !json_is_integer(replicas)
-                         : spec != NULL && !json_is_null(spec) && !json_is_object(spec)) {
-        respond_failure(request, 422, "Invalid", NULL, "spec.replicas: must be a number");
-        return false;
-    }
-    set_field(workload, paths_of(path->kind).desired, json_integer(json_integer_value(replicas)));
-    if (path->kind->custom == NULL) /* This count is the user's choice, even if it is 0. */
-        (void)json_object_del(json_object_get(metadata, "annotations"),
-                              MODEL_ANNOTATION_IDLE_REPLICAS);
-    expect_custom(request, path, workload);
-    if (version[0] != '\0')
-        (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
-    return true;
+    struct api_request *request = write->request;
+    if (request->method == HTTP1_PUT)
+        write->body = body_document(request);
+    else
+        write->body = scale_of_object(write->path.kind, json_incref(write->current));
+    if (!write_is_apply(request))
+        return write->body != NULL &&
+               (request->method == HTTP1_PUT || write_patch(request, &write->body, NULL)) &&
+               status_is_unchanged(request, &write->path, write->body);
+    write->config = apply_read_config(request, write->path.kind->schema);
+    if (field_at(write->config, "spec.replicas") != NULL)
+        set_field(write->body, "spec.replicas",
+                  json_incref(field_at(write->config, "spec.replicas")));
+    return write->config != NULL;
+}
+
+static json_t *old_scale(const struct write *write)
+{
+    return present_at(json_incref(write->current), paths_of(write->path.kind));
 }
 
 /* As in Kubernetes, only the mutating phase sees the managers of a Scale. */
-static bool admit_scale(struct api_request *request, const struct resource_path *path,
-                        json_t *workload, json_t **scale)
+static bool mutate_scale(struct write *write)
 {
-    json_t *old = present_at(json_incref(workload), paths_of(path->kind));
-    json_t *managed_old = json_deep_copy(old);
-    admit_complete(request, *scale);
-    (void)json_object_set_new(json_object_get(*scale, "metadata"), "name", json_string(path->name));
-    if (admit_is_needed(request, ADMISSION_MUTATE, "UPDATE"))
-        managed_scale(request, workload, write_is_apply(request), managed_old, *scale);
-    bool admitted = admit_objects(request, ADMISSION_MUTATE, scale, managed_old);
-    json_decref(managed_old);
-    (void)json_object_del(json_object_get(*scale, "metadata"), "managedFields");
-    admitted = admitted && admit_objects(request, ADMISSION_VALIDATE, scale, old);
+    admit_complete(write->request, write->body);
+    (void)json_object_set_new(json_object_get(write->body, "metadata"), "name",
+                              json_string(write->path.name));
+    if (!admit_is_needed(write->request, ADMISSION_MUTATE, "UPDATE"))
+        return true;
+    json_t *old = old_scale(write), *given = json_incref(field_at(write->body, "spec.replicas"));
+    managed_scale(write->request, write->current, write->config != NULL, old, write->body);
+    const bool is_admitted = admit_objects(write, ADMISSION_MUTATE, &write->body, old);
+    if (write->config != NULL && !json_equal(given, field_at(write->body, "spec.replicas")))
+        set_field(write->config, "spec.replicas",
+                  json_integer(field_number(write->body, "spec.replicas", 0)));
+    json_decref(given);
     json_decref(old);
-    return admitted;
+    return is_admitted;
 }
 
-/* Admits the Scale that results from applying `config`, and sets `config` to its replica count. */
-static bool admit_applied(struct api_request *request, const struct resource_path *path,
-                          json_t *workload, json_t *config)
+static bool review_scale(struct write *write)
 {
-    json_t *scale = scale_of(json_incref(workload), paths_of(path->kind));
-    json_t *given = field_at(config, "spec.replicas");
-    if (given != NULL)
-        set_field(scale, "spec.replicas", json_incref(given));
-    json_t *before = json_incref(field_at(scale, "spec.replicas"));
-    const bool admitted = admit_scale(request, path, workload, &scale);
-    if (admitted && !json_equal(before, field_at(scale, "spec.replicas")))
-        set_field(config, "spec.replicas", json_integer(field_number(scale, "spec.replicas", 0)));
-    json_decref(before);
-    json_decref(scale);
-    return admitted;
+    json_t *old = old_scale(write);
+    (void)json_object_del(json_object_get(write->body, "metadata"), "managedFields");
+    write->is_admitted = admit_objects(write, ADMISSION_VALIDATE, &write->body, old);
+    json_decref(old);
+    return write->is_admitted;
+}
+
+static bool respond_custom(struct write *write)
+{
+    json_t *object = object_find(write->api, &write->path);
+    (void)json_object_set(json_object_get(write->response, "metadata"), "resourceVersion",
+                          field_at(object, "metadata.resourceVersion"));
+    json_decref(object);
+    respond_json(write->request, 200, json_incref(write->response));
+    return true;
+}
+
+/* Also prepares the response for a custom object, because `present_scale` cannot know its paths. */
+static void set_replicas(struct write *write, json_t *replicas)
+{
+    if (replicas != NULL)
+        set_field(write->current, paths_of(write->path.kind).desired, replicas);
+    if (write->path.kind->custom == NULL)
+        return;
+    write->response = old_scale(write);
+    write->respond = respond_custom;
 }
 
 /* Turns the server-side apply of a Scale into one of the workload's replica count. */
-static void apply_replicas(struct api_request *request, const struct resource_path *path,
-                           json_t *workload, struct core_request *core_request)
+static bool apply_replicas(struct write *write)
 {
-    json_t *scale = apply_read_config(request, path->kind->schema);
-    if (scale == NULL || !admit_applied(request, path, workload, scale)) {
-        json_decref(scale);
-        return;
-    }
-    json_t *replicas = field_at(scale, "spec.replicas");
+    static const struct write_stage stages[] = {{WRITE_VALIDATING, apply_merge}, WRITE_STAGES_END};
+    json_t *replicas = field_at(write->config, "spec.replicas");
     json_t *config = json_pack("{s:{s:O*}}", "metadata", "resourceVersion",
-                               field_at(scale, "metadata.resourceVersion"));
-    if (replicas != NULL) {
-        set_field(config, paths_of(path->kind).desired, json_incref(replicas));
-        set_field(workload, paths_of(path->kind).desired, json_incref(replicas));
+                               field_at(write->config, "metadata.resourceVersion"));
+    if (replicas != NULL)
+        set_field(config, paths_of(write->path.kind).desired, json_incref(replicas));
+    set_replicas(write, json_incref(replicas));
+    return write_keep(&write->config, config) && write_continue(write, stages);
+}
+
+/* Copies the replica count and resourceVersion from the Scale to the workload. */
+static bool scale_workload(struct write *write)
+{
+    const json_t *replicas = field_at(write->body, "spec.replicas");
+    json_t *metadata = json_object_get(write->current, "metadata");
+    const char *version = field_text(write->body, "metadata.resourceVersion");
+    const json_t *spec = json_object_get(write->body, "spec");
+    if (write->config != NULL)
+        return apply_replicas(write);
+    if (replicas != NULL ? !json_is_integer(replicas)
+                         : spec != NULL && !json_is_null(spec) && !json_is_object(spec)) {
+        respond_failure(write->request, 422, "Invalid", NULL, "spec.replicas: must be a number");
+        return false;
     }
-    expect_custom(request, path, workload);
-    apply_config(request, path, config, core_request, present_scale);
-    json_decref(config);
-    json_decref(scale);
+    set_replicas(write, json_integer(json_integer_value(replicas)));
+    if (write->path.kind->custom == NULL) /* This count is the user's choice, even if it is 0. */
+        (void)json_object_del(json_object_get(metadata, "annotations"),
+                              MODEL_ANNOTATION_IDLE_REPLICAS);
+    if (version[0] != '\0')
+        (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
+    write->document = json_incref(write->current);
+    return write_document(write);
 }
 
 void scale_handle(struct api_request *request, const struct resource_path *path)
 {
-    enum http1_method method = request->method;
-    struct core_request core_request = {.verb = CORE_REPLACE};
-    if (method != HTTP1_GET && method != HTTP1_PUT && method != HTTP1_PATCH) {
-        respond_failure(request, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                        http1_method_str(method));
-        return;
-    }
-    if (method != HTTP1_GET && !write_begin(request, path->kind, &core_request))
-        return;
-    json_t *workload = write_current(request, path);
-    if (workload == NULL)
-        return;
-    if (method == HTTP1_GET) {
-        respond_json(request, 200, present_at(workload, paths_of(path->kind)));
-        return;
-    }
-    if (write_is_apply(request)) {
-        apply_replicas(request, path, workload, &core_request);
-        json_decref(workload);
-        return;
-    }
-    json_t *scale = method == HTTP1_PUT ? body_document(request)
-                                        : scale_of(json_incref(workload), paths_of(path->kind));
-    if (scale != NULL && (method == HTTP1_PUT || write_patch(request, &scale, NULL)) &&
-        status_is_unchanged(request, path, scale) && admit_scale(request, path, workload, &scale) &&
-        apply_scale(request, path, workload, scale))
-        write_document(request, path, workload, &core_request, present_scale);
-    json_decref(scale);
-    json_decref(workload);
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_workload},
+        {WRITE_READING, read_scale},
+        {WRITE_MUTATING, mutate_scale},
+        {WRITE_REVIEWING, review_scale},
+        {WRITE_REVIEWING, scale_workload},
+        WRITE_STAGES_END,
+    };
+    json_t *workload = request->method == HTTP1_GET ? object_find(request->api, path) : NULL;
+    if (request->method != HTTP1_GET)
+        write_start(request, stages);
+    else if (workload == NULL)
+        pending_fetch_missing(request, path);
+    else
+        conversion_respond(request, path->kind, 200, workload, send_scale);
 }

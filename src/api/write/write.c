@@ -11,10 +11,8 @@
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
 #include "model/patch/patch.h"
-#include "pipeline.h"
 #include "pods/pod_defaults.h"
 #include "request/failures.h"
-#include "request/pending.h"
 #include "shoal/quarantine.h"
 #include "status/status.h"
 #include "write.h"
@@ -43,8 +41,13 @@ static bool parse_schema_validation(struct api_request *request)
         respond_failure(request, 403, "Forbidden", NULL,
                         "only a cluster administrator can set schemaValidation");
     else
-        return request->skips_schema = true;
+        return true;
     return false;
+}
+
+bool write_skips_schema(const struct api_request *request)
+{
+    return request_query(request, "schemaValidation") != NULL && access_is_owner(&request->user);
 }
 
 bool write_parse_options(struct api_request *request, struct core_request *core_request)
@@ -60,15 +63,12 @@ bool write_parse_options(struct api_request *request, struct core_request *core_
            ack_parse(request, &core_request->ack, &core_request->ack_timeout_ms);
 }
 
-void write_document(struct api_request *request, const struct resource_path *path, json_t *json,
-                    struct core_request *core_request, json_t *(*present)(json_t *object))
+bool write_read_options(struct write *write)
 {
-    write_run(&(struct write){.request = request,
-                              .path = path,
-                              .source = WRITE_UPDATE,
-                              .core_request = core_request,
-                              .document = json,
-                              .present = present});
+    write->core_request.verb = CORE_REPLACE;
+    /* This node has no current copy of an object that is not replicated. */
+    return !(write->path.kind->unreplicated && write_fetches(write)) &&
+           write_begin(write->request, write->path.kind, &write->core_request);
 }
 
 static bool object_exists(struct api *api, const struct resource_path *path)
@@ -121,22 +121,31 @@ static bool has_own_kind(struct api_request *request, const struct model_kind_in
     return false;
 }
 
-void write_object(struct api_request *request, const struct resource_path *path,
-                  enum core_verb verb)
+static bool read_object(struct write *write)
 {
-    struct core_request core_request = {.verb = verb};
-    if (!write_begin(request, path->kind, &core_request))
-        return;
-    json_t *json = body_document(request);
-    if (json != NULL && has_own_kind(request, path->kind, json) &&
-        has_needed_version(request, path, json) && status_is_unchanged(request, path, json)) {
-        if (verb == CORE_REPLACE && creates_on_update(path->kind, json) &&
-            !object_exists(request->api, path))
-            core_request.verb = CORE_APPLY;
-        computed_fields_remove(request->api, path, json);
-        write_document(request, path, json, &core_request, NULL);
-    }
-    json_decref(json);
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
+    if (!write_keep(&write->document, body_document(request)) ||
+        !has_own_kind(request, path->kind, write->document) ||
+        !has_needed_version(request, path, write->document) ||
+        !status_is_unchanged(request, path, write->document))
+        return false;
+    if (path->name == NULL)
+        write->core_request.verb = CORE_CREATE;
+    else if (creates_on_update(path->kind, write->document) && !object_exists(write->api, path))
+        write->core_request.verb = CORE_APPLY;
+    computed_fields_remove(write->api, path, write->document);
+    return write_document(write);
+}
+
+void write_object(struct api_request *request)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_object},
+        WRITE_STAGES_END,
+    };
+    write_start(request, stages);
 }
 
 /* ---- Patches */
@@ -151,18 +160,17 @@ static json_t *present_current(struct api_request *request, const struct model_k
     return NULL;
 }
 
-json_t *write_current(struct api_request *request, const struct resource_path *path)
+json_t *write_current(struct write *write)
 {
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
-    const struct core *core = request->api->host.core;
-    if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                     path->name) &&
-        core_raw_object(core, model_key_format(&key, text), &object))
+    const bool has_key = write_path_key(write, &key);
+    if (has_key && core_raw_object(write->api->host.core, model_key_format(&key, text), &object))
         return present_current(request, path->kind, &object);
-    json_t *unstored = api_kind(path->kind)->unstored != NULL &&
-                               model_key_of(&key, path->kind, path->namespace_name, path->name)
+    json_t *unstored = has_key && api_kind(path->kind)->unstored != NULL
                            ? api_kind(path->kind)->unstored(request->api, &key)
                            : NULL;
     if (unstored != NULL) {
@@ -181,7 +189,7 @@ json_t *write_current(struct api_request *request, const struct resource_path *p
                         "%s \"%s\" is generated by the cluster; change its owner instead",
                         path->kind->plural, path->name);
     else
-        pending_fetch_missing(request, path);
+        (void)write_lacks_object(write);
     json_decref(shown);
     return NULL;
 }
@@ -196,8 +204,6 @@ static json_t *idle_count_of(const struct api_request *request, const json_t *do
                                        MODEL_ANNOTATION_IDLE_REPLICAS));
 }
 
-/* Applies the request's patch to `*document`, which it may replace. Sends an error response and
- * returns false on failure. */
 bool write_patch(struct api_request *request, json_t **document,
                  const struct model_schema_object *schema)
 {
@@ -251,18 +257,23 @@ bool write_accepts_patch_type(struct api_request *request)
     return false;
 }
 
-void patch_object(struct api_request *request, const struct resource_path *path)
+static bool read_patched(struct write *write)
 {
-    struct core_request core_request = {.verb = CORE_REPLACE};
-    if (write_is_apply(request)) {
-        apply_object(request, path);
-        return;
-    }
-    if (!write_accepts_patch_type(request) || !write_begin(request, path->kind, &core_request))
-        return;
-    json_t *document = write_current(request, path);
-    if (document != NULL && write_patch(request, &document, path->kind->schema) &&
-        status_is_unchanged(request, path, document))
-        write_document(request, path, document, &core_request, NULL);
-    json_decref(document);
+    return write_keep(&write->document, write_current(write)) &&
+           write_patch(write->request, &write->document, write->path.kind->schema) &&
+           status_is_unchanged(write->request, &write->path, write->document) &&
+           write_document(write);
+}
+
+void patch_object(struct api_request *request)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options},
+        {WRITE_READING, read_patched},
+        WRITE_STAGES_END,
+    };
+    if (write_is_apply(request))
+        write_start(request, apply_stages);
+    else if (write_accepts_patch_type(request))
+        write_start(request, stages);
 }

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_WRITE_H
 #define SHOAL_API_WRITE_WRITE_H
 
-#include "request/request.h"
+#include "stages.h"
 
 /* ---- ack.c */
 /* Maximum ackTimeout. It must be shorter than REQUEST_TIMEOUT_MS. */
@@ -44,39 +44,42 @@ bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object);
 
 /* ---- submit.c */
-/* Submits the write and responds with the object. If `present` is not NULL, it takes ownership of
- * the object and returns the response body.
- *
- * The key's coordinator decides the write. If its version differs from the one that this node has
- * at the time of the call, the whole request is handled again on the newer version. A handler must
- * therefore have no side effects before it calls this function.
- *
- * A request that its handler has not admitted (admission/admit.h) is admitted here. */
-void write_submit(struct api_request *request, const struct model_kind_info *kind,
-                  const struct core_request *core_request, json_t *(*present)(json_t *object));
+/* Admit and commit `core_request`, and respond. The key's coordinator decides the commit. If its
+ * version differs from this node's, the write reads the newer one and tries again. */
+extern const struct write_stage write_submit_stages[];
 
-/* ---- write.c */
-/* Copies dryRun and ack from the URL into `request`. Sends an error response and returns false if
- * they are invalid. */
+/* ---- validate.c */
+/* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
+ * apiVersion), and generates a name for generateName. */
+void write_complete(const struct write *write, json_t *json);
+/* Responds and returns false unless the completed document names the object in the URL. */
+bool write_matches_url(const struct write *write, const json_t *json);
+/* A stage that applies defaults to a copy of `document`, validates it, and sets `object`. */
+bool write_validate(struct write *write);
+
+/* ---- pipeline.c. These end a stage: they select the stages that store `document`. */
+bool write_document(struct write *write);
+bool write_binding(struct write *write); /* Assigns a pod to a node, which no update may do. */
+
+/* ---- write.c. A function that returns false or NULL has responded, or has recorded a need. */
+/* Copies dryRun and ack from the URL into `core_request`. */
+bool write_parse_options(struct api_request *request, struct core_request *core_request);
+/* Like `write_parse_options`, and checks that the kind is writable. */
 bool write_begin(struct api_request *request, const struct model_kind_info *kind,
                  struct core_request *core_request);
-/* The part of `write_begin` that does not depend on the kind. */
-bool write_parse_options(struct api_request *request, struct core_request *core_request);
-/* Passes the document through the stages of pipeline.h. `request` must have its verb set and have
- * been passed to `write_begin`. */
-void write_document(struct api_request *request, const struct resource_path *path, json_t *json,
-                    struct core_request *core_request, json_t *(*present)(json_t *object));
-void write_object(struct api_request *request, const struct resource_path *path,
-                  enum core_verb verb);
-/* Returns a new reference to the stored object at `path`, as clients see it. Sends an error
- * response and returns NULL on failure. */
-json_t *write_current(struct api_request *request, const struct resource_path *path);
+bool write_read_options(struct write *write); /* `write_begin` as the first stage of a write. */
+/* Returns true if the write of a custom object has schemaValidation=Ignore, and may have it. */
+bool write_skips_schema(const struct api_request *request);
+/* Returns a new reference to the stored object, as clients see it. */
+json_t *write_current(struct write *write);
+/* Applies the request's patch to `*document`, which it may replace. */
 bool write_patch(struct api_request *request, json_t **document,
                  const struct model_schema_object *schema);
 bool write_is_apply(const struct api_request *request);
 /* Responds with 415 and returns false unless `write_patch` can apply the request. */
 bool write_accepts_patch_type(struct api_request *request);
-void patch_object(struct api_request *request, const struct resource_path *path);
+void write_object(struct api_request *request); /* Handles POST and PUT. */
+void patch_object(struct api_request *request);
 
 /* ---- delete.c */
 void delete_object(struct api_request *request, const struct resource_path *path);
@@ -90,9 +93,8 @@ void scale_handle(struct api_request *request, const struct resource_path *path)
 /* Parses the body of a server-side apply, after `write_parse_options` has accepted it. Sends an
  * error response and returns NULL on failure. */
 json_t *apply_read_config(struct api_request *request, const struct model_schema_object *schema);
-/* Like `write_document`, for the server-side apply of `config`. */
-void apply_config(struct api_request *request, const struct resource_path *path, json_t *config,
-                  struct core_request *core_request, json_t *(*present)(json_t *object));
-void apply_object(struct api_request *request, const struct resource_path *path);
+/* A stage that merges `config` into the stored object, and continues as `write_document` does. */
+bool apply_merge(struct write *write);
+extern const struct write_stage apply_stages[];
 
 #endif

@@ -148,14 +148,6 @@ static const struct chosen {
     {MODEL_KIND_SERVICE, .steps = {"spec", "ports", "nodePort"}},
 };
 
-bool model_has_chosen_fields(const struct model_kind_info *kind)
-{
-    for (size_t i = 0; i < MODEL_COUNT(chosen); i++)
-        if (chosen[i].kind == kind->kind && !chosen[i].is_reserved)
-            return true;
-    return false;
-}
-
 static void drop_unrequested(json_t *parent, const json_t *request, const char *const *steps)
 {
     json_t *child = json_object_get(parent, steps[0]);

@@ -51,10 +51,6 @@ struct model_managed_write {
     json_t *shown;
 };
 
-/* Returns true if the server may set fields of this kind that no manager owns. `request` must then
- * be a copy from before it did. */
-bool model_has_chosen_fields(const struct model_kind_info *kind);
-
 /* Returns true if an apply to `live`, which may be NULL, records no managers at all. */
 bool model_apply_is_unlisted(const json_t *live, const struct model_writer *writer);
 

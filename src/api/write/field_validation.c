@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "write/write.h"
+#include "write.h"
 
 static const char *const directives[] = {
     [MODEL_UNKNOWN_REJECTED] = "Strict",
@@ -23,8 +23,9 @@ static bool find_directive(const struct api_request *request, enum model_unknown
     return given == NULL || given[0] == '\0';
 }
 
-bool field_validation_parse(struct api_request *request, enum model_unknown *ret_unknown)
+bool field_validation_parse(const struct write *write, enum model_unknown *ret_unknown)
 {
+    struct api_request *request = write->request;
     if (!find_directive(request, ret_unknown)) {
         respond_failure(request, 422, "Invalid", NULL,
                         "fieldValidation must be Strict, Warn or Ignore, not \"%.40s\"",
@@ -34,7 +35,7 @@ bool field_validation_parse(struct api_request *request, enum model_unknown *ret
     /* As in Kubernetes, a manager cannot apply, and so own, a field that does not exist. */
     if (write_is_apply(request))
         *ret_unknown = MODEL_UNKNOWN_REJECTED;
-    if (request->attempt.has_checked_fields)
+    if (write->has_checked_fields)
         *ret_unknown = MODEL_UNKNOWN_DROPPED;
     return true;
 }
@@ -67,8 +68,9 @@ static void report(struct api_request *request, bool fails, const char *problem,
     buf_fini(&text);
 }
 
-bool field_validation_allows(struct api_request *request, const struct model_issues *issues)
+bool field_validation_allows(const struct write *write, const struct model_issues *issues)
 {
+    struct api_request *request = write->request;
     struct findings findings = {.causes = json_array()};
     enum model_unknown directive;
     (void)find_directive(request, &directive);
@@ -77,7 +79,7 @@ bool field_validation_allows(struct api_request *request, const struct model_iss
             report(request, !issues->items[i].warning, "unknown", issues->items[i].path,
                    issues->items[i].message, &findings);
     for (size_t i = 0; i < json_array_size(request->duplicates); i++)
-        if (directive != MODEL_UNKNOWN_DROPPED && !request->attempt.has_checked_fields)
+        if (directive != MODEL_UNKNOWN_DROPPED && !write->has_checked_fields)
             report(request, directive == MODEL_UNKNOWN_REJECTED, "duplicate",
                    json_text(json_array_get(request->duplicates, i)), "duplicate field", &findings);
     bool allowed = findings.list.size_bytes == 0;
