@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "client/resource.h"
@@ -96,11 +97,6 @@ static const char *node_of(const json_t *pod, const char *workload_uid)
     return serves ? field_text(pod, "spec.nodeName") : "";
 }
 
-static int compare_names(const void *left, const void *right)
-{
-    return strcmp(*(const char *const *)left, *(const char *const *)right);
-}
-
 /* Appends the workload's pod count per node, such as "m1:2 m2:3". */
 static void describe_placement(const struct status *status, const char *uid, struct buf *text)
 {
@@ -110,7 +106,7 @@ static void describe_placement(const struct status *status, const char *uid, str
         nodes[count] = node_of(json_array_get(status->pods, i), uid);
         count += nodes[count][0] != '\0';
     }
-    qsort(nodes, count, sizeof(nodes[0]), compare_names);
+    qsort(nodes, count, sizeof(nodes[0]), compare_string_items);
     for (size_t first = 0, i = 1; i <= count; i++)
         if (i == count || strcmp(nodes[i], nodes[first]) != 0) {
             buf_printf(text, "%s%s:%zu", first > 0 ? " " : "", nodes[first], i - first);

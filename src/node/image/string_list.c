@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/compare.h"
 #include "base/memory.h"
 
 void image_strings_add(struct image_strings *strings, const char *text)
@@ -32,15 +33,10 @@ bool image_strings_contain(const struct image_strings *strings, const char *text
     return false;
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void image_strings_sort(struct image_strings *strings)
 {
     if (strings->count > 1)
-        qsort(strings->items, strings->count, sizeof(*strings->items), compare_strings);
+        qsort(strings->items, strings->count, sizeof(*strings->items), compare_string_items);
 }
 
 bool image_strings_drop(struct image_strings *strings, const char *text)

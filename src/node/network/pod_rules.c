@@ -43,6 +43,7 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/compare.h"
 #include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"
@@ -300,12 +301,6 @@ static void extend(struct nft *nft, struct range *range, uint32_t network, uint8
     range->end = end;
 }
 
-static int compare_nodes(const void *a, const void *b)
-{
-    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 /* Omits the nodes whose pod traffic must be encrypted. They send from their pod subnets, so a
  * packet from such a node's own address is forged. */
 static void put_nodes(const struct podnet *podnet, struct nft *nft)
@@ -315,7 +310,7 @@ static void put_nodes(const struct podnet *podnet, struct nft *nft)
     for (size_t i = 0; i < podnet->peers_count; i++)
         if (!podnet_must_encrypt(podnet, &podnet->peers[i]))
             nodes[count++] = htonl(podnet->peers[i].node);
-    qsort(nodes, count, sizeof(nodes[0]), compare_nodes);
+    qsort(nodes, count, sizeof(nodes[0]), compare_u32_items);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || nodes[i] != nodes[i - 1])
             nft_element_add(nft, "nodes",

@@ -8,6 +8,7 @@
 #include <netlink/route/route.h>
 
 #include "base/assert.h"
+#include "base/compare.h"
 #include "base/memory.h"
 #include "podnet_internal.h"
 
@@ -60,12 +61,6 @@ int podnet_remove_service_route(struct podnet *podnet, uint32_t ip, struct error
                : 0;
 }
 
-static int compare_ips(const void *a, const void *b)
-{
-    const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 /* Removes the routes to the gateway device whose destination is not in `ips`, which is sorted. */
 static int remove_other_service_routes(struct podnet *podnet, const uint32_t *ips, size_t count,
                                        struct error *error)
@@ -86,7 +81,7 @@ static int remove_other_service_routes(struct podnet *podnet, const uint32_t *ip
             continue;
         memcpy(&ip, nl_addr_get_binary_addr(to), sizeof(ip));
         ip = ntohl(ip);
-        if (bsearch(&ip, ips, count, sizeof(ip), compare_ips) == NULL)
+        if (bsearch(&ip, ips, count, sizeof(ip), compare_u32_items) == NULL)
             code = rtnl_route_delete(podnet->socket, route, 0);
     }
     nl_cache_free(cache);
@@ -100,7 +95,7 @@ int podnet_write_service_routes(struct podnet *podnet, struct error *error)
     for (size_t i = 0; i < podnet->frontends_count; i++)
         if (podnet_is_in_service_range(podnet, podnet->frontends[i].ip))
             ips[count++] = podnet->frontends[i].ip;
-    qsort(ips, count, sizeof(ips[0]), compare_ips);
+    qsort(ips, count, sizeof(ips[0]), compare_u32_items);
     int result = remove_other_service_routes(podnet, ips, count, error);
     for (size_t i = 0; i < count && result == 0; i++)
         if (i == 0 || ips[i] != ips[i - 1])

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admission/admission.h"
+#include "base/compare.h"
 #include "base/memory.h"
 #include "control_internal.h"
 
@@ -21,15 +22,9 @@ struct sweep {
     size_t unused_count;
 };
 
-static int compare_ids(const void *a, const void *b)
-{
-    const uint64_t *left = a, *right = b;
-    return (*left > *right) - (*left < *right);
-}
-
 static bool contains(const uint64_t *ids, size_t count, uint64_t id)
 {
-    return count > 0 && bsearch(&id, ids, count, sizeof(id), compare_ids) != NULL;
+    return count > 0 && bsearch(&id, ids, count, sizeof(id), compare_u64_items) != NULL;
 }
 
 static bool note_used(void *context, const struct store_assignment_brief *assignment)
@@ -76,7 +71,7 @@ static bool find_unused(struct sweep *sweep)
     store_each_assignment_brief_of(store, sweep->workload->uid, note_used, sweep);
     store_each_stale_assignment_brief_of(store, sweep->workload->uid, note_used, sweep);
     if (sweep->used_count > 0)
-        qsort(sweep->used, sweep->used_count, sizeof(sweep->used[0]), compare_ids);
+        qsort(sweep->used, sweep->used_count, sizeof(sweep->used[0]), compare_u64_items);
     records_each(store, sweep->workload, judge, sweep);
     const bool has_records = sweep->last.id != 0;
     judge(sweep, (struct record_name){.id = 0});
@@ -91,7 +86,7 @@ static void delete_unused(const struct sweep *sweep, struct workload_admission *
         if (contains(state->condemned, state->condemned_count, condemned[i]))
             records_delete(sweep->ctx, sweep->workload, sweep->unused[i]);
     }
-    qsort(condemned, sweep->unused_count, sizeof(condemned[0]), compare_ids);
+    qsort(condemned, sweep->unused_count, sizeof(condemned[0]), compare_u64_items);
     mem_free(state->condemned);
     state->condemned = condemned;
     state->condemned_count = sweep->unused_count;

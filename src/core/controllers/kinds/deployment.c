@@ -1,6 +1,7 @@
 /* The Deployment controller: identical replicas with rolling updates. */
 #include <stdlib.h>
 
+#include "base/compare.h"
 #include "base/memory.h"
 #include "kinds/controller.h"
 #include "model/encoding/json_field.h"
@@ -12,12 +13,6 @@ static uint32_t slots(const struct model_workload *spec)
 
 /* ---- Status. No node records when a condition changes, so the times are derived from the pods. */
 
-static int compare_times(const void *a, const void *b)
-{
-    const wall_ms_t *left = a, *right = b;
-    return (*left > *right) - (*left < *right);
-}
-
 /* Returns when the first `count` of the available pods had become available. */
 static wall_ms_t available_wall_ms(const struct workload_view *workload, uint32_t count)
 {
@@ -28,7 +23,7 @@ static wall_ms_t available_wall_ms(const struct workload_view *workload, uint32_
     for (uint32_t i = 0; i < workload->slots_count; i++)
         if (workload->slots[i].best.available)
             times[++found] = workload->slots[i].best.ready_wall_ms + min_ready_ms;
-    qsort(times, found + 1, sizeof(times[0]), compare_times);
+    qsort(times, found + 1, sizeof(times[0]), compare_u64_items);
     wall_ms_t wall_ms = times[count < found ? count : found];
     mem_free(times);
     return wall_ms;

@@ -7,17 +7,10 @@
 
 #include "base/ascii.h"
 #include "base/bisect.h"
+#include "base/compare.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "model/object/owner.h"
-
-static int compare_nodes(const void *a, const void *b)
-{
-    uint64_t left, right;
-    memcpy(&left, a, sizeof(left));
-    memcpy(&right, b, sizeof(right));
-    return left < right ? -1 : left > right;
-}
 
 bool core_is_banned(const struct core *core, uint64_t node)
 {
@@ -74,7 +67,7 @@ void bans_load(struct core *core)
     core->bans = (struct bans){.is_due = true};
     store_each_object(core->store, CORE_BAN_PREFIX, collect, &core->bans);
     if (core->bans.count > 0)
-        qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_nodes);
+        qsort(core->bans.nodes, core->bans.count, sizeof(uint64_t), compare_u64_items);
     if (core->bans.overflowed && !before.overflowed)
         effects_warn(core->effects, "more than %d nodes are banned: further bans are ignored",
                      BANS_MAX);

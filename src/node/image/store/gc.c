@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "base/compare.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
@@ -63,15 +64,10 @@ static void mark(const struct index *index, bool layers, struct image_strings *n
     image_strings_sort(names);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static bool is_marked(const struct image_strings *names, const char *name)
 {
     return names->count > 0 && bsearch(&name, names->items, names->count, sizeof(names->items[0]),
-                                       compare_names) != NULL;
+                                       compare_string_items) != NULL;
 }
 
 static int sweep_blob(struct image_store *store, const char *name, uint64_t *freed_bytes,

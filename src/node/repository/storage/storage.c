@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "base/memory.h"
 #include "storage/backend.h"
 
@@ -70,11 +71,6 @@ static int collect_directory(void *context, const struct storage_entry *entry, s
     return 0;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 int storage_list_directories(struct storage *storage, const char *path,
                              struct storage_names *ret_names, struct error *error)
 {
@@ -87,7 +83,7 @@ int storage_list_directories(struct storage *storage, const char *path,
         return -1;
     }
     if (collector.names.count > 0)
-        qsort(collector.names.items, collector.names.count, sizeof(char *), compare_names);
+        qsort(collector.names.items, collector.names.count, sizeof(char *), compare_string_items);
     *ret_names = collector.names;
     return 0;
 }
