@@ -5,6 +5,7 @@
 #include "admit.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
@@ -72,12 +73,12 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
     static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
     json_t *options = json_pack("{s:s, s:s}", "kind", kind, "apiVersion", "v1");
     if (request->tail != NULL) {
-        size_t size_bytes = 0;
-        char *path = percent_decode(request->tail, strcspn(request->tail, "?"), false, &size_bytes);
-        if (size_bytes > 0)
-            (void)json_object_set_new(
-                options, "path", present_text((struct bytes){(const uint8_t *)path, size_bytes}));
-        mem_free(path);
+        const struct bytes escaped = {(const uint8_t *)request->tail, strcspn(request->tail, "?")};
+        struct buf path = BUF_INIT;
+        (void)percent_unescape(&path, escaped, false);
+        if (path.size_bytes > 0)
+            (void)json_object_set_new(options, "path", present_text(bytes_of_buf(&path)));
+        buf_fini(&path);
         return options;
     }
     for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)

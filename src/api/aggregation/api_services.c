@@ -6,6 +6,7 @@
 
 #include "aggregation.h"
 #include "base/bytes.h"
+#include "base/compare.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds/implicit.h"
@@ -155,11 +156,6 @@ static bool add_name(void *names, const struct core_object *object)
     return json_object_set_new(names, object->key + strlen(PREFIX), json_true()) == 0;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                       list_item add, void *context)
 {
@@ -172,7 +168,7 @@ bool apiservices_each(struct api *api, const char *namespace_name, struct list_c
         if (strcmp(name, cursor->after) > 0)
             sorted[count++] = name;
     }
-    qsort(sorted, count, sizeof(*sorted), compare_names);
+    qsort(sorted, count, sizeof(*sorted), compare_string_items);
     while (added_count < count &&
            add(context, apiservices_find(api, namespace_name, sorted[added_count])))
         (void)snprintf(cursor->after, sizeof(cursor->after), "%s", sorted[added_count++]);

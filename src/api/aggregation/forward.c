@@ -9,7 +9,9 @@
 #include "auth/sessions.h"
 #include "base/ascii.h"
 #include "base/json_text.h"
+#include "base/percent.h"
 #include "calls/destination.h"
+#include "http1/request.h"
 #include "model/encoding/json_field.h"
 #include "peers/peer_request.h"
 #include "proxy/proxy.h"
@@ -34,15 +36,14 @@ static void add_target(const struct api_request *request, struct buf *head)
         if (strcmp(query->name, "watch") != 0 || request_flag(request, "watch"))
             peer_target_query(&target, query->name, query->value);
     }
-    buf_printf(head, "%s %s HTTP/1.1\r\n", http1_method_str(request->method),
-               buf_text(&target.text));
+    http1_request_begin(head, http1_method_str(request->method), NULL, "%s",
+                        buf_text(&target.text));
     peer_target_fini(&target);
 }
 
 static void add_header(struct buf *head, const char *name, const char *value)
 {
-    if (value[0] != '\0')
-        buf_printf(head, "%s: %s\r\n", name, value);
+    (void)http1_request_field(head, name, value[0] != '\0' ? value : NULL);
 }
 
 /* An owner's rights may come from the way it connects, which an access review cannot see. */
@@ -59,8 +60,7 @@ static void add_user(const struct access_user *user, struct buf *head)
     json_object_foreach(json_object_get(info, "extra"), key, values)
     {
         buf_append_text(head, "X-Remote-Extra-");
-        for (const char *at = key; *at != '\0'; at++)
-            buf_printf(head, *at == '/' ? "%%%02X" : "%c", *at);
+        percent_escape(head, key);
         buf_printf(head, ": %s\r\n", json_text(json_array_get(values, 0)));
     }
     json_decref(info);
@@ -95,7 +95,7 @@ static void format_head(const struct api_request *request, const char *host, str
         add_upgrade(request, head);
     else
         add_header(head, "Connection", "close");
-    buf_printf(head, "Content-Length: %zu\r\n\r\n", request->body.size_bytes);
+    http1_request_end(head, HTTP1_BODY_SIZED, request->body.size_bytes);
 }
 
 static void respond_unavailable(struct api_request *request, const struct extension *extension)

@@ -8,6 +8,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "destination.h"
+#include "http1/request.h"
+#include "http1/response.h"
 #include "request/request.h"
 #include "seal/digest.h"
 
@@ -16,8 +18,6 @@
 #define IDLE_LINKS_MAX 32
 /* Servers whose names hash to the same bucket share CALLS_ACTIVE_PER_SERVER_MAX. */
 #define SERVER_BUCKETS 256
-/* Limit for the heads of a response, including informational ones. */
-#define HEADS_BYTES_MAX (2 * HTTP1_HEAD_BYTES_MAX)
 
 struct load {
     size_t count, active_count, size_bytes;
@@ -52,11 +52,8 @@ struct call {
     call_done done;
     void *user;
 
-    struct buf head, body;
-    size_t heads_bytes;
-    unsigned status; /* 0 until the head is complete. */
-    struct http1_framing framing;
-    bool closes, is_throttled;
+    struct http1_response response;
+    bool is_throttled;
     struct error error;
 };
 
@@ -210,8 +207,7 @@ void call_cancel(struct call *call)
     call_destination_fini(&call->destination);
     buf_fini(&call->label);
     buf_fini(&call->request);
-    buf_fini(&call->head);
-    buf_fini(&call->body);
+    http1_response_fini(&call->response);
     mem_free(call);
     if (was_active)
         api->host.wake(api->host.context);
@@ -220,7 +216,8 @@ void call_cancel(struct call *call)
 static void report(void *state)
 {
     struct call *call = state;
-    struct call_result result = {.status = call->status, .body = bytes_of_buf(&call->body)};
+    struct call_result result = {.status = (unsigned)call->response.status,
+                                 .body = bytes_of_buf(&call->response.body)};
     if (call->error.code != ERROR_NONE) {
         (void)error_prefix(&call->error, "%s", buf_text(&call->label));
         result = (struct call_result){.error = &call->error, .is_throttled = call->is_throttled};
@@ -231,41 +228,18 @@ static void report(void *state)
 
 /* ---- The response */
 
-static void read_body(struct call *call, struct bytes data)
+static void read_response(struct call *call, struct bytes data)
 {
-    size_t used_bytes = 0;
-    if (!call->framing.done && data.size_bytes > 0 &&
-        !http1_framing_decode(&call->framing, data, &call->body, NULL, &used_bytes))
-        fail(call, ERROR_CORRUPT, "the response body is malformed");
-    else if (call->body.overflowed)
+    struct http1_response *response = &call->response;
+    const bool is_valid = http1_response_feed(response, data, &ERROR_INIT) == 0;
+    if (response->complete) /* Extra bytes only prevent the reuse of the link. */
+        finish(call, is_valid && response->keep_alive);
+    else if (response->body.overflowed)
         fail(call, ERROR_LIMIT, "the response is too large");
-    else if (call->framing.done)
-        finish(call, !call->closes && used_bytes == data.size_bytes);
-}
-
-static void read_head(struct call *call, struct bytes data)
-{
-    struct http1_head head;
-    enum http1_verdict verdict = HTTP1_MORE;
-    buf_append_bytes(&call->head, data);
-    while (call->head.size_bytes > 0 && (verdict = http1_read_response_as_client(
-                                             bytes_of_buf(&call->head), &head)) == HTTP1_COMPLETE) {
-        call->heads_bytes += head.size_bytes;
-        if (head.status == 101 || call->heads_bytes > HEADS_BYTES_MAX) {
-            verdict = HTTP1_REJECTED;
-            break;
-        }
-        buf_consume(&call->head, head.size_bytes);
-        if (head.status >= 200) {
-            call->status = head.status;
-            call->closes = head.closes;
-            http1_framing_init(&call->framing, &head);
-            read_body(call, bytes_of_buf(&call->head));
-            return;
-        }
-    }
-    if (verdict == HTTP1_REJECTED)
-        fail(call, ERROR_CORRUPT, "the response is not valid HTTP/1.1");
+    else if (!is_valid)
+        fail(call, ERROR_CORRUPT,
+             response->head_complete ? "the response body is malformed"
+                                     : "the response is not valid HTTP/1.1");
 }
 
 static void on_data(void *user, struct bytes data)
@@ -274,7 +248,7 @@ static void on_data(void *user, struct bytes data)
     if (link->call == NULL)
         link_free(take_idle(link));
     else
-        (link->call->status == 0 ? read_head : read_body)(link->call, data);
+        read_response(link->call, data);
 }
 
 static void on_sent(void *user)
@@ -291,13 +265,14 @@ static void on_ended(void *user, const struct error *error)
     link->stream = NULL;
     if (call == NULL) {
         link_free(take_idle(link));
-    } else if (link->idle_until_boot_ms != 0 && call->heads_bytes + call->head.size_bytes == 0) {
+    } else if (link->idle_until_boot_ms != 0 &&
+               call->response.heads_bytes + call->response.head.size_bytes == 0) {
         /* The server closed the idle connection while the request was on its way. */
         release_link(call, false);
         send_request(call, false);
     } else if (error != NULL) {
         fail(call, error->code, error->message);
-    } else if (call->status != 0 && call->framing.body == HTTP1_BODY_TO_END) {
+    } else if (http1_response_eof(&call->response, &ERROR_INIT) == 0) {
         finish(call, false);
     } else {
         fail(call, ERROR_UNAVAILABLE, "unexpected EOF");
@@ -361,15 +336,13 @@ static void format_request(struct call *call, const struct call_request *request
     bool posts = request->body.size_bytes > 0;
     buf_printf(&call->label, "%s \"https://%s%s%s%s\"", posts ? "Post" : "Get", authority, slash,
                path, suffix);
-    buf_printf(&call->request, "%s %s%s%s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal\r\n%s",
-               posts ? "POST" : "GET", slash, path, suffix, authority, headers);
+    http1_request_begin(&call->request, posts ? "POST" : "GET", authority, "%s%s%s", slash, path,
+                        suffix);
+    buf_printf(&call->request, "User-Agent: shoal\r\n%s", headers);
     if (strstr(headers, "Accept:") == NULL)
         buf_append_text(&call->request, "Accept: application/json, */*\r\n");
-    if (posts)
-        buf_printf(&call->request, "Content-Type: application/json\r\nContent-Length: %zu\r\n",
-                   request->body.size_bytes);
-    buf_append_text(&call->request, "\r\n");
-    buf_append_bytes(&call->request, request->body);
+    (void)http1_request_field(&call->request, "Content-Type", posts ? "application/json" : NULL);
+    http1_request_end_with(&call->request, request->body);
 }
 
 struct call *call_start(struct api *api, const struct call_request *request, call_done done,
@@ -381,7 +354,7 @@ struct call *call_start(struct api *api, const struct call_request *request, cal
     call->report = (struct work){.run = report, .state = call};
     call->done = done;
     call->user = user;
-    buf_init(&call->body,
+    buf_init(&call->response.body,
              request->response_bytes_max != 0 ? request->response_bytes_max : API_BODY_BYTES_MAX);
     TAILQ_INSERT_TAIL(&api->calls->all, call, entry);
     call->tenant = request->tenant != 0 ? tenant_of(api->calls, request->tenant) : NULL;

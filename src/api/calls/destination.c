@@ -4,6 +4,7 @@
 
 #include "base/base64.h"
 #include "base/hash.h"
+#include "base/percent.h"
 #include "model/encoding/json_field.h"
 #include "service/service.h"
 
@@ -13,13 +14,8 @@
 /* Escapes the bytes that could end the target of a request line. */
 static void append_escaped(struct buf *out, const char *text, size_t length)
 {
-    for (size_t i = 0; i < length; i++) {
-        uint8_t byte = (uint8_t)text[i];
-        if (byte <= ' ' || byte >= 0x7f || byte == '?' || byte == '#')
-            buf_printf(out, "%%%02X", byte);
-        else
-            buf_append_byte(out, byte);
-    }
+    percent_escape_except(out, (struct bytes){(const uint8_t *)text, length},
+                          "!\"$%&'()*+,/:;<=>@[\\]^`{|}");
 }
 
 static int read_url(struct call_destination *destination, const char *url, struct error *error)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "custom.h"
@@ -25,14 +26,6 @@ static const char *storage_version(const json_t *spec)
     return "";
 }
 
-static bool contains(const json_t *names, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (strcmp(json_text(json_array_get(names, i)), name) == 0)
-            return true;
-    return false;
-}
-
 /* Returns a new list. `*ret_status_hlc` is the version of the stored status, or 0. */
 static json_t *stored_versions(struct api *api, const struct core_object *object,
                                const json_t *spec, uint64_t *ret_status_hlc)
@@ -49,7 +42,7 @@ static json_t *stored_versions(struct api *api, const struct core_object *object
     json_t *given = slice_parse(slice_member(source, "storedVersions")), *names = json_array();
     (void)json_array_extend(names, given);
     json_decref(given);
-    if (!contains(names, storage_version(spec)))
+    if (!json_list_has(names, storage_version(spec)))
         (void)json_array_append_new(names, json_string(storage_version(spec)));
     return names;
 }
@@ -105,7 +98,7 @@ void definition_finish(struct api *api, struct model_object *object)
         struct buf text = BUF_INIT;
         json_t *names = stored_versions(api, &update.current, update.before->spec, &status_hlc);
         json_t *holder = json_pack("{s:{}}", "shoal");
-        if (!contains(names, storage))
+        if (!json_list_has(names, storage))
             (void)json_array_append_new(names, json_string(storage));
         if (status_hlc != 0)
             model_custom_supersede_status(status_hlc, holder);

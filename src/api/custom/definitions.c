@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "aggregation/aggregation.h"
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -149,17 +150,9 @@ static void assign_names(struct api *api)
 static struct definition *find_among(struct definition *const *items, size_t count,
                                      const char *name)
 {
-    for (size_t low = 0, high = count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        const int order = strcmp(name, items[middle]->name);
-        if (order == 0)
-            return items[middle];
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return NULL;
+    size_t at;
+    BISECT(at, count, strcmp(items[at]->name, name) < 0);
+    return at < count && strcmp(items[at]->name, name) == 0 ? items[at] : NULL;
 }
 
 /* Returns `known` if it still describes the object, or else a new definition or NULL. */

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "events_internal.h"
+#include "http1/response.h"
 #include "model/encoding/json_field.h"
 #include "peers/peer_request.h"
 
@@ -108,7 +109,7 @@ struct call {
     uint64_t node;
     struct peer_target target;
     void *peer; /* NULL unless the request is in progress. */
-    struct buf response;
+    struct http1_response response;
 };
 
 struct exchange {
@@ -160,7 +161,7 @@ static void finish(struct exchange *exchange)
                                   .conflict = exchange->conflict});
     for (size_t i = 0; i < exchange->count; i++) {
         peer_target_fini(&exchange->calls[i].target);
-        buf_fini(&exchange->calls[i].response);
+        http1_response_fini(&exchange->calls[i].response);
     }
     text_table_fini(&exchange->events);
     buf_fini(&exchange->body);
@@ -168,16 +169,13 @@ static void finish(struct exchange *exchange)
     mem_free(exchange);
 }
 
-static bool take_response(struct exchange *exchange, const struct buf *response)
+static bool take_response(struct exchange *exchange, const struct http1_response *response)
 {
-    struct http1_head head;
-    if (response->overflowed ||
-        http1_read_response_as_client(bytes_of_buf(response), &head) != HTTP1_COMPLETE ||
-        (head.status != 200 && head.status != 409) ||
-        head.body_bytes != response->size_bytes - head.size_bytes)
+    if (response->failed || !response->complete ||
+        (response->status != 200 && response->status != 409))
         return false;
-    const struct bytes body = {response->data + head.size_bytes, head.body_bytes};
-    exchange->conflict = exchange->conflict || head.status == 409;
+    const struct bytes body = bytes_of_buf(&response->body);
+    exchange->conflict = exchange->conflict || response->status == 409;
     return bytes_have_prefix(body, "{") ? read_list(body, &exchange->events)
                                         : event_records_read(body, &exchange->events);
 }
@@ -187,7 +185,7 @@ static void proceed(struct exchange *exchange);
 static void on_data(void *context, struct bytes data)
 {
     struct call *call = context;
-    buf_append_bytes(&call->response, data);
+    (void)http1_response_feed(&call->response, data, &ERROR_INIT);
 }
 
 static void on_closed(void *context, const struct error *error)
@@ -197,7 +195,7 @@ static void on_closed(void *context, const struct error *error)
     call->peer = NULL;
     exchange->open_count--;
     exchange->succeeded_count += error == NULL && take_response(exchange, &call->response);
-    buf_fini(&call->response);
+    http1_response_fini(&call->response);
     if (!exchange->starting)
         proceed(exchange);
 }
@@ -208,7 +206,7 @@ static void start(struct exchange *exchange, struct call *call)
         .context = call, .on_data = on_data, .on_closed = on_closed};
     const struct peer_request request = {
         .target = &call->target, .method = exchange->method, .body = bytes_of_buf(&exchange->body)};
-    buf_init(&call->response, RESPONSE_BYTES_MAX);
+    buf_init(&call->response.body, RESPONSE_BYTES_MAX);
     exchange->open_count++;
     if (peer_request_send(exchange->api, call->node, &request, &callbacks, &call->peer,
                           &ERROR_INIT) < 0) {

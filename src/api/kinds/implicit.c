@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/keys.h"
+#include "base/compare.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kinds.h"
@@ -210,11 +211,6 @@ static void collect_all(struct merge *merge)
                      collect_stored_namespace, merge);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static bool emit(struct merge *merge, const char *key, json_t *item)
 {
     merge->stopped = !merge->add(merge->context, item);
@@ -262,7 +258,7 @@ bool implicit_each(struct api *api, const struct resource_path *path, struct lis
     else
         collect(&merge, path->namespace_name);
     if (merge.count > 1)
-        qsort(merge.keys, merge.count, sizeof(merge.keys[0]), compare_keys);
+        qsort(merge.keys, merge.count, sizeof(merge.keys[0]), compare_string_items);
     memcpy(after, cursor->after, sizeof(after));
     (void)model_key_prefix(path->kind, all ? NULL : path->namespace_name, prefix);
     core_each_raw_object_after(api->host.core, prefix, after, emit_stored, &merge);

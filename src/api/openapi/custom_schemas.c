@@ -1,6 +1,7 @@
 /* Publishes the schemas of custom resources as kube-apiserver does. */
 #include <string.h>
 
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "custom/definitions.h"
 #include "model/encoding/json_field.h"
@@ -17,15 +18,6 @@ void openapi_custom_name(const struct model_kind_info *kind, struct buf *name)
         buf_printf(name, "%.*s.", (int)(end - start), kind->group + start);
     }
     buf_printf(name, "%s.%s", kind->version, kind->name);
-}
-
-static size_t index_in(const json_t *list, const char *name)
-{
-    size_t index = 0;
-    while (index < json_array_size(list) &&
-           strcmp(json_text(json_array_get(list, index)), name) != 0)
-        index++;
-    return index;
 }
 
 /* Removes what OpenAPI 2 cannot express, so that a client's validation never rejects an object
@@ -72,7 +64,7 @@ static void require(json_t *schema, const char *name)
     if (json_object_get(schema, "required") == NULL)
         (void)json_object_set_new(schema, "required", json_array());
     json_t *required = json_object_get(schema, "required");
-    if (index_in(required, name) == json_array_size(required))
+    if (json_list_index(required, name) == json_array_size(required))
         (void)json_array_append_new(required, json_string(name));
 }
 

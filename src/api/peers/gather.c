@@ -2,6 +2,7 @@
 
 #include "api/host/peers.h"
 #include "base/memory.h"
+#include "http1/response.h"
 #include "peer_request.h"
 
 /* Limit for concurrent queries, each of which uses a stream. */
@@ -13,7 +14,7 @@
 struct peer_query {
     struct gather *gather;
     void *peer; /* NULL if this entry is unused. */
-    struct buf response;
+    struct http1_response response;
 };
 
 struct gather {
@@ -34,7 +35,7 @@ static void gather_fini(void *context)
     for (size_t i = 0; i < QUERIES_MAX; i++) {
         if (gather->peer_query[i].peer != NULL)
             host->peers->close(host->context, gather->peer_query[i].peer);
-        buf_fini(&gather->peer_query[i].response);
+        http1_response_fini(&gather->peer_query[i].response);
     }
     gather->handler->free(gather->state);
     mem_free(gather->nodes);
@@ -48,15 +49,11 @@ static void finish(void *context)
 }
 
 /* Handles a complete response, which ends when the peer closes the stream. */
-static void handle_response(struct gather *gather, const struct buf *response)
+static void handle_response(struct gather *gather, struct http1_response *response)
 {
-    struct http1_head head;
-    if (response->overflowed ||
-        http1_read_response_as_client((struct bytes){response->data, response->size_bytes},
-                                      &head) != HTTP1_COMPLETE ||
-        head.status != 200)
+    if (http1_response_eof(response, &ERROR_INIT) < 0 || response->status != 200)
         return;
-    json_t *json = json_loads(buf_text(response) + head.size_bytes, 0, NULL);
+    json_t *json = json_loads(buf_text(&response->body), 0, NULL);
     if (json != NULL)
         gather->handler->take(gather->state, json);
     json_decref(json);
@@ -67,7 +64,7 @@ static void proceed(struct gather *gather);
 static void on_data(void *context, struct bytes data)
 {
     struct peer_query *peer_query = context;
-    buf_append(&peer_query->response, data.data, data.size_bytes);
+    (void)http1_response_feed(&peer_query->response, data, &ERROR_INIT);
 }
 
 static void on_closed(void *context, const struct error *error)
@@ -76,7 +73,7 @@ static void on_closed(void *context, const struct error *error)
     peer_query->peer = NULL;
     if (error == NULL)
         handle_response(peer_query->gather, &peer_query->response);
-    buf_fini(&peer_query->response);
+    http1_response_fini(&peer_query->response);
     if (!peer_query->gather->querying)
         proceed(peer_query->gather);
 }
@@ -89,7 +86,7 @@ static void query_peer(struct gather *gather, struct peer_query *peer_query, uin
     const struct peer_request request = {.target = &gather->target};
     struct api *api = gather->request->api;
     peer_query->gather = gather;
-    buf_init(&peer_query->response, RESPONSE_BYTES_MAX);
+    buf_init(&peer_query->response.body, RESPONSE_BYTES_MAX);
     if (peer_request_send(api, node, &request, &callbacks, &peer_query->peer, &error) < 0)
         peer_query->peer = NULL;
 }

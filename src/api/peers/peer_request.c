@@ -1,6 +1,8 @@
 #include "peer_request.h"
 
 #include "auth/authorize.h"
+#include "base/bytes.h"
+#include "http1/request.h"
 #include "model/object/harm.h"
 #include "streams/upgrade.h"
 
@@ -11,10 +13,8 @@ struct head {
 
 static void add_header(struct head *head, const char *name, const char *value)
 {
-    for (const char *at = value; *at != '\0'; at++)
-        if (((uint8_t)*at < ' ' && *at != '\t') || *at == 0x7f)
-            head->invalid = true;
-    buf_printf(&head->text, "%s: %s\r\n", name, value);
+    if (!http1_request_field(&head->text, name, value))
+        head->invalid = true;
 }
 
 bool peer_request_upgrades(const struct api_request *request)
@@ -54,22 +54,23 @@ static void add_own_headers(struct head *head, const struct api_request *request
     add_header(head, "Content-Type", buf_text(&request->content_type));
 }
 
-static void add_client(struct head *head, const struct api_request *client)
+static void add_client(struct head *head, const struct api_request *request)
 {
-    const struct api_request *request = client;
     struct buf user = BUF_INIT;
-    access_format(&client->user, &user);
+    access_format(&request->user, &user);
     add_header(head, "Shoal-User", buf_text(&user));
     buf_fini(&user);
     buf_append_text(&head->text, buf_text(&request->fields));
     if (peer_request_upgrades(request)) {
         add_upgrade(head, request);
+        http1_request_end(&head->text, HTTP1_BODY_NONE, 0);
         return;
     }
     add_header(head, "Connection", "close");
     if (request->tail == NULL)
         add_own_headers(head, request);
-    buf_printf(&head->text, "Content-Length: %zu\r\n", request->body.size_bytes);
+    http1_request_end(&head->text, HTTP1_BODY_SIZED, request->body.size_bytes);
+    buf_append_bytes(&head->text, bytes_of_buf(&request->body));
 }
 
 int peer_request_send(struct api *api, uint64_t node, const struct peer_request *outgoing,
@@ -81,24 +82,17 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
     const char *target = peer_target_text(outgoing->target);
     struct head head = {.text = BUF_INIT, .invalid = target == NULL};
     const char *tail = client != NULL ? client->tail : NULL;
-    buf_printf(&head.text, "%s %s%s HTTP/1.1\r\n",
-               client != NULL             ? http1_method_str(client->method)
-               : outgoing->method != NULL ? outgoing->method
-                                          : "GET",
-               target != NULL ? target : "", tail != NULL ? tail : "");
+    const char *method = outgoing->method != NULL ? outgoing->method : "GET";
+    http1_request_begin(&head.text, client != NULL ? http1_method_str(client->method) : method,
+                        NULL, "%s%s", target != NULL ? target : "", tail != NULL ? tail : "");
     add_header(&head, "Host",
                tail != NULL && client->host.size_bytes > 0 ? buf_text(&client->host) : "shoal");
-    if (client != NULL)
+    if (client != NULL) {
         add_client(&head, client);
-    else
+    } else {
         add_header(&head, "Connection", "close");
-    if (client == NULL && outgoing->body.size_bytes > 0)
-        buf_printf(&head.text, "Content-Length: %zu\r\n", outgoing->body.size_bytes);
-    buf_append_text(&head.text, "\r\n");
-    if (client != NULL)
-        buf_append(&head.text, client->body.data, client->body.size_bytes);
-    else
-        buf_append(&head.text, outgoing->body.data, outgoing->body.size_bytes);
+        http1_request_end_with(&head.text, outgoing->body);
+    }
     int result = head.invalid || head.text.overflowed
                      ? error_set(error, ERROR_INVALID,
                                  "cannot forward the request: its path or a header contains "
@@ -106,8 +100,7 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
                      : host->peers->open(host->context, node, callbacks, ret_peer, error);
     /* Write errors are reported through `on_closed`. */
     if (result == 0)
-        (void)host->peers->write(host->context, *ret_peer,
-                                 (struct bytes){head.text.data, head.text.size_bytes}, error);
+        (void)host->peers->write(host->context, *ret_peer, bytes_of_buf(&head.text), error);
     buf_fini(&head.text);
     return result;
 }

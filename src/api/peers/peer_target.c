@@ -4,16 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
+#include "base/bytes.h"
+#include "base/percent.h"
 
 /* Percent-encodes `part`, except for ":@,/", which are common in digests, image names and keys. */
 static void append_encoded(struct buf *text, const char *part)
 {
-    for (; *part != '\0'; part++)
-        if (strchr(UNRESERVED ":@,/", *part) != NULL)
-            buf_append_byte(text, (uint8_t)*part);
-        else
-            buf_printf(text, "%%%02X", (unsigned int)(uint8_t)*part);
+    percent_escape_except(text, bytes_of_string(part), ":@,/");
 }
 
 struct peer_target peer_target_of_literal(const char *path)

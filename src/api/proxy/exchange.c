@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "http1/forward.h"
 #include "http1/framing.h"
+#include "http1/request.h"
 #include "links.h"
 #include "peers/peer_request.h"
 #include "proxy.h"
@@ -53,19 +54,20 @@ void proxy_keep_fields(struct api_request *request, const struct http1_head *hea
 static void format_head(const struct api_request *request, const char *pod_host, struct buf *head)
 {
     const char *slash = request->tail[0] == '/' ? "" : "/";
-    buf_printf(head, "%s %s%s HTTP/1.1\r\nHost: %s\r\n%s", http1_method_str(request->method), slash,
-               request->tail, request->host.size_bytes > 0 ? buf_text(&request->host) : pod_host,
-               buf_text(&request->fields));
+    http1_request_begin(head, http1_method_str(request->method),
+                        request->host.size_bytes > 0 ? buf_text(&request->host) : pod_host, "%s%s",
+                        slash, request->tail);
+    buf_append_text(head, buf_text(&request->fields));
     buf_printf(head, "X-Forwarded-Uri: %s%s%.*s\r\n", request->path, slash,
                (int)strcspn(request->tail, "?"), request->tail);
     if (peer_request_upgrades(request))
         buf_printf(head, "Connection: Upgrade\r\nUpgrade: %s\r\n", buf_text(&request->upgrade));
     else
         buf_append_text(head, "Connection: close\r\n");
-    if (request->body.size_bytes > 0 ||
-        (request->method != HTTP1_GET && request->method != HTTP1_HEAD))
-        buf_printf(head, "Content-Length: %zu\r\n", request->body.size_bytes);
-    buf_append_text(head, "\r\n");
+    const bool has_body = request->body.size_bytes > 0 ||
+                          (request->method != HTTP1_GET && request->method != HTTP1_HEAD);
+    http1_request_end(head, has_body ? HTTP1_BODY_SIZED : HTTP1_BODY_NONE,
+                      request->body.size_bytes);
 }
 
 /* ---- State */

@@ -2,8 +2,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "request.h"
 #include "wire/codec.h"
 
@@ -41,34 +42,16 @@ void request_clear(struct api_request *request)
     buf_fini(&request->response.body);
 }
 
-char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *ret_size_bytes)
-{
-    char *decoded = mem_alloc(size_bytes + 1, 1);
-    size_t length = 0;
-    for (size_t i = 0; i < size_bytes; i++) {
-        char c = text[i];
-        if (c == '%' && i + 2 < size_bytes && hex_digit_value(text[i + 1]) >= 0 &&
-            hex_digit_value(text[i + 2]) >= 0) {
-            c = (char)(hex_digit_value(text[i + 1]) * 16 + hex_digit_value(text[i + 2]));
-            i += 2;
-        } else if (c == '+' && query) {
-            c = ' ';
-        }
-        decoded[length++] = c;
-    }
-    *ret_size_bytes = length;
-    return decoded;
-}
-
 /* The result must be valid UTF-8, because it is used in lookups, sent to peers and quoted in
  * responses. */
 static char *decode(struct api_request *request, const char *text, size_t size_bytes, bool query)
 {
+    struct buf decoded = BUF_INIT;
     size_t length = 0;
-    char *decoded = percent_decode(text, size_bytes, query, &length);
-    if (!wire_is_text((struct bytes){(const uint8_t *)decoded, length}))
+    (void)percent_unescape(&decoded, (struct bytes){(const uint8_t *)text, size_bytes}, query);
+    if (!wire_is_text(bytes_of_buf(&decoded)))
         request->malformed = "contains %-encoded bytes that are NUL or not valid UTF-8";
-    return decoded;
+    return (char *)buf_take(&decoded, &length);
 }
 
 /* Returns an error for an invalid segment, or NULL. Paths are never normalized, to avoid

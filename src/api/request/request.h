@@ -219,9 +219,6 @@ bool work_run_next(struct api *api);
 size_t request_json_bytes(json_t *value);
 /* Frees what was parsed, and the response. */
 void request_clear(struct api_request *request);
-/* Percent-decodes text (RFC 3986 2.1); in a query, '+' is a space. The caller frees the result,
- * which may contain any bytes and is followed by a NUL. */
-char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *ret_size_bytes);
 /* Parses the path and query of a request line. */
 void request_parse_target(struct api_request *request, const char *target);
 void request_parse_path(struct api_request *request, const char *path, size_t size_bytes);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "http1/head.h"
+#include "http1/request.h"
 #include "media_types.h"
 #include "model/encoding/json_writer.h"
 #include "model/encoding/protobuf.h"
@@ -127,13 +128,10 @@ static void note_output(struct api_request *request)
 
 void respond_chunk(struct api_request *request, struct bytes data)
 {
-    struct buf *body = &request->response.body;
     if (!is_open(request) || data.size_bytes == 0)
         return;
     ASSERT(request->response.is_chunked);
-    buf_printf(body, "%zx\r\n", data.size_bytes);
-    buf_append_bytes(body, data);
-    buf_append_text(body, "\r\n");
+    http1_write_chunk(&request->response.body, data);
     note_output(request);
 }
 

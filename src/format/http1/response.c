@@ -27,7 +27,7 @@ void http1_response_clear(struct http1_response *response)
     response->heads_bytes = 0;
     response->status = 0;
     response->head_complete = false;
-    response->complete = false;
+    response->complete = response->failed = false;
     response->keep_alive = response->may_upgrade = response->upgraded = false;
 }
 
@@ -117,7 +117,7 @@ static int feed_body(struct http1_response *response, struct bytes data, struct 
     return 0;
 }
 
-int http1_response_feed(struct http1_response *response, struct bytes data, struct error *error)
+static int feed(struct http1_response *response, struct bytes data, struct error *error)
 {
     while (!response->head_complete && !response->upgraded && data.size_bytes > 0)
         if (feed_head(response, &data, error) < 0)
@@ -127,8 +127,22 @@ int http1_response_feed(struct http1_response *response, struct bytes data, stru
     return response->head_complete ? feed_body(response, data, error) : 0;
 }
 
+static int fail_again(struct error *error)
+{
+    return error_set(error, ERROR_CORRUPT, "invalid HTTP response");
+}
+
+int http1_response_feed(struct http1_response *response, struct bytes data, struct error *error)
+{
+    const int result = response->failed ? fail_again(error) : feed(response, data, error);
+    response->failed = result < 0;
+    return result;
+}
+
 int http1_response_eof(struct http1_response *response, struct error *error)
 {
+    if (response->failed)
+        return fail_again(error);
     if (response->head_complete && response->framing.body == HTTP1_BODY_TO_END)
         response->complete = true;
     response->keep_alive = false;

@@ -121,6 +121,8 @@ START_TEST(test_invalid_responses)
     ck_assert_int_eq(http1_response_feed(&response, data, &error), -1);
     ck_assert_int_eq(error.code, ERROR_CORRUPT);
     ck_assert_str_ne(error.message, "");
+    ck_assert_int_eq(http1_response_feed(&response, bytes_of_string(""), &error), -1);
+    ck_assert_int_eq(http1_response_eof(&response, &error), -1);
     http1_response_fini(&response);
     buf_fini(&got.body);
 }

@@ -28,6 +28,7 @@ struct http1_response {
     size_t headers_count;
     bool head_complete;
     bool complete;
+    bool failed;
     bool keep_alive; /* Valid only after `complete` is set. */
     /* Receives the body, even for an error response, so check `status`. */
     void (*on_body)(void *context, struct bytes data);
@@ -48,7 +49,8 @@ void http1_response_clear(struct http1_response *response);
 const char *http1_response_header(const struct http1_response *response, const char *name,
                                   size_t nth);
 /* Parses more input. Fails with ERROR_LIMIT if `body` overflows, and with ERROR_CORRUPT for invalid
- * HTTP. Data after the end of the response is such a failure, but leaves `complete` set. */
+ * HTTP. Data after the end of the response is such a failure, but leaves `complete` set. After a
+ * failure, all further calls fail, so a caller may check only `http1_response_eof`. */
 int http1_response_feed(struct http1_response *response, struct bytes data, struct error *error);
 /* Tells the parser that the connection has closed. This completes a response that has no declared
  * length. Any other incomplete response fails with ERROR_UNAVAILABLE. */
