@@ -52,7 +52,6 @@ struct api {
     struct backend_caches *caches;
     struct calls *calls;
     struct recorder *recorder;
-    struct volumes_review *volumes_review;
     struct alerter *alerter;
     struct definitions *definitions;
     struct extensions *extensions;

@@ -6,12 +6,14 @@
 #include "api/adopt.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "shoal/volume_moves.h"
 #include "shoal/volume_replicas.h"
 #include "volumes/bindings.h"
-#include "volumes/review.h"
 
-#define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
-#define MOVE   "/shoal/v1/volumes/move?claim=data&node="
+#define CLAIMS    "/api/v1/namespaces/default/persistentvolumeclaims"
+#define CLAIM_KEY "persistentvolumeclaims/default/data"
+#define MOVE      "/shoal/v1/volumes/move?claim=data&node="
 #define CLAIM                                                                                      \
     "{\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"             \
     "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}"
@@ -22,15 +24,18 @@
 
 static struct rig rig;
 static struct response response;
+static struct buf reply; /* The payload of the last reply to `submit`. */
 
 static void setup(void)
 {
     rig_init(&rig);
+    reply = BUF_INIT;
 }
 
 static void teardown(void)
 {
     response_free(&response);
+    buf_fini(&reply);
     rig_fini(&rig);
 }
 
@@ -59,7 +64,7 @@ END_TEST
 
 /* ---- a bound claim, whose register and VolumeBinding the tests change separately */
 
-static struct binding_change known;
+static struct model_binding known;
 static enum error_code replied;
 
 static void pass(int seconds)
@@ -71,9 +76,9 @@ static void pass(int seconds)
 static const struct model_binding *look(void)
 {
     struct core_object claim;
-    ck_assert(core_object(rig.core, "persistentvolumeclaims/default/data", &claim));
+    ck_assert(core_object(rig.core, CLAIM_KEY, &claim));
     ck_assert(binding_find(rig.api, &claim, &known));
-    return &known.binding;
+    return &known;
 }
 
 static void bind_claim(void)
@@ -101,35 +106,70 @@ START_TEST(a_bound_claim_can_be_labeled_and_enlarged)
 }
 END_TEST
 
-static void on_changed(struct binding_change *change, enum error_code code, const char *message)
+static void on_reply(void *user, enum error_code code, const char *message, struct bytes payload)
 {
-    (void)change, (void)message;
+    (void)user, (void)message;
     replied = code;
+    buf_clear(&reply);
+    buf_append(&reply, payload.data, payload.size_bytes);
 }
 
-static void await_change(void)
+static void submit(struct core_request request)
 {
     replied = ERROR_INTERNAL;
+    rig.api->host.submit(rig.api->host.context, &request, on_reply, NULL);
     pass(1);
     ck_assert_int_eq(replied, ERROR_NONE);
+}
+
+static void submit_register(enum core_register_verb verb, const char *value)
+{
+    char name[MODEL_BINDING_REGISTER_BYTES];
+    submit((struct core_request){.verb = CORE_REGISTER,
+                                 .key = model_binding_register(CLAIM_KEY, name),
+                                 .body = {(const uint8_t *)value, strlen(value)},
+                                 .strong = &(struct core_register_request){.verb = verb}});
+}
+
+/* Replaces the VolumeBinding with `known`. */
+static void store_known(void)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    ck_assert(model_binding_key(CLAIM_KEY, known.claim_uid, key));
+    ck_assert(core_object(rig.core, key, &object));
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    (void)json_object_set_new(json, "spec", model_binding_encode(&known));
+    char *body = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    rig_store(&rig, key, body);
+    free(body);
+    json_decref(json);
+}
+
+static void write_known(void)
+{
+    json_t *json = model_binding_encode(&known);
+    char *value = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    submit_register(CORE_REGISTER_WRITE, value);
+    free(value);
+    json_decref(json);
 }
 
 /* Writes both the register and the object. */
 static void rebind(uint64_t node, uint64_t moving_to)
 {
     (void)look();
-    binding_read(&known, on_changed);
-    await_change();
-    known.binding.node = node;
-    known.binding.moving_to = moving_to;
-    binding_write(&known, on_changed);
-    await_change();
+    known.revision++;
+    known.node = node;
+    known.moving_to = moving_to;
+    write_known();
+    store_known();
 }
 
 #define REMOVE_N2 "/api/v1/nodes/n2"
 
 /* Announces the node n2, which then never responds. */
-static void lose_n2(void)
+static void announce_n2(void)
 {
     struct buf payload = BUF_INIT;
     struct wire_member member;
@@ -141,6 +181,11 @@ static void lose_n2(void)
     wire_put_member(&payload, &member);
     rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
+}
+
+static void lose_n2(void)
+{
+    announce_n2();
     rig_skip(&rig, 60000);
 }
 
@@ -179,10 +224,9 @@ END_TEST
 static void publish(uint64_t node, uint32_t revision)
 {
     (void)look();
-    known.binding.node = node;
-    known.binding.revision = revision;
-    binding_publish(&known, on_changed);
-    await_change();
+    known.node = node;
+    known.revision = revision;
+    store_known();
 }
 
 #define OTHER_NODE UINT64_C(0x77)
@@ -232,11 +276,8 @@ START_TEST(registers_are_restored_after_a_reset)
     publish(OTHER_NODE, 2);
     again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
     pass(2);
-    uint64_t submits_count = rig.submits_made_count;
-    binding_read(&known, on_changed);
-    await_change();
-    ck_assert_uint_eq(rig.submits_made_count, submits_count + 1); /* The change needed no write. */
-    ck_assert_uint_eq(known.binding.node, OTHER_NODE);
+    submit_register(CORE_REGISTER_READ, "");
+    ck_assert_ptr_nonnull(memmem(reply.data, reply.size_bytes, "0000000000000077", 16));
 }
 END_TEST
 
@@ -269,14 +310,107 @@ START_TEST(the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down)
     bind_claim();
     rebind(OTHER_NODE, 0);
     struct replica_report report = {
-        .claim_key = known.pvc, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
-    memcpy(report.claim_uid, known.binding.claim_uid, sizeof(report.claim_uid));
+        .claim_key = CLAIM_KEY, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
+    memcpy(report.claim_uid, known.claim_uid, sizeof(report.claim_uid));
     report_volume((struct volume_event){.kind = VOLUME_REPLICA_REPORTED, .replica = &report});
     report_volume((struct volume_event){.kind = VOLUME_REPLICAS_LOADED});
     pass(2);
     again("POST", "/shoal/v1/leave?force=true", "", 409);
     ck_assert_ptr_nonnull(strstr(at(&response, "message"), "persistentvolumeclaim default/data"));
     ck_assert_ptr_nonnull(strstr(at(&response, "message"), "shoal volume failover"));
+}
+END_TEST
+
+/* ---- the last copy of a move from n2 */
+
+#define COPY "/shoal/v1/volumes/copy?claim=data"
+
+static uint64_t copied_bytes(void *context, uint64_t ticket)
+{
+    (void)context, (void)ticket;
+    return 5;
+}
+
+static void begin_copy(struct rig_connection *connection)
+{
+    rig.host.volumes.copied_bytes = copied_bytes;
+    bind_claim();
+    rebind(0x22, RIG_NODE);
+    announce_n2();
+    rig_connect(&rig, connection);
+    put_request(connection, "POST", COPY, "", "");
+    pass(1);
+}
+
+/* The copy is the core's first task. */
+static void end_copy(const struct error *error)
+{
+    struct replica_report report = {.number = 1,
+                                    .claim_key = CLAIM_KEY,
+                                    .volume = known.volume,
+                                    .digest = 9,
+                                    .copied_bytes = 7,
+                                    .error = error};
+    memcpy(report.claim_uid, known.claim_uid, sizeof(report.claim_uid));
+    report_volume((struct volume_event){.kind = VOLUME_REPLICA_REPORTED, .replica = &report});
+    pass(12);
+}
+
+static void expect_lines(struct rig_connection *connection, const char *text)
+{
+    response_free(&response);
+    take_response(connection, &response);
+    rig_hang_up(connection);
+    ck_assert_ptr_nonnull(strstr(response.text, "{\"copiedBytes\":5}"));
+    ck_assert_msg(strstr(response.text, text) != NULL, "%s", response.text);
+}
+
+START_TEST(a_copy_reports_its_progress_and_binds_the_claim)
+{
+    struct rig_connection connection;
+    begin_copy(&connection);
+    end_copy(NULL);
+    expect_lines(&connection, "{\"copiedBytes\":7}");
+    ck_assert(look()->node == RIG_NODE && known.moving_to == 0);
+    ck_assert(known.moved_from == 0x22 && known.moved_digest == 9);
+}
+END_TEST
+
+START_TEST(a_busy_node_tells_the_client_to_try_again)
+{
+    struct rig_connection connection;
+    begin_copy(&connection);
+    end_copy(&(struct error){.code = ERROR_LIMIT, .message = "later"});
+    expect_lines(&connection, "\"busy\":true");
+    ck_assert_uint_eq(look()->node, 0x22);
+}
+END_TEST
+
+START_TEST(a_copy_whose_client_has_left_binds_nothing)
+{
+    struct rig_connection connection;
+    begin_copy(&connection);
+    rig_hang_up(&connection);
+    end_copy(NULL);
+    ck_assert(look()->node == 0x22 && known.moving_to == 0);
+}
+END_TEST
+
+/* Only the register shows the failover, or a move that was canceled and began again. */
+START_TEST(a_copy_does_not_overwrite_a_later_binding)
+{
+    struct rig_connection connection;
+    begin_copy(&connection);
+    known.revision += 2;
+    if (_i > 0) {
+        known.node = _i == 1 ? OTHER_NODE : RIG_NODE;
+        known.moving_to = 0;
+        known.epoch = known.revision;
+    }
+    write_known();
+    end_copy(NULL);
+    expect_lines(&connection, "canceled or replaced");
+    ck_assert_uint_eq(look()->moved_from, 0);
 }
 END_TEST
 
@@ -409,12 +543,12 @@ START_TEST(data_is_replaced_after_its_pods_have_stopped_and_its_epoch_has_ended)
 
     const uint32_t epochs[] = {binding->epoch - 1, binding->epoch};
     const struct model_replication plan = {.node = RIG_NODE, .replicas = 1, .interval_ms = 60000};
-    ck_assert(model_replication_key(known.pvc, binding->claim_uid, key));
+    ck_assert(model_replication_key(CLAIM_KEY, binding->claim_uid, key));
     store_spec(key, model_replication_encode(&plan));
     for (size_t i = 0; i < 2; i++) {
         const struct model_replica replica = {
             .node = 0x99, .instant_wall_ms = 1, .epoch = epochs[i]};
-        ck_assert(model_replica_key(known.pvc, binding->claim_uid, replica.node, key));
+        ck_assert(model_replica_key(CLAIM_KEY, binding->claim_uid, replica.node, key));
         store_spec(key, model_replica_encode(&replica));
         again("GET", CLAIMS "/data", NULL, 200);
         const json_t *replicas = field_at(response.json, "status.shoal.replication.replicas");
@@ -440,24 +574,17 @@ START_TEST(data_is_not_replaced_if_the_client_has_left_or_a_move_has_begun)
 }
 END_TEST
 
-static void on_recovered(void *user, const char *claim, const struct error *error)
-{
-    (void)user, (void)claim;
-    replied = error != NULL ? error->code : ERROR_NONE;
-}
-
 static void recover(uint64_t from, uint32_t revision, uint32_t epoch)
 {
-    struct api_volume_recovery recovery = {.from = from, .revision = revision, .epoch = epoch};
-    memcpy(recovery.pvc, known.pvc, sizeof(recovery.pvc));
-    api_recover_volume(rig.api, &recovery, on_recovered, NULL);
+    const struct volume_request wanted = {
+        .verb = VOLUME_RECOVER, .node = from, .revision = revision, .epoch = epoch};
+    submit((struct core_request){.verb = CORE_VOLUME, .key = CLAIM_KEY, .volume = &wanted});
 }
 
 START_TEST(a_restored_binding_catches_up_with_its_volume)
 {
     bind_claim();
     recover(RIG_NODE, 7, 6);
-    await_change();
     ck_assert_uint_eq(look()->revision, 8);
     ck_assert_uint_eq(look()->epoch, 6);
     recover(RIG_NODE, 7, 6);
@@ -472,10 +599,10 @@ START_TEST(a_newer_orphan_is_advised_instead_of_a_replica)
     bind_claim();
     rebind(OTHER_NODE, 0);
     struct replica_report report = {
-        .claim_key = known.pvc, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
-    struct replica_orphan orphan = {.claim_key = known.pvc, .revision = look()->revision + 1};
-    memcpy(report.claim_uid, known.binding.claim_uid, sizeof(report.claim_uid));
-    memcpy(orphan.claim_uid, known.binding.claim_uid, sizeof(orphan.claim_uid));
+        .claim_key = CLAIM_KEY, .volume = look()->volume, .exists = true, .instant_wall_ms = 1};
+    struct replica_orphan orphan = {.claim_key = CLAIM_KEY, .revision = look()->revision + 1};
+    memcpy(report.claim_uid, known.claim_uid, sizeof(report.claim_uid));
+    memcpy(orphan.claim_uid, known.claim_uid, sizeof(orphan.claim_uid));
     report_volume((struct volume_event){.kind = VOLUME_REPLICA_REPORTED, .replica = &report});
     report_volume((struct volume_event){.kind = VOLUME_REPLICAS_LOADED});
     for (size_t count = 1; count <= 1; count--) {
@@ -500,9 +627,9 @@ START_TEST(a_replica_is_complete_only_under_the_current_binding)
                                            .interval_ms = 60000,
                                            .idle_id = 7};
     const struct model_replica replica = {.node = 0x99, .instant_wall_ms = 1, .idle_id = 7};
-    ck_assert(model_replication_key(known.pvc, binding->claim_uid, key));
+    ck_assert(model_replication_key(CLAIM_KEY, binding->claim_uid, key));
     store_spec(key, model_replication_encode(&plan));
-    ck_assert(model_replica_key(known.pvc, binding->claim_uid, replica.node, key));
+    ck_assert(model_replica_key(CLAIM_KEY, binding->claim_uid, replica.node, key));
     store_spec(key, model_replica_encode(&replica));
     again("GET", CLAIMS "/data", NULL, 200);
     const json_t *replicas = field_at(response.json, "status.shoal.replication.replicas");
@@ -516,11 +643,10 @@ START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
     bind_claim();
     rebind(OTHER_NODE, 0);
     recover(OTHER_NODE + 1, 0, 0);
-    pass(1);
-    ck_assert_int_eq(replied, ERROR_CONFLICT);
+    ck_assert(model_binding_parse((struct bytes){reply.data, reply.size_bytes}, &known));
+    ck_assert_uint_eq(known.node, OTHER_NODE);
     ck_assert_uint_eq(look()->node, OTHER_NODE);
     recover(OTHER_NODE, 0, 0);
-    await_change();
     ck_assert_uint_eq(look()->node, RIG_NODE);
 }
 END_TEST
@@ -583,6 +709,10 @@ int main(void)
     tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
+    tcase_add_test(tcase, a_copy_reports_its_progress_and_binds_the_claim);
+    tcase_add_test(tcase, a_busy_node_tells_the_client_to_try_again);
+    tcase_add_test(tcase, a_copy_whose_client_has_left_binds_nothing);
+    tcase_add_loop_test(tcase, a_copy_does_not_overwrite_a_later_binding, 0, 3);
     tcase_add_test(tcase, registers_are_restored_after_a_reset);
     tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
     tcase_add_test(tcase, the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down);

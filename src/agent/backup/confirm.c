@@ -4,9 +4,9 @@
 
 #include "agent_internal.h"
 #include "backup_internal.h"
+#include "effect/volume_request.h"
 #include "jobs.h"
 #include "submit.h"
-#include "volumes/pvc.h"
 
 #define POLL_MS 50
 
@@ -19,10 +19,9 @@ struct inquiry {
 static void on_read(void *user, enum error_code code, const char *message, struct bytes response)
 {
     struct backups *backups = user;
-    uint64_t sequence = 0;
-    (void)message;
+    (void)code, (void)message;
     backups->reads_binding = false;
-    if (code != ERROR_NONE || !pvc_decode_register(response, &backups->binding, &sequence))
+    if (!model_binding_parse(response, &backups->binding))
         backups->binding = (struct model_binding){.node = 0};
 }
 
@@ -44,10 +43,8 @@ static void advance(void *owner, void *argument)
                                 memcmp(binding->claim_uid, pvc.uid, sizeof(pvc.uid)) == 0;
         return;
     }
-    char name[MODEL_BINDING_REGISTER_BYTES];
-    const struct core_register_request read = {.verb = CORE_REGISTER_READ};
-    const struct core_request request = {
-        .verb = CORE_REGISTER, .key = model_binding_register(claim, name), .strong = &read};
+    const struct volume_request read = {.verb = VOLUME_READ, .is_check = true};
+    const struct core_request request = {.verb = CORE_VOLUME, .key = claim, .volume = &read};
     inquiry->has_asked = backups->reads_binding = true;
     host_submit(agent, &request, on_read, backups);
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "api/volumes.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/integer.h"
@@ -439,9 +438,6 @@ static void on_image_timer(uv_timer_t *timer)
     builds_sweep(timer->data);
     tenant_tags_sweep(timer->data);
     volume_clone_reconcile(timer->data);
-    struct agent *agent = timer->data;
-    if (agent->api != NULL)
-        api_review_volumes(agent->api);
     prune_if_full(timer->data);
 }
 

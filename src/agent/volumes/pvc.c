@@ -25,8 +25,6 @@
 #include "volume_review.h"
 #include "volumes_internal.h"
 
-#define ARENA_BYTES_MAX ((size_t)64 << 10)
-
 /* ---- Cluster state */
 
 static json_t *read_object(const struct agent *agent, const char *key,
@@ -290,23 +288,4 @@ int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
             read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
             return error_prefix(error, "volume %s", spec->volumes[i].name);
     return 0;
-}
-
-bool pvc_decode_register(struct bytes encoded, struct model_binding *ret_binding,
-                         uint64_t *ret_sequence)
-{
-    struct wire_arena arena;
-    struct wire_register_response response = {.records_count = 0};
-    json_t *json = NULL;
-    wire_arena_init(&arena, ARENA_BYTES_MAX);
-    if (wire_register_response_decode(encoded, &arena, &response) == WIRE_OK &&
-        response.records_count == 1 && response.records[0].has_value) {
-        const struct wire_register_value *value = &response.records[0].value;
-        json = json_loadb((const char *)value->body.data, value->body.size_bytes, 0, NULL);
-        *ret_sequence = value->sequence;
-    }
-    bool valid = json != NULL && model_binding_decode(json, ret_binding);
-    json_decref(json);
-    wire_arena_fini(&arena);
-    return valid;
 }

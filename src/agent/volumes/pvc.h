@@ -31,10 +31,6 @@ bool pvc_binding_names_this_node(const struct agent *agent, const struct model_b
  * a volume must not be created empty. */
 bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound);
 
-/* Decodes the reply to a request for a binding's register. Returns false if it has no value. */
-bool pvc_decode_register(struct bytes encoded, struct model_binding *ret_binding,
-                         uint64_t *ret_sequence);
-
 /* Records a warning Event about the PVC, if it exists. */
 void pvc_warn(struct agent *agent, const char *claim_key, const char *reason, const char *message);
 

@@ -14,9 +14,7 @@
 #include "volume_review.h"
 #include "volumes_internal.h"
 
-/* The volume's node keeps its capture for this many intervals, so that the next is incremental. */
-#define KEEP_INTERVALS 3
-#define LOAD_RETRY_MS  1000
+#define LOAD_RETRY_MS 1000
 
 struct replica_job {
     LIST_ENTRY(replica_job) link;
@@ -24,9 +22,10 @@ struct replica_job {
     struct replica_task task; /* Its strings point to the arrays below. */
     char claim_key[MODEL_KEY_TEXT_BYTES_MAX], volume[VOLUME_NAME_BYTES_MAX];
     bool is_started, was_absent;
-    struct transfer *transfer; /* Set while a refresh is running. */
+    struct transfer *transfer; /* Set while a refresh or a copy is running. */
     uv_mutex_t *review_lock;   /* May be NULL. */
     struct replica replica;    /* The result. `volume` is "" if there is no replica. */
+    uint64_t digest, copied_bytes;
     struct error error;
 };
 
@@ -69,13 +68,16 @@ static void finish(void *context)
     struct replica_report result = {.number = job->task.number,
                                     .claim_key = job->claim_key,
                                     .volume = job->volume,
+                                    .digest = job->digest,
+                                    .copied_bytes = job->copied_bytes,
                                     .error = failed ? &job->error : NULL};
     if (agent->closing) {
         job_free(job);
         return;
     }
     memcpy(result.claim_uid, job->task.claim_uid, sizeof(result.claim_uid));
-    if (failed || (outcomes[job->task.verb] != NULL && !job->was_absent))
+    /* The failure of a copy is reported to the client of its move. */
+    if ((failed && job->task.ticket == 0) || (outcomes[job->task.verb] != NULL && !job->was_absent))
         agent_log_at(failed ? AGENT_WARNING : AGENT_INFO, "replica of %s: %s", job->claim_key,
                      failed ? job->error.message : outcomes[job->task.verb]);
     if (outcomes[job->task.verb] != NULL)
@@ -108,7 +110,6 @@ static void run(void *context)
                                         .epoch = job->task.epoch};
     char uid[MODEL_UID_TEXT_BYTES];
     (void)model_uid_format(job->task.claim_uid, uid);
-    /* A move to this node uses up the replica without the core's knowledge. */
     (void)replica_read(data_dir, job->volume, &job->replica);
     job->was_absent =
         verb >= REPLICA_DROP && !is_of_pvc(&job->replica, job->claim_key, job->task.claim_uid);
@@ -137,6 +138,8 @@ static void on_transferred(void *user, const struct transfer_result *result,
     struct replica_job *job = user;
     job->transfer = NULL;
     job->replica = result->replica;
+    job->digest = result->digest;
+    job->copied_bytes = result->received_bytes;
     if (error != NULL)
         job->error = *error;
     finish(job);
@@ -145,13 +148,12 @@ static void on_transferred(void *user, const struct transfer_result *result,
 static void start(struct replica_job *job)
 {
     struct agent *agent = job->agent;
-    const struct transfer_request request = {.claim_key = job->claim_key,
-                                             .age_ms_max = job->task.age_ms_max,
-                                             .keep_ms = KEEP_INTERVALS * job->task.interval_ms};
     job->is_started = true;
     job->review_lock = volume_review_lock(agent);
-    if (job->task.verb == REPLICA_REFRESH)
-        job->transfer = transfer_start(agent, &request, on_transferred, job, &job->error);
+    if (job->task.verb == REPLICA_CANCEL)
+        (void)error_set(&job->error, ERROR_UNAVAILABLE, "the copy was canceled");
+    else if (job->task.verb <= REPLICA_LAST_COPY)
+        job->transfer = transfer_start(agent, &job->task, on_transferred, job, &job->error);
     else if (!jobs_start(agent->jobs, run, finish, job))
         (void)error_set(&job->error, ERROR_UNAVAILABLE, "cannot create a thread");
     else
@@ -176,8 +178,8 @@ static void on_timer(uv_timer_t *timer)
     start(job);
 }
 
-/* Cancels the refreshes of one PVC, or of all if `task` is NULL. */
-static void cancel_refreshes(struct agent *agent, const struct replica_task *task)
+/* Cancels the transfers of one PVC, or of all if `task` is NULL. */
+static void cancel_transfers(struct agent *agent, const struct replica_task *task)
 {
     for (struct replica_job *job = LIST_FIRST(&agent->volumes->replica_jobs), *next; job != NULL;
          job = next) {
@@ -192,9 +194,31 @@ static void cancel_refreshes(struct agent *agent, const struct replica_task *tas
     }
 }
 
+static void cancel_copy(struct agent *agent, uint64_t number)
+{
+    struct replica_job *job = NULL;
+    LIST_FOREACH (job, &agent->volumes->replica_jobs, link)
+        if (job->task.number == number && job->transfer != NULL)
+            transfer_interrupt(job->transfer);
+        else if (job->task.number == number)
+            job->task.verb = REPLICA_CANCEL;
+}
+
+uint64_t replica_tasks_copied_bytes(void *context, uint64_t ticket)
+{
+    const struct agent *agent = context;
+    const struct replica_job *job = NULL;
+    LIST_FOREACH (job, &agent->volumes->replica_jobs, link)
+        if (job->task.ticket == ticket && job->transfer != NULL)
+            return transfer_received_bytes(job->transfer);
+    return 0;
+}
+
 void replica_tasks_start(struct agent *agent, const struct replica_task *task)
 {
-    if (agent->closing)
+    if (task->verb == REPLICA_CANCEL)
+        cancel_copy(agent, task->number);
+    if (task->verb == REPLICA_CANCEL || agent->closing)
         return;
     struct replica_job *job = MEM_NEW(struct replica_job);
     *job = (struct replica_job){.agent = agent, .task = *task, .error = ERROR_INIT};
@@ -202,14 +226,14 @@ void replica_tasks_start(struct agent *agent, const struct replica_task *task)
     (void)snprintf(job->volume, sizeof(job->volume), "%s", task->volume);
     job->task.claim_key = job->claim_key;
     job->task.volume = job->volume;
-    cancel_refreshes(agent, &job->task);
+    cancel_transfers(agent, &job->task);
     LIST_INSERT_HEAD(&agent->volumes->replica_jobs, job, link);
     (void)uv_timer_start(&agent->volumes->replicas_timer, on_timer, 0, 0);
 }
 
 void replica_tasks_close(struct agent *agent)
 {
-    cancel_refreshes(agent, NULL);
+    cancel_transfers(agent, NULL);
 }
 
 /* ---- Startup */

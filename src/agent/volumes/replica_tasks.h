@@ -2,6 +2,8 @@
 #ifndef SHOAL_AGENT_VOLUMES_REPLICA_TASKS_H
 #define SHOAL_AGENT_VOLUMES_REPLICA_TASKS_H
 
+#include <stdint.h>
+
 struct agent;
 struct replica_task;
 
@@ -9,6 +11,8 @@ struct replica_task;
 void replica_tasks_open(struct agent *agent);
 /* Executes an EFFECT_REPLICA_TASK. The task starts in the next loop iteration. */
 void replica_tasks_start(struct agent *agent, const struct replica_task *task);
+/* Implements `api_host_volumes.copied_bytes`. `context` is the agent. */
+uint64_t replica_tasks_copied_bytes(void *context, uint64_t ticket);
 /* Cancels the transfers. Call it before `jobs_close`. */
 void replica_tasks_close(struct agent *agent);
 

@@ -1,24 +1,19 @@
-/* Brings this node's replica of a volume up to date (docs/adr/0083). The bound node acquires a
- * capture and sends the blocks that differ from the replica. A failed transfer leaves the replica
- * as it was. Call these functions on the event loop's thread. */
+/* Runs the replica tasks that fetch data from a volume's node (docs/adr/0083): refreshes, and the
+ * copies of a move. That node sends the blocks that differ from the replica. A failed transfer
+ * leaves the replica as it was. Call these functions on the event loop's thread. */
 #ifndef SHOAL_AGENT_VOLUMES_TRANSFER_H
 #define SHOAL_AGENT_VOLUMES_TRANSFER_H
 
+#include "effect/replica_task.h"
 #include "volume/replica.h"
 
 struct agent;
-
-struct transfer_request {
-    const char *claim_key; /* persistentvolumeclaims/NAMESPACE/NAME. Copied. */
-    /* Passed to `capture_acquire` on the bound node; see `struct capture_request`. */
-    uint64_t age_ms_max, keep_ms;
-};
 
 struct transfer_result {
     /* The replica as it is on disk now, also after an error. `volume` is "" if there is none. */
     struct replica replica;
     uint64_t received_bytes;
-    bool repaired; /* The replica was damaged, and no longer is. */
+    uint64_t digest; /* Of the data that REPLICA_LAST_COPY has received. */
 };
 
 /* `error` is NULL on success. Both arguments are valid only during the call.
@@ -32,11 +27,15 @@ struct transfer;
 
 /* Starts a transfer from the node that the PVC is bound to. Calls `done` once, later, unless the
  * transfer is canceled first; the handle is invalid from then on. Returns NULL and an error if the
- * PVC is not bound to another node or the agent is stopping. Transfers of one volume take turns. */
-struct transfer *transfer_start(struct agent *agent, const struct transfer_request *request,
+ * PVC is not bound to another node or the agent is stopping, and ERROR_LIMIT for a last copy while
+ * another one runs. Transfers of one volume take turns. */
+struct transfer *transfer_start(struct agent *agent, const struct replica_task *task,
                                 transfer_done_fn *done, void *user, struct error *error);
-/* Stops the transfer within a fraction of a second, unless it has already received the whole delta
- * and is applying it. `done` is not called. Cancel all transfers before `jobs_close`. */
+uint64_t transfer_received_bytes(struct transfer *transfer);
+/* Makes the transfer fail within a fraction of a second, unless it has already received the whole
+ * delta and is applying it. */
+void transfer_interrupt(struct transfer *transfer);
+/* The same, but `done` is not called. Cancel all transfers before `jobs_close`. */
 void transfer_cancel(struct transfer *transfer);
 
 #endif

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "effect/volume_request.h"
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "shoal/volume_replicas.h"
@@ -76,7 +77,7 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
     adoption->released = state == VOLUME_RELEASED;
     adoption->displaced = wanted->is_bound_here && volume_exists(agent, wanted->name);
     if (adoption->displaced && !wanted->replace)
-        return error_set(error, ERROR_EXISTS, API_ADOPT_HAS_DATA, agent->name);
+        return error_set(error, ERROR_EXISTS, VOLUME_HAS_DATA, agent->name);
     return 0;
 }
 

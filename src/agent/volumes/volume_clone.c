@@ -7,6 +7,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "capture.h"
+#include "effect/volume_request.h"
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
@@ -32,7 +33,8 @@ struct clone {
     struct model_key key; /* Key of the new PVC. */
     char claim[MODEL_KEY_TEXT_BYTES_MAX];
     char source[MODEL_NAME_CHARS_MAX + 1];
-    struct model_binding binding; /* The binding to create. */
+    uint8_t claim_uid[16];
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     struct capture_hold *hold;
     const struct capture *capture;
     char snapshot[MODEL_SNAPSHOT_ID_CHARS + 1]; /* The source's snapshot to restore, or "". */
@@ -78,117 +80,23 @@ static void finish(struct clone *clone)
     pvc_warn(agent, clone->claim, "ProvisioningFailed", clone->error.message);
 }
 
-/* ---- Binding, as src/core/controllers/claims/constraints.c does for the first pod of other PVCs
- */
-
-static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
+static void on_bound(void *user, enum error_code code, const char *message, struct bytes binding)
 {
     struct clone *clone = user;
-    (void)object;
-    if (code != ERROR_NONE)
+    (void)binding;
+    if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
         (void)error_set(&clone->error, code, "%s", message);
     finish(clone);
-}
-
-static void publish_binding(struct clone *clone)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key binding;
-    size_t size_bytes = 0;
-    if (!model_binding_key(clone->claim, clone->binding.claim_uid, key) ||
-        !model_key_parse(key, &binding)) {
-        (void)error_set(&clone->error, ERROR_LIMIT,
-                        "the PVC name is too long to derive a volume name");
-        finish(clone);
-        return;
-    }
-    json_t *json = json_pack("{s:s, s:s, s:{s:s, s:s, s:[o]}, s:o}", "apiVersion", "shoal.dev/v1",
-                             "kind", "VolumeBinding", "metadata", "name", binding.name, "namespace",
-                             binding.namespace_name, "ownerReferences",
-                             model_owner_reference(&clone->key, clone->binding.claim_uid), "spec",
-                             model_binding_encode(&clone->binding));
-    char *text = model_dump_generated(json, &size_bytes);
-    const struct core_request request = {.verb = CORE_APPLY,
-                                         .key = key,
-                                         .body = {(const uint8_t *)text, size_bytes},
-                                         .ack = CORE_ACK_SHOWN};
-    host_submit(clone->agent, &request, on_published, clone);
-    mem_free(text);
-    json_decref(json);
-}
-
-static void on_written(void *user, enum error_code code, const char *message, struct bytes response)
-{
-    struct clone *clone = user;
-    (void)response;
-    if (code == ERROR_NONE) {
-        publish_binding(clone);
-        return;
-    }
-    (void)error_set(&clone->error, code, "%s", message);
-    finish(clone);
-}
-
-static void write_register(struct clone *clone, uint64_t sequence)
-{
-    char name[MODEL_BINDING_REGISTER_BYTES];
-    size_t size_bytes = 0;
-    json_t *json = model_binding_encode(&clone->binding);
-    char *text = model_dump_generated(json, &size_bytes);
-    const struct core_register_request write = {
-        .verb = CORE_REGISTER_WRITE, .check_sequence = true, .sequence = sequence};
-    const struct core_request request = {.verb = CORE_REGISTER,
-                                         .key = model_binding_register(clone->claim, name),
-                                         .body = {(const uint8_t *)text, size_bytes},
-                                         .strong = &write};
-    host_submit(clone->agent, &request, on_written, clone);
-    mem_free(text);
-    json_decref(json);
-}
-
-/* Returns true if `other` is the binding of another PVC with the same name that was never deleted.
- * That PVC has a volume, so it will replace this one. */
-static bool is_bound_duplicate(const struct clone *clone, const struct model_binding *other)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
-    return !core_is_deleted(clone->agent->core, clone->claim, other->claim_uid) &&
-           model_binding_key(clone->claim, other->claim_uid, key) &&
-           core_object(clone->agent->core, key, &object);
-}
-
-static void on_read(void *user, enum error_code code, const char *message, struct bytes response)
-{
-    struct clone *clone = user;
-    struct model_binding now;
-    uint64_t sequence = 0;
-    bool valid = code == ERROR_NONE && pvc_decode_register(response, &now, &sequence);
-    bool same =
-        valid && memcmp(now.claim_uid, clone->binding.claim_uid, sizeof(now.claim_uid)) == 0;
-    if (code != ERROR_NONE) {
-        (void)error_set(&clone->error, code, "%s", message);
-        finish(clone);
-    } else if (same && now.node == clone->binding.node) {
-        publish_binding(clone);
-    } else if (same ||
-               (valid && now.claim_created_wall_ms > clone->binding.claim_created_wall_ms)) {
-        finish(clone); /* Another node bound the PVC first, or the PVC was recreated. */
-    } else if (valid && is_bound_duplicate(clone, &now)) {
-        (void)error_set(&clone->error, ERROR_CONFLICT,
-                        "an earlier PVC with this name already has a volume");
-        finish(clone);
-    } else {
-        write_register(clone, sequence);
-    }
 }
 
 static void begin_binding(struct clone *clone)
 {
-    char name[MODEL_BINDING_REGISTER_BYTES];
-    const struct core_register_request read = {.verb = CORE_REGISTER_READ};
-    const struct core_request request = {
-        .verb = CORE_REGISTER, .key = model_binding_register(clone->claim, name), .strong = &read};
-    host_submit(clone->agent, &request, on_read, clone);
+    const struct volume_request bind = {.verb = VOLUME_BIND_CLONE};
+    const struct core_request request = {.verb = CORE_VOLUME,
+                                         .key = clone->claim,
+                                         .precondition_uid = clone->claim_uid,
+                                         .volume = &bind};
+    host_submit(clone->agent, &request, on_bound, clone);
 }
 
 /* ---- Copying */
@@ -197,7 +105,7 @@ static void accept_capture(void *context)
 {
     struct clone *clone = context;
     (void)volume_capture_accept(
-        clone->agent->options->data_dir, clone->capture->tree_id, clone->binding.volume,
+        clone->agent->options->data_dir, clone->capture->tree_id, clone->volume,
         (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes}, &clone->error);
 }
 
@@ -229,7 +137,7 @@ static int restore_snapshot(void *context, const struct snapshot_store *store, s
 {
     const struct clone *clone = context;
     return snapshot_store_restore(
-        store, clone->snapshot, clone->binding.volume,
+        store, clone->snapshot, clone->volume,
         (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes}, error);
 }
 
@@ -278,7 +186,7 @@ static bool may_start(const struct agent *agent, const struct core_object *claim
     size_t count = 0;
     LIST_FOREACH (clone, &agent->volumes->clones, in_volumes) {
         if (strcmp(clone->claim, claim->key) == 0 &&
-            memcmp(clone->binding.claim_uid, claim->uid, sizeof(claim->uid)) == 0)
+            memcmp(clone->claim_uid, claim->uid, sizeof(claim->uid)) == 0)
             return false;
         count += clone->retry_boot_ms == 0 &&
                  strcmp(clone->key.namespace_name, key->namespace_name) == 0;
@@ -294,12 +202,8 @@ static struct clone *clone_new(struct agent *agent, const struct core_object *cl
     (void)model_key_parse(claim->key, &clone->key);
     (void)snprintf(clone->claim, sizeof(clone->claim), "%s", claim->key);
     (void)snprintf(clone->source, sizeof(clone->source), "%s", source);
-    clone->binding = (struct model_binding){.claim_created_wall_ms = claim->created_wall_ms,
-                                            .node = agent->identity.id};
-    memcpy(clone->binding.claim_uid, claim->uid, sizeof(claim->uid));
-    model_binding_volume_name(claim->uid, clone->binding.volume);
-    (void)snprintf(clone->binding.node_name, sizeof(clone->binding.node_name), "%.*s",
-                   MODEL_NAMESPACE_CHARS_MAX, agent->name);
+    memcpy(clone->claim_uid, claim->uid, sizeof(claim->uid));
+    model_binding_volume_name(claim->uid, clone->volume);
     json_t *metadata = pvc_first_manifest(claim);
     clone->metadata = model_dump_generated(metadata, &clone->metadata_bytes);
     json_decref(metadata);

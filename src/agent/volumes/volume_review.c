@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "api/adopt.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "jobs.h"
@@ -13,8 +12,9 @@
 #include "model/object/owner.h"
 #include "problems.h"
 #include "pvc.h"
-#include "shoal/volume_replicas.h"
+#include "shoal/volume_moves.h"
 #include "step.h"
+#include "submit.h"
 #include "volume/trash.h"
 #include "volume_facts.h"
 #include "volumes_internal.h"
@@ -44,6 +44,13 @@ struct volume_review {
     struct error trash_error;
 };
 
+/* A VOLUME_RECOVER request. */
+struct recovery {
+    struct agent *agent;
+    char claim_key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct volume_request wanted;
+};
+
 /* State of one volume reconciliation pass. The event loop may access it only while the job's thread
  * is waiting. */
 struct review {
@@ -52,7 +59,7 @@ struct review {
     bool undecided;
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
-    struct api_volume_recovery recoveries[RECOVERIES_MAX];
+    struct recovery recoveries[RECOVERIES_MAX];
     struct replica_orphan newer[NEWER_ORPHANS_MAX];
     char newer_keys[NEWER_ORPHANS_MAX][VOLUME_PVC_BYTES_MAX];
     size_t recoveries_count, newer_count, orphans_count, missing_count;
@@ -91,11 +98,14 @@ static void plan_recovery(struct review *review, const char *claim, uint64_t fro
     review->undecided = true;
     if (review->recoveries_count == RECOVERIES_MAX)
         return;
-    struct api_volume_recovery *recovery = &review->recoveries[review->recoveries_count++];
-    *recovery = (struct api_volume_recovery){
-        .from = from, .revision = history.revision, .epoch = history.epoch};
-    (void)snprintf(recovery->pvc, sizeof(recovery->pvc), "%.*s", (int)sizeof(recovery->pvc) - 1,
-                   claim);
+    struct recovery *recovery = &review->recoveries[review->recoveries_count++];
+    *recovery = (struct recovery){.agent = review->agent,
+                                  .wanted = {.verb = VOLUME_RECOVER,
+                                             .node = from,
+                                             .revision = history.revision,
+                                             .epoch = history.epoch}};
+    (void)snprintf(recovery->claim_key, sizeof(recovery->claim_key), "%.*s",
+                   (int)sizeof(recovery->claim_key) - 1, claim);
 }
 
 static void note_newer_orphan(struct review *review, const struct volume_manifest *manifest)
@@ -256,22 +266,26 @@ static void run_review(void *context)
 
 /* ---- After the review, on the event loop */
 
-static void on_recovered(void *user, const char *claim, const struct error *error)
+static void on_recovered(void *user, enum error_code code, const char *reason, struct bytes reply)
 {
-    struct agent *agent = user;
+    struct recovery *recovery = user;
+    struct agent *agent = recovery->agent;
+    struct model_binding binding;
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
     agent->volumes->review->recoveries_count--;
-    if (error == NULL)
-        agent_log("found the volume of PVC %s on this disk and rebound it", short_name(claim));
-    else if (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT)
+    if (model_binding_parse(reply, &binding) && binding.node == agent->identity.id)
+        agent_log("found the volume of PVC %s on this disk and rebound it",
+                  short_name(recovery->claim_key));
+    else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT)
         (void)snprintf(message, sizeof(message),
                        "this node lost its state and needs a majority of the voters to bind its "
                        "volumes again. If its former identity was a voter and the other voters are "
                        "up, run `shoal lease reset --voters-are-lost`");
-    else if (error->code != ERROR_CONFLICT)
+    else if (code != ERROR_NONE && code != ERROR_CONFLICT && code != ERROR_NOT_FOUND)
         (void)snprintf(message, sizeof(message), "cannot rebind this node's volumes: %.200s",
-                       error->message);
+                       reason);
     agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, message);
+    mem_free(recovery);
 }
 
 static void report(struct agent *agent, const struct review *review)
@@ -314,8 +328,12 @@ static void conclude(struct agent *agent, const struct review *review)
     if (state->recoveries_count > 0)
         return;
     state->recoveries_count = review->recoveries_count;
-    for (size_t i = 0; i < review->recoveries_count; i++)
-        api_recover_volume(agent->api, &review->recoveries[i], on_recovered, agent);
+    for (size_t i = 0; i < review->recoveries_count; i++) {
+        struct recovery *recovery = mem_dup(&review->recoveries[i], sizeof(*recovery));
+        const struct core_request request = {
+            .verb = CORE_VOLUME, .key = recovery->claim_key, .volume = &recovery->wanted};
+        host_submit(agent, &request, on_recovered, recovery);
+    }
 }
 
 static void on_reviewed(void *context)

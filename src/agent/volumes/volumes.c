@@ -7,7 +7,6 @@
 #include "replica_tasks.h"
 #include "snapshots/snapshots.h"
 #include "transfer/transfer_send.h"
-#include "transfer/volume_receive.h"
 #include "transfer/volume_send.h"
 #include "transfer/volume_stream.h"
 #include "volume_adopt.h"
@@ -60,9 +59,7 @@ const struct api_host_volumes host_volumes = {
     .open_index = transfer_send_index,
     .read = volume_stream_read,
     .close = volume_stream_close,
-    .copy = volume_receive_begin,
-    .copied_bytes = volume_receive_bytes,
-    .copy_cancel = volume_receive_cancel,
+    .copied_bytes = replica_tasks_copied_bytes,
     .reserve = volume_adopt_reserve,
     .release = volume_adopt_release,
     .assign = volume_adopt_begin,

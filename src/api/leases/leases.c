@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/volumes.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -327,7 +326,6 @@ const struct backend leases_backend = {.get = get,
 
 void roster_reset_handle(struct api_request *request)
 {
-    struct api *api = request->api;
     const struct core_register_request strong = {.verb = CORE_ROSTER_RESET};
     const struct core_request core_request = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
     if (!request_flag(request, "voters-are-lost")) {
@@ -336,5 +334,4 @@ void roster_reset_handle(struct api_request *request)
         return;
     }
     pending_submit(request, &core_request, respond_success);
-    api_review_volumes(api);
 }

@@ -23,7 +23,6 @@
 #include "pods/deleted_pods.h"
 #include "pods/early_pods.h"
 #include "status/status.h"
-#include "volumes/review.h"
 #include "watch/change_log.h"
 #include "watch/changes.h"
 
@@ -289,7 +288,6 @@ void api_changed(struct api *api, const struct effect *effect)
         note_node(api, node_of(effect->key));
     } else if (effect->key.size_bytes < sizeof(key)) {
         credentials_on_change(api, effect->key);
-        volumes_review_changed(api->volumes_review, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
         key[effect->key.size_bytes] = '\0';
         change_note_written(api, key,

@@ -20,7 +20,6 @@
 #include "pods/deleted_pods.h"
 #include "pods/early_pods.h"
 #include "read/read.h"
-#include "volumes/review.h"
 #include "watch/change_log.h"
 #include "watch/changes.h"
 
@@ -46,7 +45,6 @@ struct api *api_new(const struct api_host *host)
     api->rescaler = rescaler_new(api);
     api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
     api->webhooks = webhooks_new();
-    api->volumes_review = volumes_review_new(api);
     api->alerter = alerter_new(api);
     rbac_index_open(api);
     return api;
@@ -70,7 +68,6 @@ void api_free(struct api *api)
     definitions_free(api->definitions);
     webhooks_free(api->webhooks);
     json_decref(api->policy_bindings);
-    volumes_review_free(api->volumes_review);
     alerter_free(api->alerter);
     calls_free(api); /* After the owners of calls. */
     credential_table_fini(&api->credentials);
@@ -100,7 +97,6 @@ boot_ms_t api_deadline(const struct api *api)
                                    metric_polls_deadline(api->metric_polls),
                                    rescaler_deadline(api->rescaler),
                                    recorder_deadline(api),
-                                   volumes_review_deadline(api->volumes_review),
                                    early_pods_deadline(api)};
     boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? UINT64_MAX : 0;
     for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -132,7 +128,6 @@ void api_tick(struct api *api)
     recorder_tick(api);
     deleted_pods_tick(api);
     early_pods_release(api);
-    volumes_review_tick(api->volumes_review);
     extensions_tick(api);
     metric_polls_tick(api->metric_polls);
     rescaler_tick(api->rescaler);

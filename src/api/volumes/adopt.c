@@ -12,255 +12,127 @@
 #include "api/host/volumes.h"
 #include "base/memory.h"
 #include "bindings.h"
+#include "effect/volume_request.h"
 #include "kinds/kinds.h"
-#include "model/object/owner.h"
-#include "request/pending.h"
 
 struct adoption {
-    struct binding_change change; /* Must be first, because callbacks cast it. */
-    struct api_request *request;  /* NULL if there is no client or it disconnected. */
+    struct api *api;
+    struct api_request *request; /* Awaited, so it may have ended. */
     struct api_volume_assignment assignment;
-    bool is_bound; /* The PVC was bound before the adoption. */
+    struct volume_request wanted;
+    struct model_binding binding; /* From the core's last reply. */
     bool is_reserved;
-    /* Arguments of `api_recover_volume`. */
-    struct api_volume_recovery recovery;
-    void (*done)(void *user, const char *pvc_key, const struct error *error);
-    void *user;
 };
 
-static void set_local_node(struct binding_change *change)
-{
-    struct model_binding *binding = &change->binding;
-    binding->node = relay_self(change->api);
-    (void)snprintf(binding->node_name, sizeof(binding->node_name), "%.*s",
-                   (int)sizeof(binding->node_name) - 1, change->api->host.node_name);
-    binding->moving_to = 0;
-    binding->moving_to_name[0] = '\0';
-}
+typedef void adoption_reply_fn(void *user, enum error_code code, const char *message,
+                               struct bytes reply);
 
-static void finish(struct binding_change *change, enum error_code code, const char *message)
+static void end_adoption(struct adoption *adoption, enum error_code code, const char *message)
 {
-    struct adoption *adoption = (struct adoption *)change;
-    struct api_request *request = adoption->request;
-    const struct api_host *host = &change->api->host;
-    struct error error = ERROR_INIT;
-    if (code != ERROR_NONE)
-        (void)error_set(&error, code, "%s", message);
-    if (adoption->done != NULL)
-        adoption->done(adoption->user, change->pvc, code != ERROR_NONE ? &error : NULL);
-    if (request != NULL)
-        request->pending = (struct pending){.state = NULL};
+    struct api_request *request = request_resume(adoption->request);
+    const struct api_host *host = &adoption->api->host;
     if (request != NULL && code != ERROR_NONE)
-        respond_error(request, code, error.message);
+        respond_error(request, code, message);
     else if (request != NULL)
         respond_json(request, 200,
                      json_pack("{s:s, s:I}", "volume", adoption->assignment.name, "epoch",
-                               (json_int_t)change->binding.epoch));
+                               (json_int_t)adoption->binding.epoch));
     if (adoption->is_reserved)
         host->volumes->release(host->context, &adoption->assignment);
     mem_free(adoption);
 }
 
-/* ---- Recovery after a node has lost its state */
-
-static void on_outdated(struct binding_change *change, enum error_code code, const char *message)
+static void submit_adoption(struct adoption *adoption, bool is_check, adoption_reply_fn *reply)
 {
-    if (code == ERROR_NONE && change->binding.node != relay_self(change->api))
-        finish(change, ERROR_CONFLICT, "the PVC is now bound to another node");
-    else
-        finish(change, code, message);
+    const struct api_host *host = &adoption->api->host;
+    const struct core_request core_request = {.verb = CORE_VOLUME,
+                                              .key = adoption->assignment.pvc,
+                                              .precondition_uid = adoption->assignment.pvc_uid,
+                                              .volume = &adoption->wanted};
+    adoption->wanted.is_check = is_check;
+    adoption->wanted.revision = adoption->binding.revision;
+    adoption->wanted.is_in_place = adoption->assignment.is_in_place;
+    host->submit(host->context, &core_request, reply, adoption);
 }
 
-static void on_recovery_read(struct binding_change *change, enum error_code code,
-                             const char *message)
+static void on_bound(void *user, enum error_code code, const char *message, struct bytes reply)
 {
-    const struct api_volume_recovery *recovery = &((struct adoption *)change)->recovery;
-    struct model_binding *binding = &change->binding;
-    bool is_behind = binding->revision < recovery->revision || binding->epoch < recovery->epoch;
-    if (code != ERROR_NONE) {
-        finish(change, code, message);
-    } else if (binding->node != recovery->from ||
-               (binding->node == relay_self(change->api) && !is_behind)) {
-        binding_publish(change, on_outdated);
-    } else {
-        /* Replicas reject data from an earlier epoch than the one that they have seen. */
-        if (binding->revision < recovery->revision)
-            binding->revision = recovery->revision;
-        if (binding->epoch < recovery->epoch)
-            binding->epoch = recovery->epoch;
-        set_local_node(change);
-        binding_write(change, finish);
-    }
-}
-
-void api_recover_volume(struct api *api, const struct api_volume_recovery *recovery,
-                        void (*done)(void *user, const char *pvc_key, const struct error *error),
-                        void *user)
-{
-    struct core_object pvc;
-    struct adoption *adoption = MEM_NEW(struct adoption);
-    *adoption = (struct adoption){.recovery = *recovery, .done = done, .user = user};
-    if (core_object(api->host.core, recovery->pvc, &pvc) &&
-        binding_find(api, &pvc, &adoption->change))
-        binding_read(&adoption->change, on_recovery_read);
-    else
-        finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");
-}
-
-/* ---- Adoption requested by an administrator */
-
-static void on_bound(struct binding_change *change, enum error_code code, const char *message)
-{
+    struct adoption *adoption = user;
     struct error error = ERROR_INIT;
     if (code != ERROR_NONE)
         (void)error_set(
             &error, code,
             "%s. The volume was kept and is now named %s; see `shoal volume list -A` and try again",
-            code == ERROR_CONFLICT ? "the PVC's binding has changed" : message,
-            ((struct adoption *)change)->assignment.name);
-    finish(change, code, error.message);
-}
-
-/* Replicas of the previous data are now from an earlier epoch, so none is promoted automatically.
- * After an adoption, they become orphaned. */
-static void begin_epoch(struct adoption *adoption)
-{
-    struct model_binding *binding = &adoption->change.binding;
-    binding->epoch = adoption->is_bound ? binding->revision + 1 : 0;
-    if (adoption->assignment.is_in_place)
-        binding->restored_epoch = binding->epoch;
-    else
-        binding->adopted_epoch = binding->epoch;
+            message, adoption->assignment.name);
+    (void)model_binding_parse(reply, &adoption->binding);
+    end_adoption(adoption, code, error.message);
 }
 
 static void on_assigned(void *user, const struct error *error)
 {
     struct adoption *adoption = user;
-    struct binding_change *change = &adoption->change;
-    if (error != NULL) {
-        finish(change, error->code, error->message);
-    } else if (adoption->is_reserved && !change->binding.promoting) {
-        finish(change, ERROR_NONE, "");
-    } else {
-        set_local_node(change);
-        /* Adoption is not a move, so clear the fields that would let the previous node delete its
-         * data. */
-        change->binding.moved_from = change->binding.moved_digest = 0;
-        begin_epoch(adoption);
-        change->binding.promoting = false;
-        if (adoption->is_bound)
-            binding_write(change, on_bound);
-        else
-            binding_create(change, on_bound);
-    }
+    if (error != NULL)
+        end_adoption(adoption, error->code, error->message);
+    else if (adoption->is_reserved && !adoption->binding.promoting)
+        end_adoption(adoption, ERROR_NONE, "");
+    else
+        submit_adoption(adoption, false, on_bound);
 }
 
 static void assign(struct adoption *adoption)
 {
-    const struct api_host *host = &adoption->change.api->host;
+    const struct api_host *host = &adoption->api->host;
     host->volumes->assign(host->context, &adoption->assignment, on_assigned, adoption);
 }
 
-static void on_epoch_begun(struct binding_change *change, enum error_code code, const char *message)
+static void on_epoch_begun(void *user, enum error_code code, const char *message,
+                           struct bytes reply)
 {
-    if (code == ERROR_NONE)
-        assign((struct adoption *)change);
+    struct adoption *adoption = user;
+    if (model_binding_parse(reply, &adoption->binding))
+        assign(adoption);
     else
-        finish(change, code,
-               code == ERROR_CONFLICT ? "the PVC's binding has changed; try again" : message);
+        end_adoption(adoption, code,
+                     code == ERROR_CONFLICT ? "the PVC's binding has changed; try again" : message);
 }
 
 static void on_reserved(void *user, const struct error *error)
 {
     struct adoption *adoption = user;
-    struct binding_change *change = &adoption->change;
     adoption->is_reserved = error == NULL;
-    if (error != NULL) {
-        finish(change, error->code, error->message);
-    } else if (adoption->request == NULL) { /* The client gave up while the pods stopped. */
-        finish(change, ERROR_UNAVAILABLE, "the request was canceled");
-    } else if (change->binding.promoting) {
+    if (error != NULL)
+        end_adoption(adoption, error->code, error->message);
+    else if (!request_is_running(
+                 adoption->request)) /* The client gave up while the pods stopped. */
+        end_adoption(adoption, ERROR_UNAVAILABLE, "the request was canceled");
+    else if (adoption->binding.promoting)
         assign(adoption);
-    } else {
-        begin_epoch(adoption);
-        binding_write(change, on_epoch_begun);
-    }
+    else
+        submit_adoption(adoption, false, on_epoch_begun);
 }
 
-static void begin_assignment(struct adoption *adoption)
+static void on_adoption_checked(void *user, enum error_code code, const char *message,
+                                struct bytes reply)
 {
-    const struct api_host *host = &adoption->change.api->host;
+    struct adoption *adoption = user;
+    const struct api_host *host = &adoption->api->host;
     struct api_volume_assignment *assignment = &adoption->assignment;
-    memcpy(assignment->name, adoption->change.binding.volume, sizeof(assignment->name));
+    if (code != ERROR_NONE) {
+        end_adoption(adoption, code, message);
+        return;
+    }
+    if (adoption->wanted.verb == VOLUME_ADOPT && model_binding_parse(reply, &adoption->binding))
+        memcpy(assignment->name, adoption->binding.volume, sizeof(assignment->name));
+    else
+        model_binding_volume_name(assignment->pvc_uid, assignment->name);
+    assignment->is_bound_here = adoption->binding.node == relay_self(adoption->api);
     if (!assignment->is_bound_here) {
         assign(adoption);
         return;
     }
     /* The pods may take their whole grace period, which limits the wait instead. */
-    if (adoption->request != NULL)
-        pending_wait(adoption->request, &adoption->request, false);
+    adoption->request->pending.times_out = false;
     host->volumes->reserve(host->context, assignment, on_reserved, adoption);
-}
-
-/* Returns true if Shoal provisioned the volume, rather than a user. */
-static bool is_provisioned(const char *volume)
-{
-    uint8_t uid[16];
-    return strncmp(volume, "pvc-", 4) == 0 && model_uid_parse(volume + 4, uid);
-}
-
-#define NOT_PROVISIONED                                                                            \
-    "the PVC gets its data from a PersistentVolume or another PVC; use a new PVC instead"
-
-static void on_read(struct binding_change *change, enum error_code code, const char *message)
-{
-    struct adoption *adoption = (struct adoption *)change;
-    const struct model_binding *binding = &change->binding;
-    struct error error = ERROR_INIT;
-    adoption->assignment.is_bound_here = binding->node == relay_self(change->api);
-    if (code != ERROR_NONE)
-        (void)error_set(&error, code, "%s", message);
-    else if (binding->anywhere || !is_provisioned(binding->volume))
-        (void)error_set(&error, ERROR_INVALID, NOT_PROVISIONED);
-    else if (binding->moving_to != 0)
-        (void)error_set(&error, ERROR_CONFLICT,
-                        "the PVC is being moved to %s; wait for the move, or use a new PVC",
-                        binding->moving_to_name);
-    else if (!adoption->assignment.is_bound_here && !adoption->assignment.replace)
-        (void)error_set(&error, ERROR_EXISTS, API_ADOPT_HAS_DATA, binding->node_name);
-    if (error.code != ERROR_NONE)
-        finish(change, error.code, error.message);
-    else
-        begin_assignment(adoption);
-}
-
-static void on_read_unbound(struct binding_change *change, enum error_code code,
-                            const char *message)
-{
-    if (code != ERROR_NONE)
-        finish(change, code, message);
-    else
-        begin_assignment((struct adoption *)change);
-}
-
-static void adopt_unbound(struct adoption *adoption, const struct core_object *object)
-{
-    struct binding_change *change = &adoption->change;
-    struct model_claim pvc = {.size_bytes = 0};
-    bool is_plain =
-        model_claim_decode(object->body, &pvc) && pvc.volume[0] == '\0' && pvc.source[0] == '\0';
-    model_claim_fini(&pvc);
-    change->binding =
-        (struct model_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
-    memcpy(change->binding.claim_uid, object->uid, sizeof(object->uid));
-    model_binding_volume_name(object->uid, change->binding.volume);
-    set_local_node(change);
-    if (!is_plain)
-        finish(change, ERROR_INVALID, NOT_PROVISIONED);
-    else if (!model_binding_key(object->key, object->uid, change->key))
-        finish(change, ERROR_INVALID, "the PVC's name is too long for a volume");
-    else
-        binding_read_unbound(change, on_read_unbound);
 }
 
 static const char *query(const struct api_request *request, const char *name)
@@ -278,6 +150,7 @@ static void adopt_local(struct api_request *request)
         .discard = strcmp(query(request, "discard"), "true") == 0};
     struct model_key key;
     struct core_object pvc;
+    struct model_binding binding;
     (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(request, "volume"));
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(request, "namespace"),
                        query(request, "claim")) ||
@@ -287,13 +160,13 @@ static void adopt_local(struct api_request *request)
     }
     memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
     struct adoption *adoption = MEM_NEW(struct adoption);
-    *adoption = (struct adoption){.request = request, .assignment = wanted};
-    pending_wait(request, &adoption->request, true);
-    adoption->is_bound = binding_find(api, &pvc, &adoption->change);
-    if (adoption->is_bound)
-        binding_read(&adoption->change, on_read);
-    else
-        adopt_unbound(adoption, &pvc);
+    *adoption = (struct adoption){
+        .api = api,
+        .request = request_await(request, true),
+        .assignment = wanted,
+        .wanted = {.verb = binding_find(api, &pvc, &binding) ? VOLUME_ADOPT : VOLUME_BIND,
+                   .replace = wanted.replace}};
+    submit_adoption(adoption, true, on_adoption_checked);
 }
 
 void volumes_adopt(struct api_request *request)

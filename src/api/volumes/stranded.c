@@ -23,33 +23,34 @@ struct search {
 };
 
 /* Returns true if the node has a replica of a volume whose node is down. */
-static bool has_needed_replica(const struct search *search, const struct binding_change *known)
+static bool has_needed_replica(const struct search *search, const char *pvc_key,
+                               const struct model_binding *binding)
 {
     const struct core *core = search->api->host.core;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
     struct core_member member;
     struct model_replica replica;
-    return model_replica_key(known->pvc, known->binding.claim_uid, search->node, key) &&
+    return model_replica_key(pvc_key, binding->claim_uid, search->node, key) &&
            core_object(core, key, &object) && model_replica_read(object.body, &replica) &&
            replica.instant_wall_ms != 0 &&
-           (!core_member(core, known->binding.node, &member) || member.status != CORE_MEMBER_ALIVE);
+           (!core_member(core, binding->node, &member) || member.status != CORE_MEMBER_ALIVE);
 }
 
 static bool note_pvc(void *context, const struct core_object *pvc)
 {
     struct search *search = context;
-    struct binding_change known;
+    struct model_binding binding;
     struct model_key key;
     struct model_replication plan;
-    if (!binding_find(search->api, pvc, &known) || known.binding.anywhere ||
+    if (!binding_find(search->api, pvc, &binding) || binding.anywhere ||
         !model_key_parse(pvc->key, &key))
         return true;
-    bool is_here = known.binding.node == search->node || known.binding.moving_to == search->node;
-    if (!is_here && !has_needed_replica(search, &known))
+    bool is_here = binding.node == search->node || binding.moving_to == search->node;
+    if (!is_here && !has_needed_replica(search, pvc->key, &binding))
         return true;
     (void)json_object_set_new(
-        search->found, known.binding.volume,
+        search->found, binding.volume,
         json_sprintf("persistentvolumeclaim %s/%s", key.namespace_name, key.name));
     search->bound_count += is_here;
     search->replicas_count += !is_here;
@@ -162,18 +163,18 @@ static json_t *describe_bound(struct removal_search *search, const struct core_o
 static bool note_removed_pvc(void *context, const struct core_object *pvc)
 {
     struct removal_search *search = context;
-    struct binding_change known;
+    struct model_binding binding;
     struct model_key key;
     json_t *sentence = json_null(); /* Marks the volume as bound, but not stranded. */
-    if (!binding_find(search->common.api, pvc, &known) || !model_key_parse(pvc->key, &key))
+    if (!binding_find(search->common.api, pvc, &binding) || !model_key_parse(pvc->key, &key))
         return true;
-    if (!known.binding.anywhere && known.binding.node == search->common.node)
+    if (!binding.anywhere && binding.node == search->common.node)
         sentence = describe_bound(search, pvc, &key);
-    else if (!known.binding.anywhere && has_needed_replica(&search->common, &known))
+    else if (!binding.anywhere && has_needed_replica(&search->common, pvc->key, &binding))
         sentence = json_sprintf("node %s has a replica of persistentvolumeclaim %s/%s, whose own "
                                 "node is down too",
                                 search->name, key.namespace_name, key.name);
-    (void)json_object_set_new(search->common.found, known.binding.volume, sentence);
+    (void)json_object_set_new(search->common.found, binding.volume, sentence);
     return true;
 }
 

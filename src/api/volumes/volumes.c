@@ -4,6 +4,7 @@
 
 #include "admin/offsite.h"
 #include "base/json_text.h"
+#include "bindings.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/finalizers.h"
@@ -52,8 +53,7 @@ bool volume_choose(struct api_request *request, const struct resource_path *path
 
 /* ---- Bindings */
 
-static bool find_binding(struct api *api, const struct core_object *pvc,
-                         struct model_binding *ret_binding)
+bool binding_find(struct api *api, const struct core_object *pvc, struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
@@ -66,7 +66,7 @@ void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
     struct model_binding binding;
     add_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (find_binding(api, object, &binding))
+    if (binding_find(api, object, &binding))
         (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
                                   json_string(binding.volume));
 }
@@ -84,7 +84,7 @@ bool pvc_choose(struct api_request *request, const struct resource_path *path, j
         core_object(request->api->host.core, model_key_format(&key, text), &pvc);
     if (!exists || !model_deletion_of(pvc.body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (!exists || !find_binding(request->api, &pvc, &binding) ||
+    if (!exists || !binding_find(request->api, &pvc, &binding) ||
         strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
         return true;
     json_t *stored = present_body(request->api, &pvc);
@@ -110,7 +110,7 @@ json_t *pvc_status(struct api *api, const struct core_object *object)
 {
     struct model_binding binding;
     char name[256];
-    if (!find_binding(api, object, &binding))
+    if (!binding_find(api, object, &binding))
         return json_pack("{s:s}", "phase", "Pending");
     json_t *json = present_body(api, object);
     const char *node = binding.anywhere ? NULL : node_name_of(api, &binding, name);

@@ -1,5 +1,6 @@
-/* shoal volume move. The agents copy the data and rebind the PVC (src/api/volumes/move.c). This
- * command stops the pods after the early copy, and cancels a move that fails. */
+/* shoal volume move. The agents copy the data and rebind the PVC
+ * (src/core/controllers/volumes/moves.c). This command stops the pods after the early copy, and
+ * cancels a move that fails. */
 #include "volume_move.h"
 
 #include <stdlib.h>
@@ -112,7 +113,8 @@ static void take_line(struct copying *copying)
         copying->copied_bytes = (uint64_t)copied_bytes;
         output_progress(copying->cli, "%s copied", model_amount_bytes(copying->copied_bytes, text));
     } else if (field_text(json, "error")[0] != '\0') {
-        (void)error_set(&copying->error, ERROR_UNAVAILABLE, "%s", field_text(json, "error"));
+        (void)error_set(&copying->error, field_true(json, "busy") ? ERROR_LIMIT : ERROR_UNAVAILABLE,
+                        "%s", field_text(json, "error"));
     } else if (field_text(json, "skipped")[0] != '\0') {
         (void)error_set(&copying->error, ERROR_UNSUPPORTED, "%s", field_text(json, "skipped"));
     } else {

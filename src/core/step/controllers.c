@@ -35,6 +35,8 @@ static struct control_node find_node(void *context, uint64_t node)
                                : CONTROL_NODE_UNREACHABLE,
         .since_boot_ms =
             view.since_boot_ms > core->start_boot_ms ? view.since_boot_ms : core->start_boot_ms,
+        .is_suspect = view.status == MEMBER_SUSPECT,
+        .is_leaving = leaving_is_announced(view.record),
         .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
     };
 }
@@ -68,6 +70,7 @@ struct control_view control_view_of(struct core *core)
         .lacks_majority = !strong_has_majority(core),
         .is_minority = core->candidates_count * 2 < core->expected_count,
         .voters_count = registers_roster(core->registers)->voters_count,
+        .voter_lineage = strong_voter_lineage(core),
         .disk_requested = core->persist_sequence,
         .disk_reached = core->persisted_sequence,
         .find_node = find_node,

@@ -467,6 +467,8 @@ void strong_confirm_roster(struct core *core);
 void strong_persisted(struct core *core);
 /* Returns true if a majority of the voters has been reachable for a few seconds. */
 bool strong_has_majority(const struct core *core);
+/* See `control_view.voter_lineage`. */
+uint64_t strong_voter_lineage(const struct core *core);
 void strong_timer(struct core *core);
 /* ---- keys/distribution.c */
 int keys_restore(struct core *core, struct bytes payload, struct error *error);
@@ -538,6 +540,10 @@ void protocol_trace_effects(struct core *core, size_t first);
 
 /* ---- writes/requests.c */
 void request_take(struct core *core, const struct core_request *request);
+
+/* ---- writes/volume_requests.c */
+void volume_requests_take(struct core *core, const struct core_request *request);
+void volume_requests_settle(struct core *core);
 
 /* ---- writes/deferred.c: writes based on a version that has not arrived yet */
 /* Defers the request if it depends on a version that has not arrived, and then returns true.

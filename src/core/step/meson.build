@@ -59,6 +59,7 @@ step_lib = static_library('step', combine ? units : files(
     'writes/requests.c',
     'writes/submissions.c',
     'writes/set_aside.c',
+    'writes/volume_requests.c',
     'writes/waiting_pods.c',
   ),
   include_directories: shoal_inc,

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "controllers/canaries.h"
+#include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
 #include "records/pod_objects.h"
@@ -520,6 +521,7 @@ static void settle(struct core *core, bool pauses_control)
         acme_members_changed(core->certificates, core->now.boot_ms);
     }
     core->members_changed = false;
+    volume_requests_settle(core);
     if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);
         struct control_output output = control_output_of(core);
@@ -588,6 +590,7 @@ boot_ms_t core_deadline(const struct core *core)
         deadline = earlier(deadline, control_deadline(core->control));
     deadline = earlier(deadline, cluster_controllers_deadline(core));
     deadline = earlier(deadline, submissions_deadline(core));
+    deadline = earlier(deadline, control_bindings_deadline(core->control));
     deadline = earlier(deadline, registers_deadline(core->registers));
     deadline = earlier(deadline, rounds_deadline(core));
     deadline = earlier(deadline, archive_deadline(core));

@@ -116,6 +116,14 @@ bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
            model_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
 }
 
+bool model_binding_parse(struct bytes text, struct model_binding *ret_binding)
+{
+    json_t *json = text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
+    bool valid = model_binding_decode(json, ret_binding);
+    json_decref(json);
+    return valid;
+}
+
 bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding)
 {
     json_t *json = model_body_parse(canonical);

@@ -101,7 +101,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         return;
     case EFFECT_REPLY:
         request_check_reply(sim, node, effect->request);
-        if (!leases_reply(sim, effect) && !counter_reply(sim, effect))
+        if (!moves_reply(sim, effect) && !leases_reply(sim, effect) && !counter_reply(sim, effect))
             users_reply(sim, node, effect);
         return;
     case EFFECT_NOTIFY:

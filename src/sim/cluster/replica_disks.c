@@ -1,7 +1,8 @@
 /* The simulated volumes and replicas of the `--replicas` mode. Checks that a volume never has two
  * writers (invariant 51), that its epochs only rise (52), that a promoted replica is as new as it
- * was shown to be (53), that no needed copy is removed (54), and that an automatic failover loses
- * a bounded amount (144). */
+ * was shown to be (53), that no needed copy is removed (54), that an automatic failover loses a
+ * bounded amount (144), and that nothing else loses a write (174). */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -10,12 +11,14 @@
 
 /* How long a transfer from an unreachable node takes to fail. */
 #define HANG_MS 20000
+/* A move's last copy fails if its source is unreachable or unwilling for this long. */
+#define SOURCE_WAIT_MS 10000
 /* Pods run for up to this long after the last renewal of a lease. */
 #define LAST_LEASE_MS 15000
 /* A request for a failover, and the takeover of the rest of its group, end within this time. */
 #define REQUEST_LASTS_MS 90000
 
-static struct sim_copies *copies_of(struct sim *sim, const struct sim_node *node, size_t volume)
+struct sim_copies *replica_disks_copies(struct sim *sim, const struct sim_node *node, size_t volume)
 {
     return &sim->replicas->nodes[node->index].copies[volume];
 }
@@ -46,8 +49,10 @@ wall_ms_t replica_disks_shown(struct sim *sim, const struct sim_node *observer,
 
 /* ---- Pods */
 
-static bool writes(struct sim_node *node, size_t volume)
+static bool find_mounter(struct sim_node *node, size_t volume, bool counts_late, char *ret_key)
 {
+    static const char *const workloads[REPLICAS_VOLUMES_COUNT] = {
+        REPLICAS_DEPLOYMENT, REPLICAS_DEPLOYMENT, REPLICAS_STATEFULSET, REPLICAS_PLAIN};
     bool found = false;
     for (struct sim_pod *pod = sim_pods_first(node); pod != NULL && !found;
          pod = sim_pods_next(pod)) {
@@ -55,19 +60,32 @@ static bool writes(struct sim_node *node, size_t volume)
         struct wire_assignment assignment;
         wire_arena_init(&arena, (size_t)1 << 20);
         ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
-        found = !pod->late &&
-                bytes_equal_string(assignment.workload_key,
-                                   volume < 2 ? REPLICAS_DEPLOYMENT : REPLICAS_STATEFULSET);
+        found = (counts_late || !pod->late) &&
+                bytes_equal_string(assignment.workload_key, workloads[volume]);
+        if (found && ret_key != NULL)
+            (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, "pods/default/%.*s",
+                           (int)assignment.pod_name.size_bytes, assignment.pod_name.data);
         wire_arena_fini(&arena);
     }
     return found;
+}
+
+bool replica_disks_find_pod(struct sim_node *node, size_t volume,
+                            char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    return find_mounter(node, volume, true, ret_key);
+}
+
+bool replica_disks_is_in_use(struct sim_node *node, size_t volume)
+{
+    return find_mounter(node, volume, true, NULL);
 }
 
 struct sim_node *replica_disks_writer(struct sim *sim, size_t volume)
 {
     struct sim_node *writer = NULL;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        if (!writes(&sim->nodes[i], volume))
+        if (!find_mounter(&sim->nodes[i], volume, false, NULL))
             continue;
         if (writer != NULL)
             sim_break(sim, "invariant 51: m%u and m%u both run a pod with %s", writer->index, i,
@@ -81,7 +99,7 @@ static size_t count_copies(struct sim *sim, size_t volume, const struct sim_node
 {
     size_t count = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const struct sim_copies *copies = copies_of(sim, &sim->nodes[i], volume);
+        const struct sim_copies *copies = replica_disks_copies(sim, &sim->nodes[i], volume);
         count += &sim->nodes[i] != but && (copies->has_volume || copies->has_replica);
     }
     return count;
@@ -93,22 +111,32 @@ void replicas_check_pods(struct sim *sim)
         struct sim_node *writer = replica_disks_writer(sim, volume);
         if (writer == NULL)
             continue;
-        struct sim_copies *copies = copies_of(sim, writer, volume);
+        struct sim_copies *copies = replica_disks_copies(sim, writer, volume);
         uint32_t *used_epoch = &sim->replicas->used_epochs[volume];
         copies->has_volume = copies->has_volume || count_copies(sim, volume, NULL) == 0;
         if (!copies->has_volume || copies->volume_epoch < *used_epoch)
             sim_break(sim, "invariant 52: a pod on m%u uses epoch %u of %s after epoch %u",
                       writer->index, copies->volume_epoch, replicas_claim_keys[volume],
                       *used_epoch);
+        else if (copies->volume_epoch == *used_epoch &&
+                 copies->written_ms != sim->replicas->written_ms[volume])
+            sim_break(sim, "invariant 174: a pod on m%u uses a copy of %s that lacks writes",
+                      writer->index, replicas_claim_keys[volume]);
         *used_epoch = copies->volume_epoch;
-        sim->replicas->written_ms[volume] = sim->now_ms;
+        copies->written_ms = sim->replicas->written_ms[volume] = sim->now_ms;
+        copies->receipt_revision = 0;
+        copies->stale_since_ms = 0;
+        for (uint32_t i = 0; i < sim->options.nodes; i++) {
+            struct sim_copies *other = replica_disks_copies(sim, &sim->nodes[i], volume);
+            if (other != copies && other->stale_since_ms == 0)
+                other->stale_since_ms = sim->now_ms;
+        }
     }
 }
 
 /* ---- Tasks */
 
-/* Returns the node that can send the volume to `node` now, or NULL. */
-static struct sim_node *find_source(struct sim *sim, const struct sim_node *node, size_t volume)
+struct sim_node *replica_disks_source(struct sim *sim, const struct sim_node *node, size_t volume)
 {
     struct model_binding binding, own;
     if (!replica_disks_binding(node, volume, &binding))
@@ -118,7 +146,7 @@ static struct sim_node *find_source(struct sim *sim, const struct sim_node *node
         if (source->node_id == binding.node && !source->stalled &&
             sim_reaches(sim, i, node->index) && sim_reaches(sim, node->index, i) &&
             replica_disks_binding(source, volume, &own) && own.node == source->node_id &&
-            !own.promoting && copies_of(sim, source, volume)->has_volume)
+            !own.promoting && replica_disks_copies(sim, source, volume)->has_volume)
             return source;
     }
     return NULL;
@@ -126,8 +154,8 @@ static struct sim_node *find_source(struct sim *sim, const struct sim_node *node
 
 static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struct error *error)
 {
-    struct sim_copies *copies = copies_of(sim, node, volume);
-    struct sim_node *source = find_source(sim, node, volume);
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
+    struct sim_node *source = replica_disks_source(sim, node, volume);
     if (sim->now_ms < sim->replicas->nodes[node->index].full_until_ms) {
         (void)error_set(error, ERROR_NO_SPACE, "the disk is full");
     } else if (sim->now_ms < sim->replicas->captures_fail_until_ms) {
@@ -135,21 +163,35 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
     } else if (source == NULL) {
         (void)error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
     } else if (copies->has_replica &&
-               copies_of(sim, source, volume)->volume_epoch < copies->replica_epoch) {
+               replica_disks_copies(sim, source, volume)->volume_epoch < copies->replica_epoch) {
         (void)error_set(error, ERROR_CONFLICT, "the data is from an earlier epoch");
     } else {
         /* Instants are virtual time, so that they compare correctly whatever the clocks do. */
         copies->has_replica = true;
-        copies->replica_epoch = copies_of(sim, source, volume)->volume_epoch;
+        copies->replica_epoch = replica_disks_copies(sim, source, volume)->volume_epoch;
         if (SIM_EPOCH_WALL_MS + copies->captured_ms > copies->instant_wall_ms)
             copies->instant_wall_ms = SIM_EPOCH_WALL_MS + copies->captured_ms;
+        /* A source that has not heard of a move or a failover lacks the writes since then. */
+        uint64_t stale_ms = replica_disks_copies(sim, source, volume)->stale_since_ms;
+        copies->replica_until_ms = copies->instant_wall_ms - SIM_EPOCH_WALL_MS;
+        if (stale_ms != 0 && stale_ms < copies->replica_until_ms)
+            copies->replica_until_ms = stale_ms;
     }
+}
+
+/* Only a replica keeps anything of the early copy. */
+static void precopy(struct sim *sim, struct sim_node *node, size_t volume, struct error *error)
+{
+    if (replica_disks_source(sim, node, volume) == NULL)
+        (void)error_set(error, ERROR_UNAVAILABLE, "the volume's node is unreachable");
+    else if (replica_disks_copies(sim, node, volume)->has_replica)
+        refresh(sim, node, volume, &ERROR_INIT);
 }
 
 /* Returns for how long pods have written since the data of the node's replica was captured. */
 static uint64_t lost_ms(struct sim *sim, const struct sim_node *node, size_t volume)
 {
-    uint64_t captured_ms = copies_of(sim, node, volume)->instant_wall_ms - SIM_EPOCH_WALL_MS;
+    uint64_t captured_ms = replica_disks_copies(sim, node, volume)->replica_until_ms;
     uint64_t written_ms = sim->replicas->written_ms[volume];
     return written_ms > captured_ms ? written_ms - captured_ms : 0;
 }
@@ -157,7 +199,7 @@ static uint64_t lost_ms(struct sim *sim, const struct sim_node *node, size_t vol
 /* The rest of a group follows its first volume, whatever that loses. */
 static void check_loss(struct sim *sim, const struct sim_node *node, size_t volume)
 {
-    const struct sim_copies *copies = copies_of(sim, node, volume);
+    const struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     struct model_binding other;
     bool follows = volume == 1 || (volume == 0 && replica_disks_binding(node, 1, &other) &&
                                    other.node == node->node_id && !other.promoting);
@@ -173,9 +215,9 @@ static void check_loss(struct sim *sim, const struct sim_node *node, size_t volu
 
 static void check_promotion(struct sim *sim, const struct sim_node *node, size_t volume)
 {
-    const struct sim_copies *copies = copies_of(sim, node, volume);
+    const struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const struct sim_copies *other = copies_of(sim, &sim->nodes[i], volume);
+        const struct sim_copies *other = replica_disks_copies(sim, &sim->nodes[i], volume);
         if (copies->task.epoch <= copies->replica_epoch ||
             (other->has_volume && other->volume_epoch == copies->task.epoch))
             sim_break(sim, "invariant 52: m%u promotes %s with epoch %u, which is not new",
@@ -188,7 +230,7 @@ static void check_promotion(struct sim *sim, const struct sim_node *node, size_t
 
 static void promote(struct sim *sim, struct sim_node *node, size_t volume, struct error *error)
 {
-    struct sim_copies *copies = copies_of(sim, node, volume);
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     if (!copies->has_replica) {
         if (!copies->has_volume || copies->volume_epoch != copies->task.epoch)
             (void)error_set(error, ERROR_NOT_FOUND, "there is no replica");
@@ -199,11 +241,13 @@ static void promote(struct sim *sim, struct sim_node *node, size_t volume, struc
     copies->has_replica = false;
     copies->has_volume = true;
     copies->volume_epoch = copies->task.epoch;
+    copies->receipt_revision = 0;
+    copies->stale_since_ms = 0;
 }
 
 static void remove_replica(struct sim *sim, struct sim_node *node, size_t volume)
 {
-    struct sim_copies *copies = copies_of(sim, node, volume);
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     bool is_deleted =
         core_is_deleted(node->core, replicas_claim_keys[volume], sim->replicas->uids[volume]);
     /* Every volume asks for at least one replica. */
@@ -215,9 +259,10 @@ static void remove_replica(struct sim *sim, struct sim_node *node, size_t volume
     copies->has_replica = false;
 }
 
-static void report(struct sim *sim, struct sim_node *node, size_t volume, const struct error *error)
+static void report(struct sim *sim, struct sim_node *node, size_t volume, uint64_t digest,
+                   const struct error *error)
 {
-    struct sim_copies *copies = copies_of(sim, node, volume);
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     char name[MODEL_NAME_CHARS_MAX + 1];
     struct replica_report report = {.number = copies->task.number,
                                     .claim_key = replicas_claim_keys[volume],
@@ -225,6 +270,7 @@ static void report(struct sim *sim, struct sim_node *node, size_t volume, const 
                                     .exists = copies->has_replica,
                                     .epoch = copies->replica_epoch,
                                     .instant_wall_ms = copies->instant_wall_ms,
+                                    .digest = digest,
                                     .error = error};
     memcpy(report.claim_uid, sim->replicas->uids[volume], sizeof(report.claim_uid));
     model_binding_volume_name(report.claim_uid, name);
@@ -235,19 +281,27 @@ static void report(struct sim *sim, struct sim_node *node, size_t volume, const 
 
 static void finish_task(struct sim *sim, struct sim_node *node, size_t volume)
 {
-    static const char *const verbs[] = {"refreshes", "verifies", "promotes",
-                                        "drops",     "reclaims", "orphans"};
-    enum replica_verb verb = copies_of(sim, node, volume)->task.verb;
+    static const char *const verbs[] = {
+        [REPLICA_REFRESH] = "refreshes",   [REPLICA_PRECOPY] = "precopies",
+        [REPLICA_LAST_COPY] = "completes", [REPLICA_VERIFY] = "verifies",
+        [REPLICA_PROMOTE] = "promotes",    [REPLICA_DROP] = "drops",
+        [REPLICA_RECLAIM] = "reclaims",    [REPLICA_ORPHAN] = "orphans"};
+    enum replica_verb verb = replica_disks_copies(sim, node, volume)->task.verb;
     struct error error = ERROR_INIT;
+    uint64_t digest = 0;
     if (verb == REPLICA_REFRESH)
         refresh(sim, node, volume, &error);
+    else if (verb == REPLICA_PRECOPY)
+        precopy(sim, node, volume, &error);
+    else if (verb == REPLICA_LAST_COPY)
+        digest = move_copies_finish(sim, node, volume, &error);
     else if (verb == REPLICA_PROMOTE)
         promote(sim, node, volume, &error);
     else if (verb != REPLICA_VERIFY)
         remove_replica(sim, node, volume);
     sim_trace(sim, "m%u %s its replica of %s: %s", node->index, verbs[verb],
               replicas_claim_keys[volume], error.code != ERROR_NONE ? error.message : "done");
-    report(sim, node, volume, error.code != ERROR_NONE ? &error : NULL);
+    report(sim, node, volume, digest, error.code != ERROR_NONE ? &error : NULL);
 }
 
 static size_t volume_with_key(const char *claim_key)
@@ -278,15 +332,22 @@ void replica_disks_start_task(struct sim *sim, struct sim_node *node,
         return;
     struct prng *prng = &sim->replicas->prng;
     size_t volume = volume_with_key(task->claim_key);
-    struct sim_copies *copies = copies_of(sim, node, volume);
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
     bool refreshes = task->verb == REPLICA_REFRESH;
     bool is_long = refreshes && !copies->has_replica && !sim->replicas->is_calm;
+    if (task->verb == REPLICA_CANCEL) {
+        move_copies_cancel(sim, copies, task);
+        return;
+    }
     ASSERT(copies->task.number == 0 || copies->task.verb == REPLICA_REFRESH);
+    copies->has_received = false;
     copies->task = *task;
     copies->captured_ms = sim->now_ms - task->age_ms_max; /* The oldest capture that will do. */
-    copies->done_ms = sim->now_ms + (refreshes && find_source(sim, node, volume) == NULL
+    copies->done_ms = sim->now_ms + (refreshes && replica_disks_source(sim, node, volume) == NULL
                                          ? HANG_MS
                                          : prng_between(prng, 50, is_long ? 60000 : 2000));
+    if (task->verb == REPLICA_LAST_COPY)
+        copies->done_ms = sim->now_ms + SOURCE_WAIT_MS;
 }
 
 /* Tells an agent that has just started what is on its disk. */
@@ -297,7 +358,7 @@ static void load(struct sim *sim, struct sim_node *node)
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
         disk->copies[volume].task.number = 0;
         if (disk->copies[volume].has_replica)
-            report(sim, node, volume, NULL);
+            report(sim, node, volume, 0, NULL);
     }
     const struct volume_event loaded = {.kind = VOLUME_REPLICAS_LOADED};
     node_step(sim, node, &(struct event){.kind = EVENT_VOLUME, .volume = &loaded});
@@ -314,10 +375,12 @@ void replica_disks_tick(struct sim *sim)
             continue;
         if (disk->incarnation != node->incarnation)
             load(sim, node);
-        for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
+        for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
+            move_copies_tick(sim, node, volume);
             if (disk->copies[volume].task.number != 0 &&
                 disk->copies[volume].done_ms <= sim->now_ms)
                 finish_task(sim, node, volume);
+        }
     }
     replicas_check_pods(sim);
 }

@@ -1,8 +1,9 @@
 /* The `--replicas` mode. Besides the usual faults, the nodes with the volumes fail for long enough
  * to be replaced, disks fill up, users switch automatic failover on and off, and an administrator
- * fails volumes over by hand. Afterward the newest replica must take over within FAILOVER_MS_MAX,
- * several times in a row (invariant 53), but not if it is too old or if it lacks writes from before
- * a drain (144). Deleting the PVCs must remove the replicas (54). */
+ * fails volumes over by hand, while others move them (moves.c). Afterward the newest replica must
+ * take over within FAILOVER_MS_MAX, several times in a row (invariant 53), but not if it is too old
+ * or if it lacks writes from before a drain (144). Deleting the PVCs must remove the replicas (54).
+ */
 #include "replicas.h"
 
 #include <stdio.h>
@@ -13,7 +14,6 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 
-#define TICK_MS         50
 #define SETTLE_MS_MAX   240000
 #define FAILOVER_MS_MAX 25000
 #define FAILOVERS_COUNT 4
@@ -22,21 +22,23 @@
 
 const char *const replicas_claim_keys[REPLICAS_VOLUMES_COUNT] = {
     "persistentvolumeclaims/default/data", "persistentvolumeclaims/default/log",
-    "persistentvolumeclaims/default/v-set-0"};
+    "persistentvolumeclaims/default/v-set-0", "persistentvolumeclaims/default/plain"};
 
-static bool run_for(struct sim *sim, uint64_t duration_ms)
+bool replicas_run_for(struct sim *sim, uint64_t duration_ms)
 {
     uint64_t end_ms = sim->now_ms + duration_ms;
-    while (sim->now_ms < end_ms && sim_run_until(sim, sim->now_ms + TICK_MS))
+    while (sim->now_ms < end_ms && sim_run_until(sim, sim->now_ms + REPLICAS_TICK_MS)) {
         replica_disks_tick(sim);
+        moves_tick(sim);
+    }
     return !sim->result->broken;
 }
 
-static bool await(struct sim *sim, bool (*holds)(struct sim *sim), uint64_t wait_ms_max,
-                  const char *failure)
+bool replicas_await(struct sim *sim, bool (*holds)(struct sim *sim), uint64_t wait_ms_max,
+                    const char *failure)
 {
     uint64_t give_up_ms = sim->now_ms + wait_ms_max;
-    while (run_for(sim, 250) && !holds(sim))
+    while (replicas_run_for(sim, 250) && !holds(sim))
         if (sim->now_ms > give_up_ms)
             sim_break(sim, "%s within %u s", failure, (unsigned)(wait_ms_max / 1000));
     return !sim->result->broken;
@@ -53,12 +55,12 @@ static void boot_later(struct sim *sim, const struct sim_node *node, uint64_t in
 
 /* ---- Users */
 
-/* Volume 1 has no settings, and follows volume 0. */
+/* Volume 1 has no settings, and follows volume 0. Volume 3 has none either. */
 static void apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
                         bool automatic)
 {
     char settings[160] = "", text[512];
-    if (volume != 1)
+    if (volume % 2 == 0)
         (void)snprintf(settings, sizeof(settings),
                        "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
                        "\"shoal.dev/replication-interval\":\"20s\"",
@@ -81,7 +83,8 @@ static void create_all(struct sim *sim, struct sim_node *node)
         if (core_object(node->core, replicas_claim_keys[volume], &claim))
             memcpy(sim->replicas->uids[volume], claim.uid, sizeof(claim.uid));
     }
-    (void)run_for(sim, 3000); /* Otherwise the StatefulSet might create a PVC of its own. */
+    (void)replicas_run_for(sim,
+                           3000); /* Otherwise the StatefulSet might create a PVC of its own. */
     request_write(
         sim, node, CORE_APPLY, REPLICAS_DEPLOYMENT,
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"db\"},"
@@ -89,6 +92,13 @@ static void create_all(struct sim *sim, struct sim_node *node)
         "\"labels\":{\"app\":\"db\"}},\"spec\":{\"volumes\":[{\"name\":\"a\","
         "\"persistentVolumeClaim\":{\"claimName\":\"data\"}},{\"name\":\"b\","
         "\"persistentVolumeClaim\":{\"claimName\":\"log\"}}],\"containers\":[{\"name\":\"c\","
+        "\"image\":\"i\"}]}}}}");
+    request_write(
+        sim, node, CORE_APPLY, REPLICAS_PLAIN,
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"plain\"},"
+        "\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"plain\"}},\"template\":{\"metadata\":{"
+        "\"labels\":{\"app\":\"plain\"}},\"spec\":{\"volumes\":[{\"name\":\"a\","
+        "\"persistentVolumeClaim\":{\"claimName\":\"plain\"}}],\"containers\":[{\"name\":\"c\","
         "\"image\":\"i\"}]}}}}");
     request_write(
         sim, node, CORE_APPLY, REPLICAS_STATEFULSET,
@@ -108,17 +118,15 @@ static struct sim_node *node_with_id(struct sim *sim, uint64_t node_id)
     return NULL;
 }
 
-/* Returns true if every node that may still use the volume stays off while a request lasts. */
-static bool is_off(struct sim *sim, size_t volume)
+/* Returns true if the node that `observer` shows for the volume stays off while a request lasts. */
+static bool is_off(struct sim *sim, const struct sim_node *observer, size_t volume)
 {
-    for (uint32_t i = 0; i < sim->options.nodes; i++) {
-        const struct sim_replica_node *disk = &sim->replicas->nodes[i];
-        const struct sim_copies *copies = &disk->copies[volume];
-        if (copies->has_volume && copies->volume_epoch >= sim->replicas->used_epochs[volume] &&
-            (sim->nodes[i].powered || disk->off_until_ms < sim->now_ms + REQUEST_MS_MAX))
-            return false;
-    }
-    return true;
+    struct model_binding binding;
+    if (!replica_disks_binding(observer, volume, &binding))
+        return false;
+    const struct sim_node *node = node_with_id(sim, binding.node);
+    return node == NULL || (!node->powered && sim->replicas->nodes[node->index].off_until_ms >=
+                                                  sim->now_ms + REQUEST_MS_MAX);
 }
 
 static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
@@ -129,7 +137,7 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
     (void)model_node_id_parse(field_text(plan, "node"), SIZE_MAX, &id);
     struct sim_node *target = node_with_id(sim, id);
     if (target != NULL && target->core != NULL && !target->stalled) {
-        bool node_is_off = is_off(sim, volume) && is_off(sim, volume == 0 ? 1 : volume);
+        bool node_is_off = is_off(sim, node, volume) && is_off(sim, node, volume == 0 ? 1 : volume);
         sim->replicas->nodes[target->index].copies[volume].requested_ms = sim->now_ms;
         const struct volume_event request = {.kind = VOLUME_FAILOVER_REQUESTED,
                                              .claim_key = replicas_claim_keys[volume],
@@ -139,6 +147,8 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
         sim_trace(sim, "administrator fails %s over to m%u%s: %s", replicas_claim_keys[volume],
                   target->index, node_is_off ? " (node is off)" : "", error.message);
         node_step(sim, target, &(struct event){.kind = EVENT_VOLUME, .volume = &request});
+        if (error.code == ERROR_NONE)
+            move_copies_hurry(sim, volume);
     }
     json_decref(plan);
 }
@@ -175,7 +185,7 @@ static void uncordon_all(struct sim *sim)
 
 /* ---- Faults */
 
-static void attack(struct sim *sim, struct sim_node *node)
+void replicas_attack(struct sim *sim, struct sim_node *node)
 {
     struct prng *prng = &sim->replicas->prng;
     uint64_t for_ms = prng_between(prng, 5000, 90000), choice = prng_below(prng, 5);
@@ -206,7 +216,7 @@ static void act(struct sim *sim, bool administers)
     uint64_t choice = prng_below(prng, 100);
     bool responds = !node->stalled && replica_disks_binding(node, volume, &binding);
     if (choice < 3 && writer != NULL) {
-        attack(sim, writer);
+        replicas_attack(sim, writer);
     } else if (choice >= 3 && choice < 6) {
         fault_heal(sim);
     } else if (choice == 6) {
@@ -234,7 +244,7 @@ static void run_faults(struct sim *sim)
     sim->replicas->is_calm = false;
     if (sim->options.faults != 0)
         sim_schedule(sim, &(struct sim_event){.kind = SIM_FAULT, .at_ms = sim->now_ms});
-    while (run_for(sim, 1000) && sim->now_ms < end_ms) {
+    while (replicas_run_for(sim, 1000) && sim->now_ms < end_ms) {
         act(sim, sim->now_ms + REQUEST_MS_MAX < end_ms);
         for (uint32_t i = 0; i < sim->options.nodes; i++)
             if (!sim->nodes[i].powered && sim->replicas->nodes[i].returns_isolated)
@@ -257,7 +267,7 @@ static bool all_run(struct sim *sim)
 /* Returns true if the pods run, and each volume has a lease and `count` current replicas. */
 static bool has_replicas(struct sim *sim, uint32_t count)
 {
-    for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
+    for (size_t volume = 0; volume < REPLICAS_REPLICATED_COUNT; volume++) {
         const struct sim_node *writer = replica_disks_writer(sim, volume);
         struct model_binding binding;
         uint32_t found = 0;
@@ -286,15 +296,6 @@ static bool has_two_replicas(struct sim *sim)
     return has_replicas(sim, 2);
 }
 
-/* Returns true if the volumes that the Deployment mounts are on two nodes. That takes a second
- * fault in the middle of a failover, and `shoal volume move` repairs it. */
-static bool is_split(struct sim *sim)
-{
-    struct model_binding first, second;
-    return replica_disks_binding(&sim->nodes[0], 0, &first) &&
-           replica_disks_binding(&sim->nodes[0], 1, &second) && first.node != second.node;
-}
-
 static bool check_failover(struct sim *sim)
 {
     const size_t volume = 2;
@@ -305,14 +306,15 @@ static bool check_failover(struct sim *sim)
         newest_wall_ms = shown_wall_ms > newest_wall_ms ? shown_wall_ms : newest_wall_ms;
     }
     node_power_off(sim, writer);
-    if (!await(sim, all_run, FAILOVER_MS_MAX, "invariant 53: the pods do not run again"))
+    if (!replicas_await(sim, all_run, FAILOVER_MS_MAX, "invariant 53: the pods do not run again"))
         return false;
     const struct sim_node *successor = replica_disks_writer(sim, volume);
     if (sim->replicas->nodes[successor->index].copies[volume].instant_wall_ms < newest_wall_ms)
         sim_break(sim, "invariant 53: m%u did not have the newest replica", successor->index);
     boot_later(sim, writer, 1000);
-    return run_for(sim, 10000) &&
-           await(sim, has_two_replicas, SETTLE_MS_MAX, "invariant 54: replicas are not replaced");
+    return replicas_run_for(sim, 10000) &&
+           replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
+                          "invariant 54: replicas are not replaced");
 }
 
 static bool has_stopped(struct sim *sim)
@@ -326,20 +328,21 @@ static bool check_withheld(struct sim *sim, struct sim_node *writer, const char 
     uint32_t epoch = sim->replicas->used_epochs[2];
     sim->replicas->withheld_count = 0;
     node_power_off(sim, writer);
-    if (run_for(sim, FAILOVER_MS_MAX + 5000) && sim->replicas->used_epochs[2] != epoch)
+    if (replicas_run_for(sim, FAILOVER_MS_MAX + 5000) && sim->replicas->used_epochs[2] != epoch)
         sim_break(sim, "invariant 144: a replica that %s was promoted", replica);
     else if (!sim->result->broken && sim->replicas->withheld_count == 0)
         sim_break(sim, "invariant 144: no Event says that a replica %s", replica);
     sim->replicas->captures_fail_until_ms = 0;
     boot_later(sim, writer, 1000);
-    return run_for(sim, 30000) &&
-           await(sim, has_two_replicas, SETTLE_MS_MAX, "invariant 54: the pods do not run again");
+    return replicas_run_for(sim, 30000) &&
+           replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
+                          "invariant 54: the pods do not run again");
 }
 
 static bool check_old_replica(struct sim *sim)
 {
     sim->replicas->captures_fail_until_ms = UINT64_MAX;
-    return run_for(sim, REPLICAS_AGE_MS_MAX + 20000) &&
+    return replicas_run_for(sim, REPLICAS_AGE_MS_MAX + 20000) &&
            check_withheld(sim, replica_disks_writer(sim, 2), "is too old");
 }
 
@@ -348,8 +351,10 @@ static bool check_unfinished_drain(struct sim *sim)
     struct sim_node *writer = replica_disks_writer(sim, 2);
     sim->replicas->captures_fail_until_ms = UINT64_MAX;
     drain_statefulset(sim, writer);
-    return await(sim, has_stopped, 60000, "invariant 144: the drained pod does not stop") &&
-           run_for(sim, 500) && check_withheld(sim, writer, "lacks writes from before a drain");
+    return replicas_await(sim, has_stopped, 60000,
+                          "invariant 144: the drained pod does not stop") &&
+           replicas_run_for(sim, 500) &&
+           check_withheld(sim, writer, "lacks writes from before a drain");
 }
 
 static bool runs_statefulset(struct sim *sim)
@@ -362,22 +367,22 @@ static bool check_drain(struct sim *sim)
 {
     struct sim_node *writer = replica_disks_writer(sim, 2);
     drain_statefulset(sim, writer);
-    if (!await(sim, has_stopped, 60000, "invariant 144: the drained pod does not stop"))
+    if (!replicas_await(sim, has_stopped, 60000, "invariant 144: the drained pod does not stop"))
         return false;
     const wall_ms_t stopped_wall_ms = SIM_EPOCH_WALL_MS + sim->replicas->written_ms[2];
-    (void)run_for(sim, 8000);
+    (void)replicas_run_for(sim, 8000);
     sim->replicas->captures_fail_until_ms = UINT64_MAX;
-    (void)run_for(sim, REPLICAS_AGE_MS_MAX + 5000);
+    (void)replicas_run_for(sim, REPLICAS_AGE_MS_MAX + 5000);
     node_power_off(sim, writer);
-    if (!await(sim, runs_statefulset, FAILOVER_MS_MAX,
-               "invariant 144: no complete replica takes over after a drain"))
+    if (!replicas_await(sim, runs_statefulset, FAILOVER_MS_MAX,
+                        "invariant 144: no complete replica takes over after a drain"))
         return false;
     const struct sim_node *successor = replica_disks_writer(sim, 2);
     if (sim->replicas->nodes[successor->index].copies[2].instant_wall_ms < stopped_wall_ms)
         sim_break(sim, "invariant 144: m%u lacks writes from before the drain", successor->index);
     sim->replicas->captures_fail_until_ms = 0;
     boot_later(sim, writer, 1000);
-    return run_for(sim, 10000);
+    return replicas_run_for(sim, 10000);
 }
 
 static bool has_no_replicas(struct sim *sim)
@@ -393,15 +398,16 @@ static bool has_no_replicas(struct sim *sim)
 static void settle(struct sim *sim)
 {
     struct sim_node *node = &sim->nodes[0];
-    bool has_run = run_for(sim, 30000);
+    bool has_run = replicas_run_for(sim, 30000);
     uncordon_all(sim);
-    if (!has_run || !run_for(sim, 60000) || durability_lost_disks(sim))
+    if (!has_run || !replicas_run_for(sim, 60000) || durability_lost_disks(sim))
         return;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
         apply_claim(sim, node, volume, 2, true);
-    bool checks = !is_split(sim) && run_for(sim, 20000) &&
-                  await(sim, has_two_replicas, SETTLE_MS_MAX,
-                        "invariant 54: the volumes do not get their pods and replicas back");
+    bool checks =
+        moves_check(sim) && replicas_run_for(sim, 20000) &&
+        replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
+                       "invariant 54: the volumes do not get their pods and replicas back");
     for (int i = 0; i < FAILOVERS_COUNT && checks && sim->options.nodes >= 3; i++)
         checks = check_failover(sim);
     if (checks && sim->options.nodes >= 3 && check_old_replica(sim) && check_unfinished_drain(sim))
@@ -410,10 +416,12 @@ static void settle(struct sim *sim)
         return;
     request_delete(sim, node, REPLICAS_DEPLOYMENT);
     request_delete(sim, node, REPLICAS_STATEFULSET);
-    (void)run_for(sim, 10000);
+    request_delete(sim, node, REPLICAS_PLAIN);
+    (void)replicas_run_for(sim, 10000);
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
         request_delete(sim, node, replicas_claim_keys[volume]);
-    (void)await(sim, has_no_replicas, SETTLE_MS_MAX, "invariant 54: replicas are not reclaimed");
+    (void)replicas_await(sim, has_no_replicas, SETTLE_MS_MAX,
+                         "invariant 54: replicas are not reclaimed");
 }
 
 void replicas_run(struct sim *sim)
@@ -421,12 +429,16 @@ void replicas_run(struct sim *sim)
     struct sim_replicas replicas = {
         .nodes = MEM_NEW_ARRAY(struct sim_replica_node, sim->options.nodes), .is_calm = true};
     prng_seed(&replicas.prng, hash64_pair(sim->options.seed, 51));
+    prng_seed(&replicas.moves_prng, hash64_pair(sim->options.seed, 174));
+    /* Some seeds leave the volumes alone for long enough to fail over undisturbed. */
+    replicas.moves_pause_ms = prng_below(&replicas.moves_prng, 4) == 0 ? 200000 : 8000;
     sim->replicas = &replicas;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         boot_later(sim, &sim->nodes[i], i == 0 ? 0 : 1000);
-    if (run_for(sim, 30000))
+    if (replicas_run_for(sim, 30000))
         create_all(sim, &sim->nodes[0]);
-    if (await(sim, has_one_replica, SETTLE_MS_MAX, "invariant 54: volumes get no replicas")) {
+    if (replicas_await(sim, has_one_replica, SETTLE_MS_MAX,
+                       "invariant 54: volumes get no replicas")) {
         run_faults(sim);
         settle(sim);
     }

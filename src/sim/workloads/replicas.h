@@ -1,14 +1,19 @@
-/* The `--replicas` mode: replicated volumes that fail over. */
+/* The `--replicas` mode: volumes that fail over and are moved. */
 #ifndef SHOAL_SIM_WORKLOADS_REPLICAS_H
 #define SHOAL_SIM_WORKLOADS_REPLICAS_H
 
 #include "shoal/volume_replicas.h"
 #include "sim_internal.h"
 
-/* The Deployment's pod mounts volumes 0 and 1, and the StatefulSet's pod mounts volume 2. */
-#define REPLICAS_VOLUMES_COUNT 3
-#define REPLICAS_DEPLOYMENT    "deployments.apps/default/db"
-#define REPLICAS_STATEFULSET   "statefulsets.apps/default/set"
+/* The Deployment's pod mounts volumes 0 and 1, and the StatefulSet's pod mounts volume 2. Volume 3
+ * has no replicas, and belongs to another Deployment. */
+#define REPLICAS_VOLUMES_COUNT    4
+#define REPLICAS_REPLICATED_COUNT 3
+#define REPLICAS_MOVES_COUNT      2
+#define REPLICAS_TICK_MS          50
+#define REPLICAS_PLAIN            "deployments.apps/default/plain"
+#define REPLICAS_DEPLOYMENT       "deployments.apps/default/db"
+#define REPLICAS_STATEFULSET      "statefulsets.apps/default/set"
 /* The default of shoal.dev/failover-max-age for the interval of 20 s. */
 #define REPLICAS_AGE_MS_MAX 60000
 extern const char *const replicas_claim_keys[REPLICAS_VOLUMES_COUNT];
@@ -18,8 +23,17 @@ struct sim_copies {
     bool has_volume, has_replica;
     uint32_t volume_epoch, replica_epoch;
     wall_ms_t instant_wall_ms;
+    uint64_t written_ms;       /* When a pod made the last write that the volume has. */
+    uint64_t stale_since_ms;   /* When a pod first wrote to another copy since then, or 0. */
+    uint64_t replica_until_ms; /* The replica has every write up to this time. */
+    uint32_t
+        receipt_revision; /* The volume was sent at this revision, and is unchanged since; or 0. */
     struct replica_task task;      /* Its number is 0 if none is running. */
     uint64_t captured_ms, done_ms; /* Of that task. */
+    /* What a REPLICA_LAST_COPY has received, and has yet to store. */
+    bool has_received;
+    uint32_t received_epoch;
+    uint64_t received_written_ms;
     /* When an administrator last asked for a failover to this node, or 0. */
     uint64_t requested_ms;
 };
@@ -31,8 +45,30 @@ struct sim_replica_node {
     struct sim_copies copies[REPLICAS_VOLUMES_COUNT];
 };
 
+enum sim_move_step {
+    MOVE_IDLE,
+    MOVE_PRECOPYING,
+    MOVE_MARKING,
+    MOVE_EVICTING,
+    MOVE_COPYING,
+    MOVE_CANCELING,
+};
+
+/* One run of `shoal volume move`. */
+struct sim_move {
+    enum sim_move_step step;
+    size_t first, last, volume;  /* The volumes that move together, and the current one. */
+    struct sim_node *to, *entry; /* The destination, and the node that the client talks to. */
+    struct sim_node *server;     /* The node that has the request, in its `incarnation`. */
+    uint64_t request, incarnation;
+    uint64_t since_ms, fault_ms; /* When the request or step began; the next fault, or 0. */
+    bool has_succeeded;
+};
+
 struct sim_replicas {
-    struct prng prng;
+    struct prng prng, moves_prng;
+    struct sim_move moves[REPLICAS_MOVES_COUNT];
+    uint64_t moves_pause_ms; /* The mean time between an administrator's moves. */
     struct sim_replica_node *nodes;
     uint8_t uids[REPLICAS_VOLUMES_COUNT][16];
     uint32_t used_epochs[REPLICAS_VOLUMES_COUNT]; /* The highest that a pod has run on. */
@@ -42,7 +78,48 @@ struct sim_replicas {
     bool is_calm;                                 /* Tasks finish quickly. */
 };
 
+/* ---- replicas.c */
+/* Both return false once an invariant is broken. The second breaks one with `failure`, unless
+ * `holds` comes true in time. */
+bool replicas_run_for(struct sim *sim, uint64_t duration_ms);
+bool replicas_await(struct sim *sim, bool (*holds)(struct sim *sim), uint64_t wait_ms_max,
+                    const char *failure);
+/* Stalls, crashes, isolates or powers off the node, for long enough to be replaced. */
+void replicas_attack(struct sim *sim, struct sim_node *node);
+
+/* ---- moves.c */
+/* Starts and advances moves. Call it every REPLICAS_TICK_MS. */
+void moves_tick(struct sim *sim);
+/* Starts moving the volume, and those that are mounted with it. */
+void moves_begin(struct sim *sim, struct sim_move *move, size_t volume, struct sim_node *to);
+/* Returns true if the EFFECT_REPLY was for a move. */
+bool moves_reply(struct sim *sim, const struct effect *effect);
+/* Returns true if no client is moving a volume, and no node shows one as moving. */
+bool moves_have_ended(struct sim *sim);
+
+/* ---- move_checks.c */
+/* Runs moves after the faults have ended. Returns false once an invariant is broken. */
+bool moves_check(struct sim *sim);
+
+/* ---- cluster/move_copies.c */
+/* Makes the copies that have received the volume end soon, so that they race with a failover. */
+void move_copies_hurry(struct sim *sim, size_t volume);
+void move_copies_cancel(struct sim *sim, struct sim_copies *copies,
+                        const struct replica_task *task);
+void move_copies_tick(struct sim *sim, struct sim_node *node, size_t volume);
+/* Ends a REPLICA_LAST_COPY, and returns the digest of its data. */
+uint64_t move_copies_finish(struct sim *sim, struct sim_node *node, size_t volume,
+                            struct error *error);
+
 /* ---- cluster/replica_disks.c */
+struct sim_copies *replica_disks_copies(struct sim *sim, const struct sim_node *node,
+                                        size_t volume);
+/* Returns the node that can send the volume to `node` now, or NULL. */
+struct sim_node *replica_disks_source(struct sim *sim, const struct sim_node *node, size_t volume);
+/* Finds a pod of the node that mounts the volume, even if the shim has stopped it for now. */
+bool replica_disks_find_pod(struct sim_node *node, size_t volume,
+                            char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+bool replica_disks_is_in_use(struct sim_node *node, size_t volume);
 /* Runs the replica tasks of all nodes, and checks the pods. Call it often. */
 void replica_disks_tick(struct sim *sim);
 /* These take a node's EFFECT_REPLICA_TASK and EFFECT_OBJECT_EVENT. */

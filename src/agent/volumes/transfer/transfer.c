@@ -10,12 +10,17 @@
 #include "cluster/peer_request.h"
 #include "fetch.h"
 #include "model/encoding/json_field.h"
+#include "volume_receive.h"
 #include "volumes/pvc.h"
+#include "volumes/volumes.h"
+#include "volumes/volumes_internal.h"
 
 #define ATTEMPTS_MAX     50
 #define ATTEMPT_MS       200
 #define HEAD_MS_MAX      5000
 #define HEADER_BYTES_MAX 8192
+/* The volume's node keeps its capture for this many intervals, so that the next is incremental. */
+#define KEEP_INTERVALS 3
 
 /* ---- Requests */
 
@@ -159,64 +164,109 @@ int fetch_open(struct fetch *fetch, uint64_t scrub_ms, struct error *error)
     return replica_update_open(&options, &fetch->update, error);
 }
 
-/* ---- Replication */
+/* ---- Tasks */
 
 struct transfer {
     struct fetch fetch;
+    enum replica_verb verb;
     struct transfer_result result;
     struct error error;
     transfer_done_fn *done; /* NULL if canceled. */
     void *user;
 };
 
+static void refresh_replica(struct transfer *transfer)
+{
+    struct fetch *fetch = &transfer->fetch;
+    if (fetch_open(fetch, REPLICA_SCRUB_MS, &transfer->error) == 0)
+        (void)fetch_delta(fetch, API_VOLUME_CAPTURE, &transfer->error);
+    replica_update_close(fetch->update);
+}
+
 static void run(void *context)
 {
     struct transfer *transfer = context;
     struct fetch *fetch = &transfer->fetch;
     struct transfer_result *result = &transfer->result;
-    if (fetch_open(fetch, REPLICA_SCRUB_MS, &transfer->error) == 0 &&
-        fetch_delta(fetch, API_VOLUME_CAPTURE, &transfer->error) == 0)
-        result->repaired = fetch->base.was_damaged;
-    (void)replica_read(fetch->agent->options->data_dir, fetch->binding.volume, &result->replica);
+    if (transfer->verb == REPLICA_REFRESH)
+        refresh_replica(transfer);
+    else if (transfer->verb == REPLICA_PRECOPY)
+        (void)volume_receive_early(fetch, &transfer->error);
+    else
+        (void)volume_receive_last(fetch, &result->digest, &transfer->error);
+    if (transfer->verb != REPLICA_REFRESH && transfer->error.code == ERROR_LIMIT)
+        transfer->error.code = ERROR_IO; /* The client of a move would try again. */
+    if (!replica_read(fetch->agent->options->data_dir, fetch->binding.volume, &result->replica))
+        result->replica.volume[0] = '\0';
     result->received_bytes = atomic_load(&fetch->received_bytes);
-    replica_update_close(fetch->update);
 }
 
 static void on_ended(void *context)
 {
     struct transfer *transfer = context;
+    if (transfer->verb == REPLICA_LAST_COPY)
+        volumes_end_copy(transfer->fetch.agent);
     if (transfer->done != NULL)
         transfer->done(transfer->user, &transfer->result,
                        transfer->error.code != ERROR_NONE ? &transfer->error : NULL);
     mem_free(transfer);
 }
 
-struct transfer *transfer_start(struct agent *agent, const struct transfer_request *request,
+/* Streams share a staging directory, so only one last copy may run at a time. */
+static int admit_task(struct agent *agent, const struct replica_task *task,
+                      struct bound_pvc *ret_bound, struct error *error)
+{
+    const struct model_binding *binding = &ret_bound->binding;
+    if (agent->closing)
+        return error_set(error, ERROR_UNAVAILABLE, "the agent is stopping");
+    if (!pvc_find(agent, task->claim_key, ret_bound) || binding->node == agent->identity.id ||
+        binding->anywhere)
+        return error_set(error, ERROR_UNAVAILABLE, "the PVC is not bound to another node");
+    if (task->verb != REPLICA_REFRESH &&
+        pvc_check_owner(agent, task->claim_key, binding->claim_uid, binding->volume, error) < 0)
+        return error_prefix(error, "node %s", agent->name);
+    if (task->verb == REPLICA_LAST_COPY && binding->revision != task->revision)
+        return error_set(error, ERROR_CONFLICT, "the PVC's binding has changed");
+    if (task->verb == REPLICA_LAST_COPY && !volumes_begin_copy(agent))
+        return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
+                         agent->volumes->copying ? "is receiving another volume"
+                                                 : "has just started");
+    return 0;
+}
+
+struct transfer *transfer_start(struct agent *agent, const struct replica_task *task,
                                 transfer_done_fn *done, void *user, struct error *error)
 {
     struct bound_pvc bound;
-    if (agent->closing || !pvc_find(agent, request->claim_key, &bound) ||
-        bound.binding.node == agent->identity.id || bound.binding.anywhere) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "%s",
-                        agent->closing ? "the agent is stopping"
-                                       : "the PVC is not bound to another node");
+    if (admit_task(agent, task, &bound, error) < 0)
         return NULL;
-    }
     struct transfer *transfer = MEM_NEW(struct transfer);
-    fetch_init(&transfer->fetch, agent, request->claim_key, &bound.binding);
-    transfer->fetch.age_ms_max = request->age_ms_max;
-    transfer->fetch.keep_ms = request->keep_ms;
-    transfer->done = done;
+    fetch_init(&transfer->fetch, agent, task->claim_key, &bound.binding);
+    transfer->verb = task->verb;
+    transfer->fetch.age_ms_max = task->age_ms_max;
+    transfer->fetch.keep_ms = KEEP_INTERVALS * task->interval_ms;
     transfer->user = user;
-    if (jobs_start(agent->jobs, run, on_ended, transfer))
+    if (jobs_start(agent->jobs, run, on_ended, transfer)) {
+        transfer->done = done;
         return transfer;
-    mem_free(transfer);
+    }
+    on_ended(transfer);
     (void)error_set(error, ERROR_UNAVAILABLE, "cannot start a thread");
     return NULL;
 }
 
-void transfer_cancel(struct transfer *transfer)
+uint64_t transfer_received_bytes(struct transfer *transfer)
+{
+    return atomic_load(&transfer->fetch.received_bytes);
+}
+
+void transfer_interrupt(struct transfer *transfer)
 {
     atomic_store(&transfer->fetch.cancelled, true);
+}
+
+void transfer_cancel(struct transfer *transfer)
+{
+    transfer_interrupt(transfer);
     transfer->done = NULL;
 }

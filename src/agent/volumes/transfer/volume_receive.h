@@ -1,14 +1,12 @@
-/* Receives the data of a PVC from the node that has it. */
+/* Receives the data of a PVC that is moving to this node. Both functions run in a job. */
 #ifndef SHOAL_AGENT_VOLUMES_TRANSFER_VOLUME_RECEIVE_H
 #define SHOAL_AGENT_VOLUMES_TRANSFER_VOLUME_RECEIVE_H
 
-#include "api/host/volumes.h"
+#include "fetch.h"
 
-/* These implement `struct api_host_volumes`. `context` is the agent. */
-int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
-                         void (*done)(void *user, uint64_t digest, const struct error *error),
-                         void *user, void **ret_copy, struct error *error);
-uint64_t volume_receive_bytes(void *context, void *copy);
-void volume_receive_cancel(void *context, void *copy);
+/* Runs REPLICA_PRECOPY. Fails with ERROR_UNSUPPORTED if the move can proceed without it. */
+int volume_receive_early(struct fetch *fetch, struct error *error);
+/* Runs REPLICA_LAST_COPY. On success, the data is on disk and matches the sender's digest. */
+int volume_receive_last(struct fetch *fetch, uint64_t *ret_digest, struct error *error);
 
 #endif

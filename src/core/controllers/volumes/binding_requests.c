@@ -1,12 +1,120 @@
-/* Reads and rewrites the binding register of a tracked volume. */
+/* Reads, edits and rewrites the binding in the register of a PVC. */
+#include <stdio.h>
+
 #include "base/memory.h"
+#include "binding_changes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-#include "replication.h"
 
-/* No value has this sequence number, so a write that expects it only returns the current value. */
-#define SEQUENCE_READ UINT64_MAX
+void binding_name_node(const struct control_view *view, uint64_t node,
+                       char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1])
+{
+    const struct bytes name = node_find(view, node).name;
+    (void)snprintf(ret_name, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)name.size_bytes,
+                   name.size_bytes > 0 ? (const char *)name.data : "");
+}
+
+void binding_set_node(const struct control_view *view, struct model_binding *binding, uint64_t node)
+{
+    binding->node = node;
+    binding_name_node(view, node, binding->node_name);
+    binding->moving_to = 0;
+    binding->moving_to_name[0] = '\0';
+}
+
+void binding_publish_node(const struct reconcile_context *ctx, const struct model_binding *binding)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    size_t size_bytes = 0;
+    const struct store_object *pv =
+        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
+            ? store_object(ctx->view->store, model_key_format(&key, text))
+            : NULL;
+    json_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
+    if (model_pv_set_node(json, binding->node_name)) {
+        char *body = model_dump_generated(json, &size_bytes);
+        (void)ctx->output->write_object(
+            ctx->output->context,
+            &(struct control_write){.key = text, .body = {(const uint8_t *)body, size_bytes}});
+        mem_free(body);
+    }
+    json_decref(json);
+}
+
+/* ---- Requests */
+
+void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
+                          const char *claim_key, const struct model_binding *binding,
+                          uint32_t idle_id, uint64_t sequence)
+{
+    char name[MODEL_BINDING_REGISTER_BYTES];
+    size_t size_bytes = 0;
+    json_t *json = model_binding_encode(binding);
+    if (idle_id != 0)
+        (void)json_object_set_new(json, "idle", json_integer(idle_id));
+    char *text = model_dump_generated(json, &size_bytes);
+    *request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
+                                        .is_write = sequence != SEQUENCE_READ,
+                                        .sent_boot_ms = ctx->view->now.boot_ms};
+    ctx->output->write_register(ctx->output->context, request->number,
+                                model_binding_register(claim_key, name),
+                                (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
+    mem_free(text);
+    json_decref(json);
+}
+
+static void note_response(struct binding_request *request,
+                          const struct control_register_response *response)
+{
+    json_t *json = response->value.size_bytes > 0
+                       ? model_stored_parse(response->value.data, response->value.size_bytes)
+                       : NULL;
+    request->responded = true;
+    request->result = response->kind;
+    request->has_value = json != NULL && model_binding_decode(json, &request->value);
+    request->sequence = response->sequence;
+    request->age_ms = response->age_ms;
+    request->idle_id = (uint32_t)field_number(json, "idle", 0);
+    json_decref(json);
+}
+
+void replication_on_response(struct control *control,
+                             const struct control_register_response *response)
+{
+    struct binding_change *change = NULL;
+    TAILQ_FOREACH (change, &control->replication->changes, link) {
+        if (change->request.number != response->number)
+            continue;
+        note_response(&change->request, response);
+        if (response->kind != CONTROL_REGISTER_UNDECIDED)
+            change->error = ERROR_INIT;
+        else if (change->error.code == ERROR_NONE) /* An earlier write may still take effect. */
+            (void)error_set(&change->error, response->code, "%s", response->message);
+        control->replication->changes_due_boot_ms = 0;
+        return;
+    }
+    struct tracked_volume *volume = tracked_from(control, "");
+    while (volume != NULL && volume->request.number != response->number)
+        volume = tracked_after(volume);
+    if (volume == NULL)
+        return;
+    note_response(&volume->request, response);
+    tracked_schedule(control, volume, 0);
+}
+
+bool binding_request_is_superseded(const struct store *store, const struct group_volume *claim,
+                                   const struct binding_request *response)
+{
+    const struct model_binding *known = &claim->binding, *stored = &response->value;
+    return response->has_value &&
+           memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0 &&
+           stored->claim_created_wall_ms > known->claim_created_wall_ms &&
+           !store_is_deleted(store, claim->key, stored->claim_uid);
+}
+
+/* ---- The requests of a tracked volume */
 
 /* Returns the idle period to store with `binding`, or 0. It is not part of the binding, so any
  * other writer of the register removes it. A failover keeps it, in case yet another node takes
@@ -20,26 +128,12 @@ static uint32_t idle_id_to_store(const struct tracked_volume *volume,
 static void send(const struct reconcile_context *ctx, struct tracked_volume *volume,
                  const struct model_binding *binding, uint64_t sequence)
 {
-    char name[MODEL_BINDING_REGISTER_BYTES];
-    size_t size_bytes = 0;
     if (volume->request.number != 0)
         return;
-    json_t *json = model_binding_encode(binding);
     uint32_t idle_id = sequence != SEQUENCE_READ ? idle_id_to_store(volume, binding) : 0;
-    if (idle_id != 0) {
-        (void)json_object_set_new(json, "idle", json_integer(idle_id));
-        volume->may_store_idle = true;
-    }
-    char *text = model_dump_generated(json, &size_bytes);
-    volume->request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
-                                               .is_write = sequence != SEQUENCE_READ,
-                                               .sent_boot_ms = ctx->view->now.boot_ms};
+    volume->may_store_idle = volume->may_store_idle || idle_id != 0;
     ctx->control->replication->requests_count++;
-    ctx->output->write_register(ctx->output->context, volume->request.number,
-                                model_binding_register(volume->claim.key, name),
-                                (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
-    mem_free(text);
-    json_decref(json);
+    binding_request_send(ctx, &volume->request, volume->claim.key, binding, idle_id, sequence);
 }
 
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -51,38 +145,6 @@ void binding_request_write(const struct reconcile_context *ctx, struct tracked_v
                            const struct model_binding *binding)
 {
     send(ctx, volume, binding, volume->sequence);
-}
-
-void replication_on_response(struct control *control,
-                             const struct control_register_response *response)
-{
-    struct tracked_volume *volume = tracked_from(control, "");
-    while (volume != NULL && volume->request.number != response->number)
-        volume = tracked_after(volume);
-    if (volume == NULL)
-        return;
-    struct binding_request *request = &volume->request;
-    json_t *json = response->value.size_bytes > 0
-                       ? model_stored_parse(response->value.data, response->value.size_bytes)
-                       : NULL;
-    request->responded = true;
-    request->result = response->kind;
-    request->has_value = json != NULL && model_binding_decode(json, &request->value);
-    request->sequence = response->sequence;
-    request->age_ms = response->age_ms;
-    request->idle_id = (uint32_t)field_number(json, "idle", 0);
-    json_decref(json);
-    tracked_schedule(control, volume, 0);
-}
-
-/* Returns true if the register belongs to a newer PVC of the same name. */
-static bool is_superseded(const struct store *store, const struct group_volume *claim,
-                          const struct model_binding *stored)
-{
-    const struct model_binding *known = &claim->binding;
-    return memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0 &&
-           stored->claim_created_wall_ms > known->claim_created_wall_ms &&
-           !store_is_deleted(store, claim->key, stored->claim_uid);
 }
 
 bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -112,7 +174,7 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
     /* The register lost writes in a reset of the voters (proto/registers.md 4.6). Restore it, but
      * only with the knowledge of this node's peers. */
     if (!request.is_write && volume->claim_state == CLAIM_BOUND && ctx->view->may_heal &&
-        !(request.has_value && is_superseded(ctx->view->store, &volume->claim, &request.value)))
+        !binding_request_is_superseded(ctx->view->store, &volume->claim, &request))
         send(ctx, volume, binding, request.sequence);
     return false;
 }

@@ -3,13 +3,7 @@
  * For each volume in key order, a compare-and-set binds the PVC to this node with a higher epoch
  * and the flag `promoting`. The register thus decides between nodes that disagree on whose turn it
  * is. The replica then becomes the volume, and a second write clears the flag. */
-#include <stdio.h>
-
 #include "base/assert.h"
-#include "base/memory.h"
-#include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
-#include "model/validation/canonical.h"
 #include "replication.h"
 
 /* A failover begins once the volume's node has been down for this long, and checks the replicas
@@ -133,15 +127,11 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
 
 static void take(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
-    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     struct model_binding binding = volume->claim.binding;
     ASSERT(volume->replica.is_verified && volume->sequence != 0);
     ASSERT(fencing_has_expired(volume) || (volume->node_is_off && !binding.leased));
-    binding.node = self->node;
-    (void)snprintf(binding.node_name, sizeof(binding.node_name), "%.*s",
-                   (int)self->record->name.size_bytes, (const char *)self->record->name.data);
-    binding.moving_to = binding.moved_from = binding.moved_digest = 0;
-    binding.moving_to_name[0] = '\0';
+    binding_set_node(ctx->view, &binding, ctx->control->config.node);
+    binding.moved_from = binding.moved_digest = 0;
     binding.epoch = ++binding.revision;
     binding.promoting = true;
     binding_request_write(ctx, volume, &binding);
@@ -187,27 +177,6 @@ static void commit_group(const struct reconcile_context *ctx, const struct track
     group_free(group);
 }
 
-/* Updates the node name in the PersistentVolume's node affinity. */
-static void publish_volume(const struct reconcile_context *ctx, const struct model_binding *binding)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    size_t size_bytes = 0;
-    const struct store_object *pv =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(ctx->view->store, model_key_format(&key, text))
-            : NULL;
-    json_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
-    if (model_pv_set_node(json, binding->node_name)) {
-        char *body = model_dump_generated(json, &size_bytes);
-        (void)ctx->output->write_object(
-            ctx->output->context,
-            &(struct control_write){.key = text, .body = {(const uint8_t *)body, size_bytes}});
-        mem_free(body);
-    }
-    json_decref(json);
-}
-
 static void promote(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     struct model_binding binding = volume->claim.binding;
@@ -223,7 +192,7 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
         }
         replica_start_task(ctx, volume, REPLICA_PROMOTE);
     } else if (volume->sequence != 0) {
-        publish_volume(ctx, &binding);
+        binding_publish_node(ctx, &binding);
         binding.promoting = false;
         binding.revision++;
         volume->survey_boot_ms = 0;

@@ -2,6 +2,7 @@
  * The driver does the work, as tasks (effect/replica_task.h). */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/utf8.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -68,9 +69,47 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
     effects_replica_task(ctx->output->effects, &replica->task);
 }
 
+uint64_t replica_start_copy(const struct reconcile_context *ctx, const struct group_volume *claim,
+                            enum replica_verb verb, uint64_t ticket)
+{
+    struct tracked_volume *volume =
+        tracked_ensure(ctx->control, claim->key, claim->binding.claim_uid);
+    struct local_replica *replica = &volume->replica;
+    if (replica->task.number != 0 || volume->failover != FAILOVER_NONE)
+        return 0;
+    replica->task = (struct replica_task){.verb = verb,
+                                          .number = ++ctx->control->replication->tasks_count,
+                                          .claim_key = volume->claim.key,
+                                          .volume = volume->claim.binding.volume,
+                                          .revision = claim->binding.revision,
+                                          .ticket = ticket};
+    memcpy(replica->task.claim_uid, claim->binding.claim_uid, 16);
+    memcpy(volume->claim.binding.volume, claim->binding.volume, sizeof(claim->binding.volume));
+    replica->is_verified = false;
+    effects_replica_task(ctx->output->effects, &replica->task);
+    return replica->task.number;
+}
+
+static bool is_copy(const struct replica_task *task)
+{
+    return task->verb == REPLICA_PRECOPY || task->verb == REPLICA_LAST_COPY;
+}
+
+void replica_cancel_copy(const struct reconcile_context *ctx, const struct group_volume *claim)
+{
+    const struct tracked_volume *volume =
+        tracked_find(ctx->control, claim->key, claim->binding.claim_uid);
+    ASSERT(volume != NULL && volume->replica.task.number != 0 && is_copy(&volume->replica.task));
+    struct replica_task task = volume->replica.task;
+    task.verb = REPLICA_CANCEL;
+    effects_replica_task(ctx->output->effects, &task);
+}
+
 static void end_task(struct local_replica *replica, const struct error *error)
 {
     replica->task.number = 0;
+    if (is_copy(&replica->task))
+        return; /* Its errors go to the client of the move, and say nothing about the replica. */
     replica->ended_boot_ms = 0; /* The next reconciliation has the current time. */
     replica->failures_count = error != NULL ? replica->failures_count + 1 : 0;
     replica->is_verified = error == NULL && replica->task.verb == REPLICA_VERIFY;

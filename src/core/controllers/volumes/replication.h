@@ -9,6 +9,8 @@
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000
+/* No value has this sequence number, so a write that expects it only returns the current value. */
+#define SEQUENCE_READ UINT64_MAX
 
 /* The last request to the binding's register. */
 struct binding_request {
@@ -93,12 +95,33 @@ struct tracked_volume {
 };
 RB_HEAD(tracked_volumes, tracked_volume);
 
+struct move_expiry {
+    boot_ms_t due_boot_ms;
+    struct binding_change *change; /* The cancellation in progress, or NULL. */
+    uint64_t newest_hlc;           /* The newest version of any move that this node may cancel. */
+    boot_ms_t renewed_boot_ms;     /* When `newest_hlc` last increased or a move was renewed. */
+    char problem[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+};
+
+struct register_restore {
+    boot_ms_t due_boot_ms;
+    struct binding_change *change;        /* The read in progress, or NULL. */
+    uint64_t lineage;                     /* See `control_view.voter_lineage`. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last PVC that was restored for `lineage`. */
+};
+
 struct replication {
     struct tracked_volumes volumes; /* Ordered by key, then by UID. */
     boot_ms_t due_boot_ms;
     bool is_loaded; /* The driver has reported all replicas on this node's disk. */
     uint64_t tasks_count, idle_periods_count;
-    size_t requests_count; /* Outstanding requests to registers. */
+    size_t requests_count; /* Outstanding requests of `volumes` to registers. */
+
+    TAILQ_HEAD(, binding_change) changes; /* See binding_changes.h. */
+    size_t changes_count;
+    boot_ms_t changes_due_boot_ms;
+    struct move_expiry expiry;
+    struct register_restore restore;
 };
 
 /* ---- tracking.c */
@@ -115,7 +138,23 @@ void tracked_schedule(struct control *control, struct tracked_volume *volume, bo
 void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
                      const char *key, json_t *spec);
 
-/* ---- binding_requests.c. Both requests do nothing while another one is outstanding. */
+/* ---- binding_requests.c */
+/* Writes `binding`, with the idle period unless that is 0, if the register has `sequence`. */
+void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
+                          const char *claim_key, const struct model_binding *binding,
+                          uint32_t idle_id, uint64_t sequence);
+/* Returns true if the response shows that the register belongs to a newer PVC of the same name. */
+bool binding_request_is_superseded(const struct store *store, const struct group_volume *claim,
+                                   const struct binding_request *response);
+/* Copies the node's name, which is "" for an unknown node or 0. */
+void binding_name_node(const struct control_view *view, uint64_t node,
+                       char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1]);
+/* Makes `binding` name `node`, and removes any move from it. */
+void binding_set_node(const struct control_view *view, struct model_binding *binding,
+                      uint64_t node);
+/* Updates the node name in the node affinity of the binding's PersistentVolume. */
+void binding_publish_node(const struct reconcile_context *ctx, const struct model_binding *binding);
+/* The two requests of a tracked volume do nothing while another one is outstanding. */
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Writes `binding`, unless the register has changed since `volume->sequence`. */
 void binding_request_write(const struct reconcile_context *ctx, struct tracked_volume *volume,
@@ -152,6 +191,11 @@ void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volum
 /* Starts a task, unless one is running that cannot be replaced or the last one has just failed. */
 void replica_start_task(const struct reconcile_context *ctx, struct tracked_volume *volume,
                         enum replica_verb verb);
+/* Starts a copy for a move to this node, as the volume's one task. Returns the task's number, or 0
+ * while the replica has another task or is failing over. */
+uint64_t replica_start_copy(const struct reconcile_context *ctx, const struct group_volume *claim,
+                            enum replica_verb verb, uint64_t ticket);
+void replica_cancel_copy(const struct reconcile_context *ctx, const struct group_volume *claim);
 
 /* ---- failover_loss.c: a node with a replica. Both need the register's last value. */
 /* Returns true if an automatic failover of the group would lose too much. Sets `withheld` of its

@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "binding_changes.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
-#include "replication.h"
 
 /* The cost of reading a volume's objects; see RUN_BYTES_MAX. */
 #define VOLUME_BYTES 4096
@@ -23,7 +23,9 @@ TREE_GENERATE(tracked_volumes, tracked_volume, link, compare_volumes)
 struct replication *replication_new(void)
 {
     struct replication *replication = MEM_NEW(struct replication);
-    replication->due_boot_ms = BOOT_MS_NEVER;
+    replication->due_boot_ms = replication->changes_due_boot_ms = BOOT_MS_NEVER;
+    replication->expiry.due_boot_ms = replication->restore.due_boot_ms = BOOT_MS_NEVER;
+    TAILQ_INIT(&replication->changes);
     return replication;
 }
 
@@ -37,12 +39,21 @@ void replication_free(struct replication *replication)
 {
     while (!RB_EMPTY(&replication->volumes))
         untrack(replication, RB_ROOT(&replication->volumes));
+    for (struct binding_change *change; (change = TAILQ_FIRST(&replication->changes)) != NULL;) {
+        TAILQ_REMOVE(&replication->changes, change, link);
+        mem_free(change);
+    }
     mem_free(replication);
 }
 
 boot_ms_t replication_deadline(const struct replication *replication)
 {
-    return replication->due_boot_ms;
+    boot_ms_t due_boot_ms = replication->due_boot_ms;
+    if (replication->expiry.due_boot_ms < due_boot_ms)
+        due_boot_ms = replication->expiry.due_boot_ms;
+    if (replication->restore.due_boot_ms < due_boot_ms)
+        due_boot_ms = replication->restore.due_boot_ms;
+    return due_boot_ms;
 }
 
 static void identify(struct tracked_volume *volume, const char *key, const uint8_t uid[static 16])
@@ -163,6 +174,10 @@ void replication_object_written(struct control *control, const struct store *sto
         model_json_contains(object->body, MODEL_VOLUME_REPLICAS, 5))
         store_each_object(store, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
                           note_pvc, &change);
+    if (kind == &model_kind_volumebinding && control->replication->changes_count > 0)
+        control->replication->changes_due_boot_ms = 0; /* A copy may have become pointless. */
+    if (kind == &model_kind_volumebinding && model_json_contains(object->body, MOVE_MARK, 7))
+        control->replication->expiry.due_boot_ms = 0;
     if (kind == &model_kind_volumebinding || kind == &model_kind_volumereplication ||
         kind == &model_kind_volumereplica)
         object =
@@ -177,6 +192,7 @@ void control_volume_event(struct control *control, const struct control_view *vi
     switch (event->kind) {
     case VOLUME_REPLICA_REPORTED:
         replica_take_report(control, event->replica);
+        binding_changes_take_report(control, event->replica);
         return;
     case VOLUME_REPLICAS_LOADED:
         control->replication->is_loaded = true;
@@ -189,6 +205,12 @@ void control_volume_event(struct control *control, const struct control_view *vi
         return;
     case VOLUME_FAILOVER_REQUESTED:
         failover_take_request(control, view, event);
+        return;
+    case VOLUME_MOVE_RENEWED:
+        control->replication->expiry.renewed_boot_ms = view->now.boot_ms;
+        return;
+    case VOLUME_REQUEST_ABANDONED:
+        binding_changes_abandon(control, event->ticket);
         return;
     }
     UNREACHABLE();
@@ -258,6 +280,8 @@ void replication_run(const struct reconcile_context *ctx)
     struct control *control = ctx->control;
     struct replication *replication = control->replication;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    move_expiry_run(ctx);
+    register_restore_run(ctx);
     if (replication->due_boot_ms > now_boot_ms)
         return;
     replication->due_boot_ms = BOOT_MS_NEVER;

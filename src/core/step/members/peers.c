@@ -112,11 +112,6 @@ bool leaving_is_announced(const struct wire_member *record)
     return false;
 }
 
-bool core_is_leaving(const struct core_member *member)
-{
-    return leaving_is_announced(member->record);
-}
-
 void fetch_from_peers(struct core *core, uint64_t key_hash, uint64_t first)
 {
     struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};

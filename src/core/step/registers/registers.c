@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "binding_registers.h"
+#include "controllers/volume_moves.h"
 #include "core_internal.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
@@ -57,6 +58,7 @@ static void roster_changed(void *context, const struct register_roster *roster, 
                                                 .origin = core->node,
                                                 .message = {payload.data, payload.size_bytes}});
     buf_fini(&payload);
+    control_roster_changed(core->control);
     effects_trace(core->effects, "roster: epoch %llu, %zu voters%s%s",
                   (unsigned long long)roster->epoch, roster->voters_count,
                   register_roster_is_voter(roster, core->node) ? ", including this node" : "",
@@ -164,7 +166,9 @@ static void deliver_register_response(struct core *core, const struct register_r
     struct control_register_response response = {.number = result->id & ~OWN_REGISTER,
                                                  .value = result->value.body,
                                                  .sequence = result->value.sequence,
-                                                 .age_ms = result->age_ms};
+                                                 .age_ms = result->age_ms,
+                                                 .code = codes[result->outcome],
+                                                 .message = result->text};
     if (result->outcome == REGISTER_DONE)
         response.kind = CONTROL_REGISTER_WRITTEN;
     else if (result->outcome == REGISTER_CONFLICT)
@@ -301,6 +305,7 @@ bool strong_restore(struct core *core, struct bytes key, struct bytes payload)
 void strong_start(struct core *core)
 {
     struct register_output output = output_of(core);
+    control_roster_changed(core->control);
     registers_start(core->registers, core->now, core->alone_at_start, &output);
 }
 
@@ -355,6 +360,7 @@ static void report_lost_majority(struct core *core)
                        "reinstalled, run `shoal lease reset --voters-are-lost`"
                      : NULL);
     problems_set(core, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
+    problems_set(core, "VolumeMoveStuck", PROBLEM_ERROR, control_stuck_move(core->control));
     buf_fini(&message);
     core->majority_check_boot_ms = core->now.boot_ms + MAJORITY_CHECK_MS;
 }
@@ -399,10 +405,12 @@ void strong_confirm_roster(struct core *core)
     registers_submit(core->registers, core->now, &register_request, &output);
 }
 
-uint64_t core_roster_lineage(const struct core *core)
+uint64_t strong_voter_lineage(const struct core *core)
 {
     const struct register_roster *roster = registers_roster(core->registers);
-    return roster->resets == 0 ? 0 : hash64_pair(roster->origin, roster->resets) | 1;
+    return roster->resets == 0 || !core_is_voter(core)
+               ? 0
+               : hash64_pair(roster->origin, roster->resets) | 1;
 }
 
 bool core_is_voter(const struct core *core)

@@ -42,8 +42,7 @@ void request_take(struct core *core, const struct core_request *request)
         return;
     }
     if (request->verb == CORE_VOLUME) {
-        effects_reply(core->effects, request->id, ERROR_UNSUPPORTED, (struct bytes){.data = NULL},
-                      "%s", "the operation is not supported");
+        volume_requests_take(core, request);
         return;
     }
     if (request->verb == CORE_FETCH) {

@@ -6,17 +6,6 @@
 
 #include "api/host.h"
 
-struct model_binding;
-
-/* A volume to copy from its bound node. Everything is copied. */
-struct api_volume_copy {
-    const char *pvc; /* Key of the PVC. */
-    const struct model_binding *binding;
-    /* The pods still run, so this only shortens the later copy. It fails with ERROR_UNSUPPORTED if
-     * the move can proceed without it. */
-    bool is_early;
-};
-
 /* What a delta is computed from (proto/placement.md 11.1). */
 enum api_volume_source {
     API_VOLUME_CAPTURE,
@@ -60,14 +49,8 @@ struct api_host_volumes {
     int (*read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *volume);
-    /* Copies a volume to this node. Fails with ERROR_LIMIT if another copy is in progress. Calls
-     * `done` exactly once, from the event loop, unless `copy_cancel` is called first. If
-     * `error` is NULL, the data is on disk and matches the sender's `digest`. */
-    int (*copy)(void *context, const struct api_volume_copy *wanted,
-                void (*done)(void *user, uint64_t digest, const struct error *error), void *user,
-                void **ret_copy, struct error *error);
-    uint64_t (*copied_bytes)(void *context, void *copy);
-    void (*copy_cancel)(void *context, void *copy);
+    /* Returns how much the copy of the CORE_VOLUME request with `ticket` has received so far. */
+    uint64_t (*copied_bytes)(void *context, uint64_t ticket);
     /* Returns a new array of the PVC's retained snapshots, {"id", "timeMs", "sizeBytes",
      * "addedBytes"}, oldest first. Returns NULL unless the PVC is bound to this node. */
     json_t *(*snapshots)(void *context, const char *pvc);

@@ -45,7 +45,8 @@ enum control_presence {
 struct control_node {
     enum control_presence presence;
     boot_ms_t since_boot_ms;
-    struct bytes name; /* The node's name, or empty if unknown. Valid during the call. */
+    bool is_suspect, is_leaving; /* Of a node that is present. */
+    struct bytes name;           /* The node's name, or empty if unknown. Valid during the call. */
 };
 
 /* The cluster state, valid for one call. */
@@ -73,6 +74,8 @@ struct control_view {
     bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
     bool is_minority;    /* Fewer than half of the members are reachable. */
     size_t voters_count;
+    /* Changes whenever the voters are reset. 0 if they never were, or this node has no vote. */
+    uint64_t voter_lineage;
     /* Sequence numbers of the last write before this call and of the last persisted write. */
     uint64_t disk_requested, disk_reached;
     /* Looks up any node. If NULL, only `members` are known. */
@@ -260,6 +263,8 @@ struct control_register_response {
     struct bytes value;
     uint64_t sequence;
     uint64_t age_ms; /* After a conflict: the register has held `value` for at least this long. */
+    enum error_code code; /* For CONTROL_REGISTER_UNDECIDED: the error that a client gets. */
+    const char *message;
 };
 void control_on_register_response(struct control *control,
                                   const struct control_register_response *response,

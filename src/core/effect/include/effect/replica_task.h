@@ -1,6 +1,6 @@
 /* The effects and events of volumes. EFFECT_REPLICA_TASK hands work on this node's replica of a
  * volume to the driver. A volume has one task at a time. A new task replaces a running
- * REPLICA_REFRESH, which the driver cancels; all other tasks run to completion. */
+ * REPLICA_REFRESH, which the driver cancels; all other tasks end with a report. */
 #ifndef SHOAL_EFFECT_REPLICA_TASK_H
 #define SHOAL_EFFECT_REPLICA_TASK_H
 
@@ -13,6 +13,12 @@
 
 enum replica_verb {
     REPLICA_REFRESH, /* Create or update the replica from the volume's node. */
+    REPLICA_PRECOPY, /* Prepare REPLICA_LAST_COPY while the pods of a volume still run. */
+    /* Copy the stopped volume as of `revision`, and make that copy this node's volume. This uses up
+     * the replica, if there is one. */
+    REPLICA_LAST_COPY,
+    /* Stop the copy `number` soon. This is not a task of its own, and the copy may yet succeed. */
+    REPLICA_CANCEL,
     REPLICA_VERIFY,  /* Check that the replica can be promoted. */
     REPLICA_PROMOTE, /* Turn it into the volume. Succeeds if that was already done for `epoch`. */
     REPLICA_DROP,    /* Delete it, because the volume has enough other copies. */
@@ -25,7 +31,8 @@ struct replica_task {
     uint64_t number; /* Identifies the task. */
     const char *claim_key, *volume;
     uint8_t claim_uid[16];
-    uint32_t epoch; /* The binding's epoch. */
+    uint32_t epoch, revision; /* Of the binding. */
+    uint64_t ticket;          /* For a copy, that of its request (effect/volume_request.h). */
     /* For REPLICA_REFRESH: the oldest capture that will do, and the replication interval. */
     uint64_t age_ms_max, interval_ms;
 };
@@ -38,7 +45,8 @@ struct replica_report {
     bool exists, is_damaged;
     uint32_t epoch;
     wall_ms_t instant_wall_ms;
-    const struct error *error; /* NULL unless the task failed. */
+    uint64_t digest, copied_bytes; /* Of the data that a copy has received. */
+    const struct error *error;     /* NULL unless the task failed. */
 };
 
 /* An orphaned volume on this node that has later data than its PVC's binding knows of, because the
@@ -60,6 +68,10 @@ enum volume_event_kind {
      * request lapses unless it is repeated every second or so, and is ignored if it is invalid.
      * Volumes that are not fenced need `node_is_off`. */
     VOLUME_FAILOVER_REQUESTED,
+    VOLUME_MOVE_RENEWED, /* A client is still working on its moves to this node. */
+    /* The client of the CORE_VOLUME request with `ticket` has gone. The request stops, unless it is
+     * already writing the binding, and still gets a reply. */
+    VOLUME_REQUEST_ABANDONED,
 };
 
 /* The content of an EVENT_VOLUME. */
@@ -71,6 +83,7 @@ struct volume_event {
     size_t orphans_count;
     const struct json_t *plan;
     bool node_is_off;
+    uint64_t ticket;
 };
 
 #endif

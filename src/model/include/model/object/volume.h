@@ -96,6 +96,8 @@ void model_binding_volume_name(const uint8_t claim_uid[static 16],
 json_t *model_binding_encode(const struct model_binding *binding);
 /* Returns false if `spec` is not a valid binding. */
 bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding);
+/* Like `model_binding_decode`, but for JSON text, which may be empty. */
+bool model_binding_parse(struct bytes text, struct model_binding *ret_binding);
 /* Like `model_binding_decode`, but for a whole canonical object. */
 bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding);
 

@@ -1,0 +1,108 @@
+/* Cancels interrupted volume moves. A move keeps pods from starting, so it must not outlive the
+ * command that drives it. The destination cancels a move that is not renewed, and the source
+ * cancels one whose destination is down. Canceling is a compare-and-set on the register, so it
+ * cannot undo a completed move. */
+#include <stdio.h>
+
+#include "binding_changes.h"
+#include "controllers/volume_moves.h"
+#include "model/encoding/json_search.h"
+#include "model/object/owner.h"
+
+/* A move expires unless its client renews it within this time. Clients do so several times per
+ * second. */
+#define MOVE_IDLE_MS 10000
+
+struct move_search {
+    const struct control_view *view;
+    uint64_t self;
+    bool has_moves;        /* Some volume is moving from or to this node. */
+    uint64_t newest_hlc;   /* The newest version of the moves that this node may cancel, or 0. */
+    const char *claim_key; /* One of those, or NULL. */
+    uint32_t revision;
+};
+
+static bool note_move(void *context, const struct store_object *object)
+{
+    struct move_search *search = context;
+    struct model_binding binding;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (!model_json_contains(object->body, MOVE_MARK, 7) ||
+        !model_binding_read(object->body, &binding) ||
+        (binding.node != search->self && binding.moving_to != search->self))
+        return true;
+    search->has_moves = true;
+    const struct store_object *pvc = model_owners_of(object->body, owners) > 0
+                                         ? store_object(search->view->store, owners[0].key)
+                                         : NULL;
+    if (pvc == NULL || memcmp(pvc->uid, binding.claim_uid, sizeof(pvc->uid)) != 0 ||
+        (binding.moving_to != search->self && member_of(search->view, binding.moving_to) != NULL))
+        return true;
+    if (object->version.hlc > search->newest_hlc)
+        search->newest_hlc = object->version.hlc;
+    search->claim_key = pvc->key;
+    search->revision = binding.revision;
+    return true;
+}
+
+static bool is_finishing_a_move(const struct replication *replication)
+{
+    const struct binding_change *change = NULL;
+    TAILQ_FOREACH (change, &replication->changes, link)
+        if (change->wanted.verb == VOLUME_MOVE_FINISH && change->state != CHANGE_CANCELING)
+            return true;
+    return false;
+}
+
+/* Reports the result of a cancellation. Returns true if it has succeeded. */
+static bool report_expiry(const struct reconcile_context *ctx, struct move_expiry *expiry)
+{
+    const struct binding_change *change = expiry->change;
+    const enum error_code code = change->error.code;
+    const char *name = strchr(change->claim.key, '/') + 1;
+    if (code == ERROR_NONE)
+        effects_trace(ctx->output->effects,
+                      "the move of persistentvolumeclaim %s was interrupted; its data is on %s",
+                      name, change->claim.binding.node_name);
+    else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT)
+        (void)snprintf(expiry->problem, sizeof(expiry->problem),
+                       "the move of persistentvolumeclaim %.127s was interrupted; its pods wait "
+                       "until a majority of the voters is up (see `shoal lease list`)",
+                       name);
+    binding_change_free(ctx->control, expiry->change);
+    expiry->change = NULL;
+    return code == ERROR_NONE;
+}
+
+void move_expiry_run(const struct reconcile_context *ctx)
+{
+    struct move_expiry *expiry = &ctx->control->replication->expiry;
+    struct move_search search = {.view = ctx->view, .self = ctx->control->config.node};
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (expiry->due_boot_ms > now_boot_ms)
+        return;
+    expiry->due_boot_ms = now_boot_ms + VOLUME_TICK_MS;
+    if (!ctx->view->is_synced || (expiry->change != NULL && (expiry->change->state != CHANGE_DONE ||
+                                                             !report_expiry(ctx, expiry))))
+        return;
+    store_each_object(ctx->view->store, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+                      note_move, &search);
+    if (search.newest_hlc > expiry->newest_hlc || is_finishing_a_move(ctx->control->replication))
+        expiry->renewed_boot_ms = now_boot_ms;
+    expiry->newest_hlc = search.newest_hlc;
+    if (!search.has_moves)
+        expiry->due_boot_ms = BOOT_MS_NEVER;
+    if (search.claim_key == NULL || now_boot_ms < expiry->renewed_boot_ms + MOVE_IDLE_MS) {
+        expiry->problem[0] = '\0';
+        return;
+    }
+    const struct volume_request wanted = {.verb = VOLUME_MOVE_EXPIRE, .revision = search.revision};
+    expiry->change =
+        binding_change_begin(ctx->control, search.claim_key, wanted, &expiry->due_boot_ms);
+}
+
+const char *control_stuck_move(const struct control *control)
+{
+    return control->replication->expiry.problem;
+}

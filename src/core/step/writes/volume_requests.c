@@ -1,0 +1,37 @@
+/* Connects CORE_VOLUME requests to the controller that changes bindings. */
+#include "controllers/volume_moves.h"
+#include "core_internal.h"
+
+void volume_requests_take(struct core *core, const struct core_request *request)
+{
+    if (!control_request_volume(core->control, request->id, request->key, request->precondition_uid,
+                                request->volume))
+        effects_reply(core->effects, request->id, ERROR_LIMIT, (struct bytes){.data = NULL}, "%s",
+                      "too many volume operations are in progress on this node; try again");
+}
+
+/* A node that has the binding late is harmless: until then it neither sends the volume's data nor
+ * starts a pod with it. The wait only lets the client's next request go to any node. */
+static void acknowledge_binding(void *context, uint64_t request, const char *key,
+                                struct bytes payload)
+{
+    struct core *core = context;
+    struct buf reply = BUF_INIT, record = BUF_INIT;
+    if (acks_full(core)) {
+        effects_reply(core->effects, request, ERROR_NONE, payload, "%s", "");
+        return;
+    }
+    buf_append(&reply, payload.data, payload.size_bytes);
+    store_put_current(core->store, key, &record);
+    acks_add(core, &(struct core_request){.id = request, .ack = CORE_ACK_SHOWN}, &reply, &record);
+    buf_fini(&record);
+}
+
+void volume_requests_settle(struct core *core)
+{
+    if (control_bindings_deadline(core->control) > core->now.boot_ms)
+        return;
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_change_bindings(core->control, &view, &output, acknowledge_binding);
+}
