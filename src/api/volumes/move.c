@@ -168,7 +168,7 @@ static void submit_move(struct api_request *request, struct volume_request wante
     struct move *move =
         request_suspend(request, sizeof(*move), (struct pending){.release = abandon});
     *move = (struct move){.request = request, .wanted = wanted};
-    move->wanted.ticket = request->seed | 1;
+    move->wanted.ticket = ++api->request_seed;
     (void)snprintf(move->pvc, sizeof(move->pvc), "%s", pvc.key);
     if (copies(move)) {
         request->pending.due = on_progress;
