@@ -10,7 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "addresses/service_range.h"
 #include "agent_internal.h"
+#include "api_host.h"
 #include "backup/backups.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -20,10 +22,10 @@
 #include "cluster/cluster.h"
 #include "cluster/identity_check.h"
 #include "cluster/join.h"
-#include "cluster/keys.h"
 #include "cluster/labels.h"
-#include "cluster/purpose_keys.h"
 #include "cluster/seeds.h"
+#include "containers.h"
+#include "dispatch.h"
 #include "health.h"
 #include "host_info.h"
 #include "images/images.h"
@@ -31,19 +33,18 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
 #include "json_pool.h"
+#include "keys/keys.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/https.h"
 #include "network/node_address.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
-#include "network/service_range.h"
 #include "network/services.h"
-#include "pods/devices.h"
-#include "pods/pod_table.h"
 #include "pods/pods.h"
-#include "pods/usage.h"
+#include "podspec/devices.h"
 #include "scrapes/scrapes.h"
+#include "scrapes/usage.h"
 #include "seal/random.h"
 #include "service_manager.h"
 #include "shutdown.h"
@@ -51,8 +52,8 @@
 #include "state/crash_quarantine.h"
 #include "state/crashes.h"
 #include "state/persistence.h"
-#include "step.h"
-#include "submit.h"
+#include "state/step.h"
+#include "state/submit.h"
 #include "volumes/capture.h"
 #include "volumes/volumes.h"
 
@@ -214,8 +215,8 @@ static int open_core(struct agent *agent, struct error *error)
         (struct service_agent_ports){.members = net_address(agent->net).port,
                                      .api = agent->options->api_port,
                                      .tunnels = {PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT}};
-    const struct address *seeds = seeds_list(agent, &config->seeds_count);
-    memcpy(config->seeds, seeds, sizeof(seeds[0]) * config->seeds_count);
+    config->seeds_count = agent->seeds_count;
+    memcpy(config->seeds, agent->seeds, sizeof(agent->seeds));
     seal_random_bytes(&config->seed, sizeof(config->seed));
     devices_open(agent);
     int result = host_capacity(agent, &self->capacity, error);
@@ -224,6 +225,7 @@ static int open_core(struct agent *agent, struct error *error)
     if (result == 0)
         agent->core = core_new(config, agent_now());
     mem_free(config);
+    host_init(agent);
     if (result == 0)
         result = state_restore(agent, error);
     return result == 0 ? keys_publish(agent, error) : -1;
@@ -247,7 +249,7 @@ static int open_workloads(struct agent *agent, struct error *error)
         return 0;
     }
     floating_open(agent); /* First, because the addresses of a killed agent expire soon. */
-    if (pods_open(agent, error) < 0)
+    if (containers_open(agent, error) < 0)
         return -1;
     ingress_proxy_open(agent);
     services_open(agent);
@@ -272,7 +274,8 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     seeds_load(agent);
     if ((!agent->closing && join_run(agent, error) < 0) ||
-        (!agent->closing && identity_open(agent, &listen, error) < 0))
+        (!agent->closing &&
+         (node_address_choose(agent, &listen, error) < 0 || identity_open(agent, error) < 0)))
         return -1;
     if (agent->closing)
         return 0;
@@ -314,7 +317,7 @@ static void close_all(struct agent *agent)
     acme_calls_close(agent);
     scrapes_close(agent);
     if (agent->runtime != NULL)
-        pods_close(agent);
+        containers_close(agent);
     backups_close(agent);
     images_close(agent);
     snapshots_close(agent);
@@ -343,13 +346,15 @@ static void free_all(struct agent *agent)
     builds_free(agent);
     images_free(agent);
     state_free(agent);
-    pod_table_free(agent);
+    pods_free(agent);
+    devices_close(agent);
     crashes_close();
     core_free(agent->core);
     stepper_free(agent);
     submits_free(agent);
     health_free(agent);
     cluster_free(agent);
+    keys_free(agent);
     seal_identity_fini(&agent->identity);
     mem_free(agent);
 }
@@ -371,12 +376,6 @@ static void stop_on_signal(struct agent *agent, uv_signal_t *signal, int number)
     (void)uv_signal_start(signal, on_signal, number);
 }
 
-void agent_timer_init(struct agent *agent, uv_timer_t *timer)
-{
-    ASSERT(uv_timer_init(agent->loop, timer) == 0);
-    timer->data = agent;
-}
-
 static void init_all(struct agent *agent)
 {
     iterations_open(&agent->iterations, agent->loop);
@@ -387,10 +386,11 @@ static void init_all(struct agent *agent)
     stepper_init(agent);
     submits_init(agent);
     health_init(agent);
+    agent->keys = MEM_NEW(struct keys);
     cluster_init(agent);
     state_init(agent);
     listeners_init(agent);
-    pod_table_init(agent);
+    pods_init(agent);
     images_init(agent);
     builds_init(agent);
     volumes_init(agent);
@@ -498,7 +498,9 @@ int agent_run(const struct agent_options *options, struct error *error)
     if (result == 0 && !agent->closing) {
         log_startup(agent);
         service_manager_ready("Running");
+        dispatch_open(agent);
         crashes_run_loop(&loop);
+        dispatch_all(agent);
         if (agent->fatal.code != ERROR_NONE) {
             *error = agent->fatal;
             result = -1;

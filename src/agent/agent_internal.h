@@ -10,27 +10,52 @@
 #include <uv.h>
 
 #include "agent/agent.h"
+#include "api/host.h"
+#include "base/tree.h"
 #include "loop_stats.h"
 #include "model/decode/service_range.h"
 #include "seal/identity.h"
+#include "shoal/core.h"
+
+/* Work that a subsystem needs from one above it. */
+enum agent_work {
+    WORK_WAITING_PODS,  /* Something that pods may be waiting for is now available. */
+    WORK_PULL_PROGRESS, /* Image pulls have advanced. */
+    WORK_SAVED_FILES,   /* The output files of a pipeline step have been saved. */
+    WORK_DNS_ADDRESS,   /* The pod subnet has changed, and with it the DNS server's address. */
+    WORK_API_ADDRESSES, /* The host's addresses may differ from those in the API's certificate. */
+    WORK_API_PORT,      /* The API port's listeners or certificate are out of date. */
+    WORK_API_DEADLINE,  /* `api_deadline` may have changed. */
+    WORK_COUNT
+};
+
+RB_HEAD(agent_pods, agent_pod);
 
 struct agent {
     const struct agent_options *options;
     uv_loop_t *loop;
     struct iterations iterations;
+    uv_prepare_t dispatcher;
+    uint32_t due; /* A bit for each `agent_work`. */
 
     /* This node. */
     char name[254];
     char cluster_id[33];
-    struct number_range service_range; /* Part of the cluster ID (network/service_range.h). */
+    struct number_range service_range; /* Part of the cluster ID (addresses/service_range.h). */
     struct seal_identity identity;
     uint64_t generation;
-    struct address advertise;     /* Where peers reach this node. */
-    struct address local_address; /* On this host. Differs from `advertise` behind NAT. */
+    struct address advertise;             /* Where peers reach this node. */
+    struct address local_address;         /* On this host. Differs from `advertise` behind NAT. */
+    struct address seeds[CORE_SEEDS_MAX]; /* Through which it joins (cluster/seeds.h). */
+    size_t seeds_count;
+    struct agent_pods pod_table;
+    bool serves_api;  /* The API accepts clients. */
+    bool serves_http; /* The cluster has Ingresses, which the ingress proxy serves. */
 
     /* The modules that the agent connects. Each is NULL until startup reaches it. */
     struct core *core;
     struct api *api;
+    struct api_host api_host; /* Valid once `core` exists. */
     struct disk *disk;
     struct net *net;
     struct podnet *podnet;
@@ -42,7 +67,9 @@ struct agent {
     struct stepper *stepper;
     struct submits *submits;
     struct health *health;
+    struct keys *keys;
     struct cluster *cluster;
+    struct devices *devices;
     struct state *state;
     struct listeners *listeners;
     struct pods *pods;
@@ -62,6 +89,12 @@ struct agent {
     /* Startup and shutdown state. */
     boot_ms_t opened_boot_ms;
     bool stepping;
+    /* While the node has not confirmed that no clone of it is running, it sends only to the last
+     * node that sent it a stream message, if any. The check is NULL afterward. */
+    struct identity_check *identity_check;
+    uint64_t identity_caller;
+    uv_timer_t sweep_timer, usage_timer;
+    boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
     bool leaves, has_left;
     uv_timer_t left_timer; /* Stops the agent after it has left the cluster. */
     /* Another host has taken over this node's identity, so pods must stop when the agent does. */
@@ -73,7 +106,13 @@ struct agent {
     struct error fatal; /* The error that stopped the event loop, if any. */
 };
 
+struct instant system_now(void);
+/* Like `system_now`, but with the core's wall time if that is more reliable. Thread-safe. */
 struct instant agent_now(void);
+/* Sets the offset from the boot clock to that wall time, or 0 to use the system clock. */
+void agent_set_clock_base(int64_t base_ms);
+/* Has dispatch.c run the work once before the event loop next waits. */
+void agent_due(struct agent *agent, enum agent_work work);
 /* The values are those of syslog(3). An error means that something does not work now. */
 enum agent_priority { AGENT_ERROR = 3, AGENT_WARNING = 4, AGENT_INFO = 6 };
 /* Writes one line to stderr. Thread-safe. */

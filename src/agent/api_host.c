@@ -1,22 +1,61 @@
 #include "api_host.h"
 
 #include "agent_internal.h"
-#include "cluster/cluster.h"
+#include "api/host/node.h"
+#include "backup/online_backup.h"
+#include "cluster/cluster_internal.h"
+#include "cluster/labels.h"
+#include "cluster/peer_file.h"
 #include "cluster/peer_tunnel.h"
-#include "cluster/purpose_keys.h"
-#include "images/image_api.h"
+#include "cluster/webhook.h"
+#include "image_api.h"
 #include "ingress_proxy/ingress_proxy.h"
-#include "listeners/connections.h"
+#include "keys/purpose_keys.h"
+#include "listeners/api_port.h"
 #include "metrics.h"
 #include "network/https.h"
+#include "network/net_check.h"
 #include "pods/pod_exec.h"
 #include "pods/pod_logs.h"
-#include "pods/usage.h"
+#include "runtime/runtime.h"
+#include "scrapes/usage.h"
 #include "seal/random.h"
-#include "state/online_backup.h"
-#include "step.h"
-#include "submit.h"
+#include "state/step.h"
+#include "state/submit.h"
 #include "volumes/volumes.h"
+
+/* Delay between the response to `shoal leave` and the agent's exit. */
+#define LEFT_PAUSE_MS 200
+
+static void on_left(uv_timer_t *timer)
+{
+    agent_stop(timer->data);
+}
+
+/* Stops the agent after a delay that lets the response reach the client. */
+static void host_left(void *context)
+{
+    struct agent *agent = context;
+    agent_log("this node has left the cluster");
+    agent->has_left = true;
+    peer_file_update(agent);
+    (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
+}
+
+static bool host_has_outdated_shim(void *context)
+{
+    const struct agent *agent = context;
+    return agent->runtime != NULL && runtime_has_outdated_shim(agent->runtime);
+}
+
+static const struct api_host_node host_node = {
+    .set_metadata = labels_set,
+    .authority = api_port_authority,
+    .net_check = net_check_begin,
+    .post = webhook_post,
+    .has_outdated_shim = host_has_outdated_shim,
+    .left = host_left,
+};
 
 static struct instant host_now(void *context)
 {
@@ -44,7 +83,7 @@ static uint64_t host_iteration(void *context)
 
 static void host_wake(void *context)
 {
-    listeners_arm(context);
+    agent_due(context, WORK_API_DEADLINE);
 }
 
 static void host_report(void *context, const struct event *event)
@@ -52,9 +91,9 @@ static void host_report(void *context, const struct event *event)
     agent_step(context, event);
 }
 
-void host_init(struct agent *agent, struct api_host *ret_host)
+void host_init(struct agent *agent)
 {
-    *ret_host = (struct api_host){
+    agent->api_host = (struct api_host){
         .context = agent,
         .core = agent->core,
         .now = host_now,

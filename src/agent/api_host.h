@@ -6,6 +6,6 @@
 
 struct agent;
 
-void host_init(struct agent *agent, struct api_host *ret_host);
+void host_init(struct agent *agent);
 
 #endif

@@ -6,13 +6,13 @@
 #include "base/memory.h"
 #include "cluster/peer_file.h"
 #include "disk/disk.h"
+#include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
-#include "metrics.h"
 #include "network/policies.h"
 #include "os/space.h"
-#include "problems.h"
 #include "runtime/log.h"
 #include "state/crashes.h"
+#include "state/problems.h"
 #include "transport/net.h"
 
 #define CHECK_MS 2000

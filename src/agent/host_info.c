@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
@@ -14,7 +15,7 @@
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
 #include "os/space.h"
-#include "pods/devices.h"
+#include "podspec/devices.h"
 
 #define PODS_DEFAULT 250
 /* Memory reserved for the system and the agent: 5% of the total, within these bounds. */
@@ -161,4 +162,52 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
     devices_advertise(agent, &capacity);
     *ret_capacity = capacity;
     return 0;
+}
+
+static uint64_t open_files_count(void)
+{
+    uint64_t count = 0;
+    DIR *directory = opendir("/proc/self/fd");
+    if (directory == NULL)
+        return 0;
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
+        count += entry->d_name[0] != '.';
+    (void)closedir(directory);
+    return count > 0 ? count - 1 : 0; /* Excludes the directory's own descriptor. */
+}
+
+/* /proc/self/statm starts with the total and resident sizes, in pages. */
+static void read_memory(struct api_process *process)
+{
+    unsigned long long pages = 0, resident_pages = 0;
+    uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file == NULL)
+        return;
+    if (fscanf(file, "%llu %llu", &pages, &resident_pages) == 2) {
+        process->virtual_bytes = pages * page_bytes;
+        process->resident_bytes = resident_pages * page_bytes;
+    }
+    (void)fclose(file);
+}
+
+static uint64_t microseconds(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+}
+
+void metrics_process(void *context, struct api_process *ret_process)
+{
+    const struct agent *agent = context;
+    struct rusage usage = {.ru_maxrss = 0};
+    struct rlimit files = {.rlim_cur = 0};
+    (void)getrusage(RUSAGE_SELF, &usage);
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    *ret_process = (struct api_process){
+        .cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime),
+        .files_count = open_files_count(),
+        .files_max = files.rlim_cur,
+        .started_boot_ms = agent->opened_boot_ms,
+    };
+    read_memory(ret_process);
 }

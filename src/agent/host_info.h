@@ -2,6 +2,7 @@
 #ifndef SHOAL_AGENT_HOST_INFO_H
 #define SHOAL_AGENT_HOST_INFO_H
 
+#include "api/host/metrics.h"
 #include "base/error.h"
 #include "model/types.h"
 #include "wire/wire.h"
@@ -17,5 +18,6 @@ uint64_t host_pods_memory_bytes(void);
 /* Pods are evicted while less memory than this is available. */
 uint64_t host_eviction_memory_bytes(void);
 uint64_t host_pods_pids(void);
+void metrics_process(void *context, struct api_process *ret_process);
 
 #endif

@@ -4,8 +4,6 @@
 
 #include "api/host/metrics.h"
 
-void metrics_process(void *context, struct api_process *ret_process);
-
 extern const struct api_host_metrics host_metrics;
 
 #endif

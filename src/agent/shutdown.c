@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "ingress_proxy/drain.h"
 #include "shoal/shutdown.h"
-#include "step.h"
+#include "state/step.h"
 
 #define SHUTDOWN_CHECK_MS 50
 /* Time for gossip to tell the peers that the last pod is gone, so that they replace it at once. */

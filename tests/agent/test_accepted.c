@@ -9,7 +9,7 @@
 #include "model/encoding/json_writer.h"
 #include "model/schema/schema.h"
 #include "pod/pod_store.h"
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 
 #define DOCUMENTS_COUNT 800
 #define REPAIRS_MAX     30

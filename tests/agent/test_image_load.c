@@ -6,7 +6,7 @@
 
 #include "agent_internal.h"
 #include "image/store.h"
-#include "images/image_api.h"
+#include "image_api.h"
 #include "images/images_internal.h"
 #include "jobs.h"
 #include "pool/pool.h"

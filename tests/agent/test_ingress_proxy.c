@@ -10,7 +10,7 @@
 #include "ingress_proxy/request_counts.h"
 #include "ingress_proxy/service_entries.h"
 #include "ingress_proxy/table_cache.h"
-#include "pods/resolv_conf.h"
+#include "podspec/resolv_conf.h"
 
 #define IP(a, b, c, d) ((uint32_t)(a) << 24 | (uint32_t)(b) << 16 | (uint32_t)(c) << 8 | (d))
 

@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "images/pulls.h"
 #include "pipelines/step_files.h"
-#include "pods/config_files.h"
-#include "pods/podspec.h"
+#include "podspec/config_files.h"
+#include "podspec/podspec.h"
 
 static struct error error;
 

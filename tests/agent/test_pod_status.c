@@ -1,8 +1,9 @@
-/* Tests which statuses of the runtime the agent publishes (docs/adr/0137). */
+/* Tests the states of a pod, and which of its statuses the agent publishes (docs/adr/0137). */
 #include <check.h>
+#include <signal.h>
 
-#include "pods/pod_status.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_status.h"
+#include "podspec/pod_table.h"
 
 START_TEST(only_a_transient_status_that_nothing_needs_is_skipped)
 {
@@ -17,11 +18,22 @@ START_TEST(only_a_transient_status_that_nothing_needs_is_skipped)
 }
 END_TEST
 
+START_TEST(a_pod_in_the_runtime_is_not_started_again)
+{
+    const enum agent_pod_state held[] = {AGENT_POD_STOPPING, AGENT_POD_LEFTOVER,
+                                         AGENT_POD_RESTARTING};
+    struct agent_pod pod = {.state = held[_i]};
+    agent_pod_set_state(&pod, AGENT_POD_STARTED);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/pod_status");
     TCase *tcase = tcase_create("pod_status");
     tcase_add_test(tcase, only_a_transient_status_that_nothing_needs_is_skipped);
+    tcase_add_loop_test_raise_signal(tcase, a_pod_in_the_runtime_is_not_started_again, SIGABRT, 0,
+                                     3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

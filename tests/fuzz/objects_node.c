@@ -16,23 +16,25 @@
 #include "runtime/pod.h"
 
 #include "../../src/agent/agent_internal.h"
-#include "../../src/agent/cluster/cluster_internal.h"
+#include "../../src/agent/api_host.h"
 #include "../../src/agent/host_info.h"
 #include "../../src/agent/images/pulls.h"
 #include "../../src/agent/ingress_proxy/ingress_entries.h"
 #include "../../src/agent/ingress_proxy/service_entries.h"
 #include "../../src/agent/ingress_proxy/table_cache.h"
+#include "../../src/agent/keys/keys.h"
 #include "../../src/agent/listeners/api_port.h"
 #include "../../src/agent/listeners/listeners_internal.h"
 #include "../../src/agent/network/network_internal.h"
 #include "../../src/agent/network/policies.h"
 #include "../../src/agent/network/services.h"
 #include "../../src/agent/pods/configs.h"
-#include "../../src/agent/pods/devices.h"
 #include "../../src/agent/pods/pod_images.h"
-#include "../../src/agent/pods/pod_status.h"
-#include "../../src/agent/pods/pod_table.h"
 #include "../../src/agent/pods/pods_internal.h"
+#include "../../src/agent/podspec/devices.h"
+#include "../../src/agent/podspec/objects.h"
+#include "../../src/agent/podspec/pod_status.h"
+#include "../../src/agent/podspec/pod_table.h"
 #include "../../src/agent/volumes/pvc.h"
 #include "../../src/agent/volumes/remote_servers.h"
 #include "../../src/ingress/http/http.h"
@@ -40,7 +42,7 @@
 #include "../../src/node/network/nft.h"
 #include "../../src/node/network/podnet_internal.h"
 #include "pool/pool.h"
-#include "problems.h"
+#include "state/problems.h"
 
 #define POD_NETWORK 0x0ac80000 /* 10.200.0.0/16 */
 /* The pods of one workload are nearly alike, so only the first few of a step get a pod spec. */
@@ -49,7 +51,7 @@
 static struct {
     struct rig *rig;
     struct agent agent;
-    struct cluster cluster;
+    struct keys keys;
     struct listeners listeners;
     struct network network;
     struct pods pods;
@@ -449,7 +451,7 @@ static struct podnet *new_podnet(void)
 /* The agent must have the keys that the rig's API seals Secrets with. */
 static void copy_key(enum wire_key_purpose purpose)
 {
-    struct agent_secrets *secrets = &node.cluster.secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
+    struct agent_secrets *secrets = &node.keys.secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
     secrets->count = rig_key_secret(node.rig, purpose, 0, &secrets->keys[0]);
 }
 
@@ -469,14 +471,15 @@ void node_open(struct rig *rig)
                                 .name = "n1",
                                 .identity.id = RIG_NODE,
                                 .podnet = new_podnet(),
-                                .cluster = &node.cluster,
+                                .keys = &node.keys,
+                                .devices = &no_devices,
+                                .serves_api = true,
                                 .listeners = &node.listeners,
                                 .network = &node.network,
                                 .pods = &node.pods,
                                 .core = rig->core,
                                 .api = rig->api};
-    node.listeners.listening = true;
-    node.pods.devices = &no_devices;
+    host_init(&node.agent);
     podnet_address_of(0x0a000001, &node.agent.advertise);
     node.agent.local_address = node.agent.advertise;
     node.agent.service_range = MODEL_SERVICE_RANGE_DEFAULT;

@@ -12,7 +12,7 @@
 
 #include "agent/agent_internal.h"
 #include "agent/pods/pods.h"
-#include "agent/step.h"
+#include "agent/state/step.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"

@@ -8,8 +8,8 @@
 #include "control_internal.h"
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
-#include "pods/podspec.h"
-#include "pods/usage.h"
+#include "podspec/podspec.h"
+#include "scrapes/usage.h"
 #include "server/route.h"
 #include "shoal/quarantine.h"
 

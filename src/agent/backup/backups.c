@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "batch.h"
 #include "operations.h"
-#include "problems.h"
-#include "submit.h"
+#include "state/problems.h"
+#include "state/submit.h"
 
 #define CHECK_MS 10000
 /* Objects that are read in one iteration of the event loop. */

@@ -11,7 +11,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "runtime/active_pods.h"
-#include "submit.h"
+#include "state/submit.h"
 #include "task.h"
 #include "volume/volume.h"
 #include "volumes/pvc.h"

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
-#include "submit.h"
+#include "state/submit.h"
 
 #define SETTINGS_BYTES_MAX ((size_t)64 << 10)
 

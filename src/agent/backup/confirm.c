@@ -6,7 +6,7 @@
 #include "backup_internal.h"
 #include "effect/volume_request.h"
 #include "jobs.h"
-#include "submit.h"
+#include "state/submit.h"
 
 #define POLL_MS 50
 

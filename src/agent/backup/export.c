@@ -6,7 +6,6 @@
 
 #include "agent_internal.h"
 #include "api/vault.h"
-#include "api_host.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "images/loaded_images.h"
@@ -76,11 +75,9 @@ static json_t *describe_volume(const struct agent *agent, const struct core_obje
 static json_t *open_secret(const struct slice *slice, const struct core_object *object,
                            json_t *line)
 {
-    struct api_host host;
     struct error ignored = ERROR_INIT;
     json_t *secret = model_body_parse(object->body);
-    host_init(slice->agent, &host);
-    if (vault_open(&host, object->key, secret, &ignored) < 0) {
+    if (vault_open(&slice->agent->api_host, object->key, secret, &ignored) < 0) {
         slice->export->sealed_count++;
         (void)json_object_set_new(line, "sealed", json_true());
     }

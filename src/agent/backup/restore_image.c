@@ -9,7 +9,6 @@
 #include "images/loaded_images.h"
 #include "model/encoding/json_field.h"
 #include "operations.h"
-#include "pods/pods.h"
 
 struct source {
     const struct target *target;
@@ -134,7 +133,7 @@ static void finish(struct operation *operation)
     }
     image_strings_add(&names, field_text(operation->request, "image"));
     loaded_announce(agent, &names, on_announced, operation);
-    pods_try_waiting(agent);
+    agent_due(agent, WORK_WAITING_PODS);
 }
 
 const struct operation_type operation_image = {

@@ -8,7 +8,6 @@
 
 #include "agent_internal.h"
 #include "api/vault.h"
-#include "api_host.h"
 #include "base/address_scope.h"
 #include "base/ascii.h"
 #include "base/base64.h"
@@ -28,14 +27,12 @@ static const char *const secrets[] = {"password", "accessKeyId", "secretAccessKe
 json_t *backup_settings_read(struct agent *agent, struct error *error)
 {
     struct core_object object;
-    struct api_host host;
     if (!core_object(agent->core, MODEL_BACKUP_SETTINGS_KEY, &object)) {
         (void)error_set(error, ERROR_NOT_FOUND, MODEL_BACKUP_NOT_CONFIGURED);
         return NULL;
     }
     json_t *settings = model_body_parse(object.body);
-    host_init(agent, &host);
-    if (vault_open(&host, MODEL_BACKUP_SETTINGS_KEY, settings, error) < 0) {
+    if (vault_open(&agent->api_host, MODEL_BACKUP_SETTINGS_KEY, settings, error) < 0) {
         (void)error_set(error, ERROR_DENIED,
                         "cannot decrypt the settings; run `shoal backup configure` with the "
                         "storage and the password");
@@ -56,7 +53,6 @@ int backup_settings_seal(struct agent *agent, const json_t *settings, struct buf
                          struct error *error)
 {
     json_t *stored = json_deep_copy(settings), *data = json_object();
-    struct api_host host;
     size_t size_bytes = 0;
     for (size_t i = 0; i < SECRETS_COUNT; i++) {
         struct buf encoded = BUF_INIT;
@@ -68,8 +64,7 @@ int backup_settings_seal(struct agent *agent, const json_t *settings, struct buf
     }
     (void)json_object_set_new(stored, "data", data);
     char *text = model_dump_generated(stored, &size_bytes);
-    host_init(agent, &host);
-    int result = vault_seal(&host, MODEL_BACKUP_SETTINGS_KEY,
+    int result = vault_seal(&agent->api_host, MODEL_BACKUP_SETTINGS_KEY,
                             (struct bytes){(const uint8_t *)text, size_bytes}, body, error);
     explicit_bzero(text, size_bytes);
     mem_free(text);

@@ -22,8 +22,7 @@
 #include "jobs.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "pods/pod_table.h"
-#include "pods/pods.h"
+#include "podspec/pod_table.h"
 #include "runtime/join.h"
 
 /* ---- Starting */
@@ -245,7 +244,7 @@ static void announce(void *owner, void *context)
     else if (namespace_images_announce(agent, build->namespace_name, references, build_on_announced,
                                        build, &result->error) < 0)
         build->is_announcing = false;
-    pods_try_waiting(agent);
+    agent_due(agent, WORK_WAITING_PODS);
 }
 
 /* The new layers must fit in the pod's disk limit, which was checked only now and then, and without

@@ -18,7 +18,7 @@
 #include "jobs.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 
 /* Concurrent builders on one node. Further builds wait. A build for the whole cluster does not wait

@@ -15,9 +15,6 @@ void builds_free(struct agent *agent);
  * it every few seconds. */
 void builds_sweep(struct agent *agent);
 
-/* Creates MODEL_BUILD_IMAGE in the store. Call it from a job's thread. */
-int builds_create_pod_image(struct agent *agent, struct error *error);
-
 extern const struct api_host_exec host_builds;
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "builds.h"
 #include "image/source.h"
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 
 enum build_state {
     BUILD_QUEUED,

@@ -4,11 +4,10 @@
 
 #include "agent_internal.h"
 #include "api/vault.h"
-#include "api_host.h"
 #include "base/memory.h"
 #include "http/client.h"
 #include "jobs.h"
-#include "step.h"
+#include "state/step.h"
 #include "tls/certificate.h"
 #include "tls/signing_key.h"
 
@@ -165,17 +164,13 @@ void acme_calls_start(struct agent *agent, const struct effect *effect)
 
 static int open_object(void *context, const char *key, json_t *object, struct error *error)
 {
-    struct api_host host;
-    host_init(context, &host);
-    return vault_open(&host, key, object, error);
+    return vault_open(&((struct agent *)context)->api_host, key, object, error);
 }
 
 static int seal_object(void *context, const char *key, struct bytes canonical, struct buf *sealed,
                        struct error *error)
 {
-    struct api_host host;
-    host_init(context, &host);
-    return vault_seal(&host, key, canonical, sealed, error);
+    return vault_seal(&((struct agent *)context)->api_host, key, canonical, sealed, error);
 }
 
 const struct acme_host *acme_calls_open(struct agent *agent)

@@ -5,15 +5,9 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
+#include "keys/keys.h"
+#include "keys/purpose_keys.h"
 #include "labels.h"
-#include "listeners/api_port.h"
-#include "network/net_check.h"
-#include "peer_file.h"
-#include "runtime/runtime.h"
-#include "webhook.h"
-
-/* Delay between the response to `shoal leave` and the agent's exit. */
-#define LEFT_PAUSE_MS 200
 
 void cluster_init(struct agent *agent)
 {
@@ -26,39 +20,38 @@ void cluster_free(struct agent *agent)
 {
     struct cluster *cluster = agent->cluster;
     json_decref(cluster->labels);
-    seal_cluster_fini(&cluster->keys);
-    seal_cluster_fini(&cluster->token);
-    buf_fini(&cluster->ring);
-    explicit_bzero(cluster->secrets, sizeof(cluster->secrets));
     mem_free(cluster);
 }
 
-static void on_left(uv_timer_t *timer)
+/* How long a node waits to receive a missing key from a peer before it generates the key itself. */
+#define CREATE_MS 10000
+
+static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    agent_stop(timer->data);
+    (void)user, (void)object;
+    if (code != ERROR_NONE && code != ERROR_EXISTS)
+        agent_warn("cannot create a cluster key: %s", message);
 }
 
-/* Stops the agent after a delay that lets the response reach the client. */
-static void host_left(void *context)
+static void create_missing(uv_timer_t *timer)
 {
-    struct agent *agent = context;
-    agent_log("this node has left the cluster");
-    agent->has_left = true;
-    peer_file_update(agent);
-    (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
+    struct agent *agent = timer->data;
+    bool missing = false;
+    for (size_t i = 0; i < AGENT_PURPOSES; i++) {
+        struct wire_ring_key key;
+        if (keys_secret(agent, purpose_at(i), 0, &key))
+            continue;
+        missing = true;
+        secrets_generate(agent, purpose_at(i), &key);
+        const struct core_request request = {.verb = CORE_KEY_INSTALL, .ring_key = &key};
+        host_submit(agent, &request, on_created, agent);
+        memset(&key, 0, sizeof(key));
+    }
+    if (!missing)
+        (void)uv_timer_stop(timer);
 }
 
-static bool host_has_outdated_shim(void *context)
+void secrets_open(struct agent *agent)
 {
-    const struct agent *agent = context;
-    return agent->runtime != NULL && runtime_has_outdated_shim(agent->runtime);
+    (void)uv_timer_start(&agent->cluster->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
 }
-
-const struct api_host_node host_node = {
-    .set_metadata = labels_set,
-    .authority = api_port_authority,
-    .net_check = net_check_begin,
-    .post = webhook_post,
-    .has_outdated_shim = host_has_outdated_shim,
-    .left = host_left,
-};

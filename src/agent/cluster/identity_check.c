@@ -12,8 +12,7 @@
 #include "base/memory.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
-#include "network/node_address.h"
-#include "pods/pod_vault.h"
+#include "keys/pod_vault.h"
 #include "seal/random.h"
 #include "transport/net.h"
 
@@ -32,10 +31,8 @@
 /* An identity check in progress. */
 struct identity_run {
     struct agent *agent;
-    struct identity_check *check;
     struct net *net;
     uint64_t temporary_id;
-    uint64_t caller; /* The last node that sent this agent a stream message, or 0. */
     struct effects effects;
     uv_timer_t timer;
 };
@@ -44,7 +41,7 @@ static void on_message(void *context, const struct net_origin *from, struct byte
 {
     struct identity_run *run = context;
     identity_check_take(
-        run->check, agent_now().boot_ms,
+        run->agent->identity_check, agent_now().boot_ms,
         &(struct event){
             .kind = EVENT_STREAM, .node = from->id, .address = from->address, .payload = payload});
 }
@@ -54,7 +51,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
 {
     struct identity_run *run = context;
     (void)to_id;
-    identity_check_take(run->check, agent_now().boot_ms,
+    identity_check_take(run->agent->identity_check, agent_now().boot_ms,
                         &(struct event){.kind = EVENT_STREAM_FAILED,
                                         .address = *address,
                                         .refused = error->code == ERROR_DENIED});
@@ -73,7 +70,8 @@ void identity_close(struct agent *agent)
     agent->cluster->identity_run = NULL;
     net_close(run->net, NULL, NULL);
     effects_fini(&run->effects);
-    identity_check_free(run->check);
+    identity_check_free(agent->identity_check);
+    agent->identity_check = NULL;
     uv_close((uv_handle_t *)&run->timer, on_timer_closed);
 }
 
@@ -101,7 +99,7 @@ static int reject(const struct agent *agent, const struct identity_result *resul
 static void conclude(struct agent *agent)
 {
     struct identity_result result =
-        identity_check_result(agent->cluster->identity_run->check, agent_now().boot_ms);
+        identity_check_result(agent->identity_check, agent_now().boot_ms);
     if (result.verdict == IDENTITY_UNDECIDED || result.is_unconfirmed)
         return;
     if (result.verdict == IDENTITY_FREE) {
@@ -116,7 +114,7 @@ static void conclude(struct agent *agent)
 static void on_tick(uv_timer_t *timer)
 {
     struct identity_run *run = timer->data;
-    identity_check_tick(run->check, agent_now().boot_ms, &run->effects);
+    identity_check_tick(run->agent->identity_check, agent_now().boot_ms, &run->effects);
     for (size_t i = 0; i < run->effects.count; i++) {
         const struct effect *effect = &run->effects.items[i];
         struct error error = ERROR_INIT;
@@ -146,7 +144,7 @@ static int begin(struct agent *agent, struct error *error)
                                            .signer = seal_signer(&agent->identity)};
     seal_random_identity(&temporary);
     run->temporary_id = temporary.id;
-    int result = net_open_joiner(agent->loop, &agent->cluster->keys, &temporary, &callbacks,
+    int result = net_open_joiner(agent->loop, &agent->keys->cluster, &temporary, &callbacks,
                                  &run->net, error);
     seal_identity_fini(&temporary);
     if (result < 0) {
@@ -155,14 +153,14 @@ static int begin(struct agent *agent, struct error *error)
     }
     agent->cluster->identity_run = run;
     run->agent = agent;
-    run->check = identity_check_new(&config, agent_now().boot_ms);
+    agent->identity_check = identity_check_new(&config, agent_now().boot_ms);
     effects_init(&run->effects);
     ASSERT(uv_timer_init(agent->loop, &run->timer) == 0);
     run->timer.data = run;
     (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
-    for (size_t i = 0; i < agent->cluster->seeds_count; i++)
-        identity_check_add_peer(run->check, &agent->cluster->seeds[i]);
-    return disk_each(agent->disk, DISK_MEMBERS, restore_member, run->check, error);
+    for (size_t i = 0; i < agent->seeds_count; i++)
+        identity_check_add_peer(agent->identity_check, &agent->seeds[i]);
+    return disk_each(agent->disk, DISK_MEMBERS, restore_member, agent->identity_check, error);
 }
 
 /* Waits for the result of the identity check. The result is undecided if a signal stops the agent
@@ -171,20 +169,11 @@ static struct identity_result await_result(struct agent *agent)
 {
     for (;;) {
         struct identity_result result =
-            identity_check_result(agent->cluster->identity_run->check, agent_now().boot_ms);
+            identity_check_result(agent->identity_check, agent_now().boot_ms);
         if (result.verdict != IDENTITY_UNDECIDED || agent->closing)
             return result;
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     }
-}
-
-bool identity_holds_back(struct agent *agent, const struct effect *effect)
-{
-    struct identity_run *run = agent->cluster->identity_run;
-    if (run == NULL || (run->caller != 0 && effect->node == run->caller))
-        return false;
-    identity_check_add_peer(run->check, &effect->address);
-    return true;
 }
 
 bool identity_admits_stream(struct agent *agent, uint64_t from_id)
@@ -193,7 +182,7 @@ bool identity_admits_stream(struct agent *agent, uint64_t from_id)
     if (run != NULL && from_id == run->temporary_id)
         return false;
     if (run != NULL)
-        run->caller = from_id;
+        agent->identity_caller = from_id;
     return true;
 }
 
@@ -249,9 +238,9 @@ static int raise_generation(struct agent *agent, uint64_t known, struct error *e
     return write_meta(agent, "generation", text, error);
 }
 
-int identity_open(struct agent *agent, const struct address *listen, struct error *error)
+int identity_open(struct agent *agent, struct error *error)
 {
-    if (node_address_choose(agent, listen, error) < 0 || begin(agent, error) < 0)
+    if (begin(agent, error) < 0)
         return -1;
     struct identity_result result = await_result(agent);
     if (result.verdict == IDENTITY_UNDECIDED)

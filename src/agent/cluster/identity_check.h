@@ -8,12 +8,10 @@ struct agent;
 
 /* Fails if this data directory is a copy and must not be used to run the node. Runs the event loop
  * and may raise the generation. Call it before sending any packet with the node key. */
-int identity_open(struct agent *agent, const struct address *listen, struct error *error);
+int identity_open(struct agent *agent, struct error *error);
 /* Stops an identity check that is still waiting for a response. Any datagram from a peer is enough
  * to show that the cluster expects this node at this address. */
 void identity_close(struct agent *agent);
-/* Returns true if the effect must be dropped because the identity check is still running. */
-bool identity_holds_back(struct agent *agent, const struct effect *effect);
 /* Returns false if the stream message comes from this agent's own identity check, and true
  * otherwise. */
 bool identity_admits_stream(struct agent *agent, uint64_t from_id);

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
-#include "keys.h"
+#include "keys/keys.h"
 #include "seeds.h"
 #include "service_manager.h"
 #include "transport/net.h"
@@ -67,7 +67,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
         agent_warn("joining: %s", error->message);
         (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
     }
-    unsigned rejections_max = join->agent->cluster->has_keys ? 1 : REJECTIONS_MAX;
+    unsigned rejections_max = join->agent->keys->has_keys ? 1 : REJECTIONS_MAX;
     if (error->code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
         join->rejection = *error;
         uv_stop(join->agent->loop);
@@ -80,21 +80,20 @@ static void send_request(uv_timer_t *timer)
     struct agent *agent = join->agent;
     struct wire_key_request request = {.node = agent->identity.id};
     struct buf payload = BUF_INIT;
-    if (agent->cluster->seeds_count == 0)
+    if (agent->seeds_count == 0)
         seeds_resolve(agent);
     /* The first join is retried forever, and must not hold up the boot or `systemctl start`. */
-    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !agent->cluster->has_keys)
+    if (++join->requests_count * REQUEST_INTERVAL_MS > JOIN_STARTUP_MS && !agent->keys->has_keys)
         service_manager_ready("Waiting to join the cluster");
-    if (agent->cluster->has_keys &&
-        (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
+    if (agent->keys->has_keys && (join->requests_count - 1) * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
         (void)error_set(&join->rejection, ERROR_TIMEOUT,
                         "cannot join the cluster: no seed responded");
         uv_stop(agent->loop);
     }
     wire_put_key_request(&payload, &request);
-    for (size_t i = 0; i < agent->cluster->seeds_count; i++) {
+    for (size_t i = 0; i < agent->seeds_count; i++) {
         struct error error = ERROR_INIT;
-        (void)net_send_stream_message(join->net, 0, &agent->cluster->seeds[i],
+        (void)net_send_stream_message(join->net, 0, &agent->seeds[i],
                                       (struct bytes){payload.data, payload.size_bytes}, &error);
     }
     buf_fini(&payload);
@@ -107,14 +106,14 @@ static void on_timer_closed(uv_handle_t *handle)
 
 int join_run(struct agent *agent, struct error *error)
 {
-    if (!agent->cluster->has_token)
+    if (!agent->keys->has_token)
         return 0;
     struct join *join = MEM_NEW(struct join);
     const struct net_callbacks callbacks = {
         .context = join, .on_stream_message = on_message, .on_stream_failed = on_failed};
     join->agent = agent;
-    if (net_open_joiner(agent->loop, &agent->cluster->token, &agent->identity, &callbacks,
-                        &join->net, error) < 0) {
+    if (net_open_joiner(agent->loop, &agent->keys->token, &agent->identity, &callbacks, &join->net,
+                        error) < 0) {
         mem_free(join);
         return -1;
     }
@@ -125,7 +124,7 @@ int join_run(struct agent *agent, struct error *error)
     while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
-    if (join->rejection.code != ERROR_NONE && agent->cluster->has_keys) {
+    if (join->rejection.code != ERROR_NONE && agent->keys->has_keys) {
         agent_warn("cannot get newer keys with the token (%s); continuing with the keys on disk",
                    join->rejection.message);
     } else if (join->rejection.code != ERROR_NONE) {

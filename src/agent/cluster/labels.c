@@ -12,10 +12,10 @@
 #include "disk/disk.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/qos.h"
-#include "pods/devices.h"
+#include "podspec/devices.h"
 #include "runtime/runtime.h"
 #include "state/persistence.h"
-#include "step.h"
+#include "state/step.h"
 
 /* The DISK_META key under which users' label changes are stored as JSON. */
 #define LABELS_KEY "marks"

@@ -76,8 +76,8 @@ void peer_file_load(struct agent *agent)
     (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);
     if (agent->options->join_count > 0 || members_count > 1)
         return;
-    agent->cluster->seeds_count = peer_file_list(agent, agent->cluster->seeds);
-    if (agent->cluster->seeds_count > 0)
+    agent->seeds_count = peer_file_list(agent, agent->seeds);
+    if (agent->seeds_count > 0)
         agent_warn(
             "the state lists no other node, but %s/peers does; joining them. If they are all "
             "lost, run `shoal state restore`, or move state.mdb and peers away to start alone",

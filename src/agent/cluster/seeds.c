@@ -3,7 +3,7 @@
 #include "agent_internal.h"
 #include "cluster_internal.h"
 #include "peer_file.h"
-#include "step.h"
+#include "state/step.h"
 #include "transport/net.h"
 #include "transport/resolve.h"
 
@@ -19,16 +19,16 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
     agent->cluster->resolving_count--;
     if (error != NULL && agent->cluster->log_resolve_errors)
         agent_warn("--join: %s", error->message);
-    for (size_t i = 0; i < addresses_count && agent->cluster->seeds_count < CORE_SEEDS_MAX; i++)
-        agent->cluster->seeds[agent->cluster->seeds_count++] = addresses[i];
+    for (size_t i = 0; i < addresses_count && agent->seeds_count < CORE_SEEDS_MAX; i++)
+        agent->seeds[agent->seeds_count++] = addresses[i];
     if (agent->cluster->resolving_count > 0 || agent->closing)
         return;
     if (agent->core == NULL)
         uv_stop(agent->loop);
-    else if (agent->cluster->seeds_count > 0)
+    else if (agent->seeds_count > 0)
         agent_step(agent, &(struct event){.kind = EVENT_SEEDS,
-                                          .seeds = agent->cluster->seeds,
-                                          .seeds_count = agent->cluster->seeds_count});
+                                          .seeds = agent->seeds,
+                                          .seeds_count = agent->seeds_count});
 }
 
 void seeds_resolve(struct agent *agent)
@@ -41,7 +41,7 @@ void seeds_resolve(struct agent *agent)
         now_boot_ms >= agent->cluster->resolve_logged_boot_ms + SEEDS_LOG_MS;
     if (agent->cluster->log_resolve_errors)
         agent->cluster->resolve_logged_boot_ms = now_boot_ms;
-    agent->cluster->seeds_count = 0;
+    agent->seeds_count = 0;
     agent->cluster->resolving_count = agent->options->join_count;
     for (size_t i = 0; i < agent->options->join_count; i++)
         (void)net_resolve(agent->loop, agent->options->join[i], NET_PORT_DEFAULT, on_resolved,
@@ -66,10 +66,4 @@ void seeds_watch(struct agent *agent)
     if (agent->options->join_count > 0)
         (void)uv_timer_start(&agent->cluster->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
                              SEEDS_RESOLVE_MS);
-}
-
-const struct address *seeds_list(const struct agent *agent, size_t *ret_count)
-{
-    *ret_count = agent->cluster->seeds_count;
-    return agent->cluster->seeds;
 }

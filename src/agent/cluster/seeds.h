@@ -12,6 +12,5 @@ void seeds_load(struct agent *agent);
 void seeds_resolve(struct agent *agent);
 /* Resolves the names periodically from now on. */
 void seeds_watch(struct agent *agent);
-const struct address *seeds_list(const struct agent *agent, size_t *ret_count);
 
 #endif

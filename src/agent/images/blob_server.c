@@ -24,7 +24,7 @@
 #include "pulls.h"
 #include "registry/registry.h"
 #include "runtime/root.h"
-#include "step.h"
+#include "state/step.h"
 
 /* Maximum concurrent registry fetches for peers. At the limit, peers try the next node. */
 #define FETCHES_MAX 8

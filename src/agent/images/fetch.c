@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "builds/builds.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
 #include "pull_secrets.h"
@@ -122,7 +121,7 @@ int fetch_image(struct agent *agent, const struct fetch_request *request,
                                  .progress = peer_progress};
     const char *loaded = request->loaded.digest;
     if (strcmp(request->image, MODEL_BUILD_IMAGE) == 0)
-        return builds_create_pod_image(agent, error);
+        return pause_image_create(agent, error);
     if (loaded[0] != '\0' &&
         (request->pinned_digest[0] == '\0' || strcmp(request->pinned_digest, loaded) == 0))
         return fetch_loaded(agent, request, &from, progress, error);

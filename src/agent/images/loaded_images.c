@@ -25,7 +25,7 @@
 #include "pulls.h"
 #include "ranking.h"
 #include "shoal/quarantine.h"
-#include "submit.h"
+#include "state/submit.h"
 
 /* Key prefix of LoadedImage objects, one per image name. */
 #define KEY_PREFIX "images.shoal.dev//"

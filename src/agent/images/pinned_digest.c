@@ -8,7 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_table.h"
 #include "shoal/successors.h"
 
 struct search {

@@ -9,7 +9,7 @@
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
-#include "pods/configs.h"
+#include "podspec/objects.h"
 
 /* Maximum size of a Docker config file; enough for 50 registries with very long tokens. */
 #define CONFIG_BYTES_MAX ((size_t)256 << 10)

@@ -12,8 +12,7 @@
 #include "image/source.h"
 #include "images_internal.h"
 #include "jobs.h"
-#include "pods/pod_table.h"
-#include "pods/pods.h"
+#include "podspec/pod_table.h"
 #include "pool/pool.h"
 #include "pulls.h"
 
@@ -263,7 +262,8 @@ static void on_review(uv_timer_t *timer)
 {
     const struct pulls *pulls = timer->data;
     loaded_reconcile(pulls->agent);
-    pods_try_waiting(pulls->agent); /* A pod may be waiting for a newly announced image. */
+    agent_due(pulls->agent,
+              WORK_WAITING_PODS); /* A pod may be waiting for a newly announced image. */
 }
 
 void pulls_reconcile_soon(struct agent *agent)
@@ -380,7 +380,7 @@ static void on_ended(void *context)
     if (pulls->agent->closing)
         return;
     start_queued(pulls);
-    pods_try_waiting(pulls->agent);
+    agent_due(pulls->agent, WORK_WAITING_PODS);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -392,7 +392,7 @@ static void on_tick(uv_timer_t *timer)
         if (pull->state == PULL_FAILED && now_boot_ms >= pull->next_boot_ms)
             pull->state = PULL_QUEUED;
     start_queued(pulls);
-    pods_report_progress(pulls->agent);
+    agent_due(pulls->agent, WORK_PULL_PROGRESS);
 }
 
 void pulls_open(struct agent *agent)

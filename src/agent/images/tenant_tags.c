@@ -7,9 +7,9 @@
 #include "base/bytes.h"
 #include "image/store.h"
 #include "image_scope.h"
-#include "pods/configs.h"
-#include "pods/pod_table.h"
-#include "pods/podspec.h"
+#include "podspec/objects.h"
+#include "podspec/pod_table.h"
+#include "podspec/podspec.h"
 #include "runtime/runtime.h"
 
 bool tenant_tags_are_barred(struct agent *agent, const struct agent_pod *pod,
@@ -106,9 +106,7 @@ static void stop(struct agent *agent, struct agent_pod *pod)
         "stopping pod %s: its service account is now protected, and it names an image of its "
         "namespace by tag",
         id);
-    pod->stop_requested = true;
-    (void)runtime_stop_pod(agent->runtime, id, 0, "the pod's service account is now protected",
-                           &ignored);
+    agent_pod_stop(agent, id, 0, "the pod's service account is now protected");
 }
 
 void tenant_tags_sweep(struct agent *agent)
@@ -116,7 +114,8 @@ void tenant_tags_sweep(struct agent *agent)
     struct agent_pod *next = NULL;
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = next) {
         next = pods_next(agent, pod);
-        if (pod->in_runtime && pod->tenant_tag.account[0] != '\0' && agent->api != NULL &&
+        if (pod->state != AGENT_POD_WAITING && pod->tenant_tag.account[0] != '\0' &&
+            agent->api != NULL &&
             api_protects_account(agent->api, pod->tenant_tag.namespace_name,
                                  pod->tenant_tag.account))
             stop(agent, pod);

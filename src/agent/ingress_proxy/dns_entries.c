@@ -10,7 +10,7 @@
 #include "ingress/feed.h"
 #include "model/decode/pod.h"
 #include "os/file.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_table.h"
 #include "service_entries.h"
 
 #define RESOLVER_PATH      "/etc/resolv.conf"

@@ -5,7 +5,6 @@
 
 #include "agent_internal.h"
 #include "api/ingress.h"
-#include "api_host.h"
 #include "base/bytes.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
@@ -46,10 +45,9 @@ static void put_access(struct agent *agent, const struct model_ingress *ingress,
     const struct model_ingress_access *access = &ingress->access;
     struct buf users = BUF_INIT;
     struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
-    struct api_host host;
-    host_init(agent, &host);
     bool needs_password = access->secret[0] != '\0';
-    bool lacks_users = needs_password && ingress_users_read(&host, ingress, &users, &ignored) < 0;
+    bool lacks_users =
+        needs_password && ingress_users_read(&agent->api_host, ingress, &users, &ignored) < 0;
     ingress_put_u8(value, access->is_closed || lacks_users);
     put_ranges(access->allowed, value);
     put_ranges(access->denied, value);
@@ -135,13 +133,11 @@ static void put_certificates(struct agent *agent, const struct model_ingress *in
                              wall_ms_t created_wall_ms, struct buf *frames)
 {
     struct ingress_certificate pem = {0};
-    struct api_host host;
-    host_init(agent, &host);
     for (size_t i = 0; i < ingress->certificates_count; i++) {
         struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
         if (!ingress->certificates[i].requires_tls)
             continue;
-        (void)ingress_certificate_read(&host, ingress->namespace_name,
+        (void)ingress_certificate_read(&agent->api_host, ingress->namespace_name,
                                        ingress->certificates[i].secret, &pem, &ignored);
         put_certificate(ingress, i, &pem, created_wall_ms, frames);
     }

@@ -25,15 +25,15 @@
 #include "model/kind.h"
 #include "network/podnet.h"
 #include "network/services.h"
-#include "pods/pod_table.h"
-#include "pods/usage.h"
-#include "problems.h"
+#include "podspec/pod_table.h"
 #include "request_counts.h"
+#include "request_rates.h"
 #include "runtime/runtime.h"
 #include "service/ingress.h"
 #include "service_entries.h"
 #include "shoal/quarantine.h"
-#include "step.h"
+#include "state/problems.h"
+#include "state/step.h"
 #include "table_cache.h"
 
 /* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
@@ -75,7 +75,6 @@ struct ingress_proxy {
     bool ingresses_stale, services_stale; /* All Ingress or all Service entries must be rebuilt. */
     /* Namespace marked for rebuilding in this iteration. */
     char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
-    bool serves_http;  /* The cluster has Ingresses. */
     uint16_t ports[2]; /* Open Ingress ports. */
     struct request_counts *counts;
     uv_timer_t urgent_timer;
@@ -411,7 +410,7 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     const struct service *service =
         services_find(core_services(ingress_proxy->agent->core), namespace_name, slash + 1);
     if (service != NULL)
-        table_entries_of_service(service, ingress_proxy->serves_http, frames);
+        table_entries_of_service(service, ingress_proxy->agent->serves_http, frames);
     else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
         put_api(ingress_proxy, frames);
     else if (strcmp(object, DNS_SERVICE_OBJECT) == 0)
@@ -462,7 +461,7 @@ static bool choose_ports(struct ingress_proxy *ingress_proxy)
     const uint16_t *all = services_ingress_ports(services);
     bool changed = false;
     for (size_t i = 0; i < 2; i++) {
-        bool open = ingress_proxy->serves_http && !ingress_proxy->agent->leaves &&
+        bool open = ingress_proxy->agent->serves_http && !ingress_proxy->agent->leaves &&
                     services_at_port(services, MODEL_PROTOCOL_TCP, all[i]) == NULL;
         uint16_t port = open ? all[i] : 0;
         changed |= port != ingress_proxy->ports[i];
@@ -477,10 +476,10 @@ static void follow_ingresses(struct ingress_proxy *ingress_proxy)
     if (!is_synced(ingress_proxy))
         return;
     bool serves = table_cache_has_prefix(ingress_proxy->mirror, INGRESS_PREFIX);
-    if (serves != ingress_proxy->serves_http)
+    if (serves != ingress_proxy->agent->serves_http)
         /* Service backends are sent only while an Ingress exists. */
         ingress_proxy->services_stale = true;
-    ingress_proxy->serves_http = serves;
+    ingress_proxy->agent->serves_http = serves;
     if (choose_ports(ingress_proxy))
         ingress_proxy_update_listeners(ingress_proxy->agent);
 }
@@ -614,11 +613,6 @@ int ingress_proxy_close_ports(struct agent *agent)
     return fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
-bool ingress_proxy_serves_http(const struct agent *agent)
-{
-    return agent->ingress_proxy != NULL && agent->ingress_proxy->serves_http;
-}
-
 static void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user)
 {
     const struct agent *agent = context;
@@ -648,11 +642,11 @@ void ingress_proxy_open(struct agent *agent)
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))
         mark_client(ingress_proxy, pod->ip);
     /* Keep the ports open if they were open before the agent restarted. */
-    ingress_proxy->serves_http = has_ingress(agent, NULL);
+    ingress_proxy->agent->serves_http = has_ingress(agent, NULL);
     (void)choose_ports(ingress_proxy);
     agent->ingress_proxy = ingress_proxy;
     ingress_proxy_update_listeners(agent);
-    if (ingress_proxy->serves_http)
+    if (ingress_proxy->agent->serves_http)
         runtime_start_ingress_proxy(agent->runtime);
 }
 

@@ -39,8 +39,6 @@ void ingress_proxy_keys_changed(struct agent *agent);
  * Returns a descriptor, owned by the caller, that polls POLLHUP when that process exits, or -1 if
  * there is nothing to wait for. */
 int ingress_proxy_close_ports(struct agent *agent);
-/* Returns true if the cluster has an Ingress. */
-bool ingress_proxy_serves_http(const struct agent *agent);
 /* Disconnects and leaves the process running. Call `ingress_proxy_free` after the event loop has
  * stopped. */
 void ingress_proxy_close(struct agent *agent);

@@ -149,7 +149,7 @@ static void on_control(uv_poll_t *poll, int status, int events)
     read_control(child);
     if (status < 0)
         kill_child(child);
-    listeners_arm(child->agent);
+    agent_due(child->agent, WORK_API_DEADLINE);
 }
 
 /* ---- The process */

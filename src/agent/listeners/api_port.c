@@ -11,15 +11,15 @@
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "cluster/purpose_keys.h"
 #include "ingress/api_proxy.h"
+#include "keys/purpose_keys.h"
 #include "listeners_internal.h"
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
 #include "network/floating_addresses.h"
 #include "network/node_address.h"
 #include "os/sockaddr.h"
-#include "problems.h"
+#include "state/problems.h"
 #include "tls/authority.h"
 #include "transport/net.h"
 
@@ -273,7 +273,7 @@ static void reconcile_port(struct api_port *api_port)
 static void reconcile(uv_timer_t *timer)
 {
     struct api_port *api_port = timer->data;
-    if (api_port->agent->options->api_port != 0 && api_port->agent->listeners->listening &&
+    if (api_port->agent->options->api_port != 0 && api_port->agent->serves_api &&
         reconcile_certificate(api_port))
         reconcile_port(api_port);
 }

@@ -8,13 +8,12 @@
 
 #include "agent_internal.h"
 #include "api/api.h"
-#include "api_host.h"
 #include "api_port.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "listeners_internal.h"
 #include "network/services.h"
-#include "step.h"
+#include "state/step.h"
 #include "transport/tunnel.h"
 
 /* Interval between checks of whether the API may start accepting clients. */
@@ -193,10 +192,10 @@ bool listeners_adopt(struct agent *agent, int fd)
 static void listen_when_synced(struct agent *agent)
 {
     bool waited = agent_now().boot_ms >= agent->opened_boot_ms + SYNC_WAIT_MS;
-    if (agent->listeners->listening || (!waited && !core_synced(agent->core)))
+    if (agent->serves_api || (!waited && !core_synced(agent->core)))
         return;
     int status = uv_listen((uv_stream_t *)&agent->listeners->socket, 128, on_local);
-    agent->listeners->listening = true;
+    agent->serves_api = true;
     api_port_reconcile(agent);
     services_changed(agent);
     if (status < 0) {
@@ -230,7 +229,7 @@ static void on_api_prepare(uv_prepare_t *prepare)
     agent->listeners->is_woken = false;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t due_boot_ms = api_deadline(agent->api);
-    if (!agent->listeners->listening && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
+    if (!agent->serves_api && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
         due_boot_ms = now_boot_ms + LISTEN_RETRY_MS;
     if (due_boot_ms == BOOT_MS_NEVER) {
         (void)uv_timer_stop(&agent->listeners->api_timer);
@@ -248,13 +247,11 @@ static void on_api_prepare(uv_prepare_t *prepare)
 int listeners_open(struct agent *agent, struct error *error)
 {
     char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
-    struct api_host host;
     int size = snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
     if (size < 0 || (size_t)size >= sizeof(path))
         return error_set(error, ERROR_INVALID, "--run-dir %s is too long for a socket path",
                          agent->options->run_dir);
-    host_init(agent, &host);
-    agent->api = api_new(&host);
+    agent->api = api_new(&agent->api_host);
     api_port_open(agent);
     /* This agent holds the data directory lock, so any existing socket is stale. */
     (void)unlink(path);
@@ -409,11 +406,6 @@ void listeners_close(struct agent *agent)
         remote_free(remote);
     }
     api_port_close(agent);
-}
-
-bool listeners_are_ready(const struct agent *agent)
-{
-    return agent->listeners->listening;
 }
 
 void listeners_init(struct agent *agent)

@@ -18,8 +18,6 @@ bool listeners_adopt(struct agent *agent, int fd);
 void listeners_arm(struct agent *agent);
 void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
                          const struct address *from);
-/* Returns true once the agent has synchronized with its peers and accepts clients. */
-bool listeners_are_ready(const struct agent *agent);
 void listeners_close(struct agent *agent);
 void listeners_free(struct agent *agent);
 

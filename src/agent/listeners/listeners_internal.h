@@ -6,8 +6,7 @@
 
 struct listeners {
     uv_pipe_t socket;
-    struct api_port *api_port; /* Listeners for Kubernetes clients. */
-    bool listening;
+    struct api_port *api_port;   /* Listeners for Kubernetes clients. */
     LIST_HEAD(, local) locals;   /* Connections to the local socket. */
     LIST_HEAD(, remote) remotes; /* Tunnels that carry API requests. */
     uv_timer_t api_timer;

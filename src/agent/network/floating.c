@@ -8,14 +8,12 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "floating_holder.h"
-#include "ingress_proxy/ingress_proxy.h"
-#include "listeners/api_port.h"
 #include "network_internal.h"
 #include "pool/pool.h"
-#include "problems.h"
 #include "services.h"
 #include "shoal/coordinator.h"
-#include "step.h"
+#include "state/problems.h"
+#include "state/step.h"
 
 /* Delay that batches changes. */
 #define GATHER_MS 10
@@ -181,7 +179,7 @@ static void choose(struct floating *floating, const struct floating_nodes *nodes
     api_floating_changed(agent->api, ingress_hash != floating->ingress_hash);
     floating->choices_hash = hash;
     floating->ingress_hash = ingress_hash;
-    api_port_reconcile(agent);
+    agent_due(agent, WORK_API_PORT);
 }
 
 /* Returns true once this node can serve. Until then, it keeps the addresses that it has adopted,
@@ -289,7 +287,7 @@ static bool outlives_agent(void *context, uint32_t ip)
     if (agent->has_left || agent->displaced || core_is_banned(agent->core, agent->identity.id))
         return false;
     return address != NULL &&
-           (address->service != NULL || (address->ingress && ingress_proxy_serves_http(agent)));
+           (address->service != NULL || (address->ingress && agent->serves_http));
 }
 
 void floating_close(struct agent *agent)

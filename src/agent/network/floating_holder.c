@@ -9,7 +9,7 @@
 #include "floating.h"
 #include "model/decode/address_pool.h"
 #include "os/file.h"
-#include "problems.h"
+#include "state/problems.h"
 
 /* Packets to read at once: enough for a response to the probe for every address. */
 #define PACKETS_MAX (2 * MODEL_POOL_ADDRESSES_MAX)

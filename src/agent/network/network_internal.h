@@ -1,7 +1,7 @@
 #ifndef SHOAL_AGENT_NETWORK_INTERNAL_H
 #define SHOAL_AGENT_NETWORK_INTERNAL_H
 
-#include "subnet.h"
+#include "addresses/subnet.h"
 
 struct network {
     struct subnet pod_subnet;

@@ -9,18 +9,16 @@
 #include "base/memory.h"
 #include "docker_rules.h"
 #include "floating.h"
-#include "ingress_proxy/ingress_proxy.h"
-#include "listeners/api_port.h"
 #include "model/decode/service_range.h"
 #include "network_internal.h"
 #include "node_address.h"
 #include "peer_paths.h"
 #include "policies.h"
 #include "pool/pool.h"
-#include "problems.h"
 #include "runtime/runtime.h"
 #include "self_test.h"
-#include "step.h"
+#include "state/problems.h"
+#include "state/step.h"
 #include "transport/net.h"
 
 /* Delay that batches related kernel notifications. */
@@ -121,7 +119,7 @@ static void on_moved(uv_timer_t *timer)
 {
     struct agent *agent = ((struct network_watch *)timer->data)->agent;
     node_address_host_changed(agent);
-    api_port_host_changed(agent);
+    agent_due(agent, WORK_API_ADDRESSES);
 }
 
 /* ---- On the event loop */
@@ -264,7 +262,7 @@ static void finish_subnet_change(struct network_watch *watch)
     agent->network->pod_subnet = watch->move_to;
     subnet_save(agent, &agent->network->pod_subnet);
     agent_warn("another node uses this node's pod subnet; switching to a new subnet");
-    ingress_proxy_update_listeners(agent);
+    agent_due(agent, WORK_DNS_ADDRESS);
     if (net_block_subnet(agent->net, &agent->network->pod_subnet.network,
                          agent->network->pod_subnet.prefix_bits, &error) < 0)
         agent_warn("%s", error.message);

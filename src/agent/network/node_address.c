@@ -8,15 +8,13 @@
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "cluster/peer_file.h"
-#include "cluster/seeds.h"
-#include "listeners/api_port.h"
 #include "network/floating_addresses.h"
 #include "network/host_address.h"
 #include "network_internal.h"
 #include "os/sockaddr.h"
 #include "runtime/runtime.h"
 #include "services.h"
-#include "step.h"
+#include "state/step.h"
 #include "transport/net.h"
 
 /* ---- The host's addresses */
@@ -102,8 +100,8 @@ static bool has_same_ip(const struct address *a, const struct address *b)
 /* Sets the IP of `ret_local` to the one that leads to the seeds, or else to the default gateway. */
 static int find_local(const struct agent *agent, struct address *ret_local, struct error *error)
 {
-    size_t seeds_count = 0;
-    const struct address *seeds = seeds_list(agent, &seeds_count);
+    const size_t seeds_count = agent->seeds_count;
+    const struct address *seeds = agent->seeds;
     struct error missing = ERROR_INIT;
     for (size_t i = 0; i < seeds_count; i++)
         if (address_towards(&seeds[i], ret_local))
@@ -197,7 +195,7 @@ static void move_to(struct agent *agent, const struct address *local, const char
     if (agent->runtime != NULL)
         runtime_set_host_address(agent->runtime, local);
     services_reinstall(agent);
-    api_port_reconcile(agent);
+    agent_due(agent, WORK_API_PORT);
     if (agent->options->advertise != NULL)
         return;
     agent->advertise = agent->local_address;

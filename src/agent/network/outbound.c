@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "addresses/subnet.h"
 #include "agent_internal.h"
 #include "base/address_scope.h"
 #include "model/decode/workload.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"
-#include "subnet.h"
 #include "transport/net.h"
 
 struct search {

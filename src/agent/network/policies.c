@@ -9,13 +9,12 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "listeners/connections.h"
 #include "model/object/owner.h"
 #include "network_internal.h"
 #include "pool/pool.h"
-#include "problems.h"
 #include "shoal/quarantine.h"
 #include "state/crashes.h"
+#include "state/problems.h"
 
 /* Batches changes that arrive together, such as the pods of a rollout. */
 #define GATHER_MS 5
@@ -194,7 +193,7 @@ static void on_timer(uv_timer_t *timer)
     struct core *core = feed->agent->core;
     /* Keep the previous agent's rules until this agent knows about all pods. */
     uint64_t revision = 1 + services_policies_revision(core_services(core));
-    if (revision == feed->revision || !listeners_are_ready(feed->agent))
+    if (revision == feed->revision || !feed->agent->serves_api)
         return;
     arena_clear(&feed->arena);
     static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};

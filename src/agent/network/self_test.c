@@ -9,8 +9,8 @@
 #include "net_probes.h"
 #include "network_internal.h"
 #include "peer_paths.h"
-#include "problems.h"
 #include "shoal/quarantine.h"
+#include "state/problems.h"
 
 /* The first test waits as long, by when the DNS server has started (docs/adr/0024). */
 #define TEST_MS   10000

@@ -13,16 +13,15 @@
 #include "base/memory.h"
 #include "dns/message.h"
 #include "floating.h"
-#include "listeners/connections.h"
 #include "model/decode/address_pool.h"
 #include "network_internal.h"
 #include "policies.h"
 #include "pool/pool.h"
-#include "problems.h"
 #include "service/floating.h"
 #include "service/service.h"
 #include "shoal/quarantine.h"
 #include "state/crashes.h"
+#include "state/problems.h"
 
 /* Retry interval after a failure, or while a host process holds a port. */
 #define RETRY_MS 30000
@@ -502,7 +501,7 @@ static void on_timer(uv_timer_t *timer)
     feed->node_hash = node_hash;
     /* Keep the frontends that the previous agent process installed until this one has
      * synchronized. */
-    feed->settle = listeners_are_ready(feed->agent);
+    feed->settle = feed->agent->serves_api;
     core_leave(core);
     feed->working = true;
     pool_submit(feed->agent->loop, POOL_NETWORK, work, on_worked, feed);

@@ -14,8 +14,8 @@
 #include "model/object/owner.h"
 #include "model/pipeline/mlflow.h"
 #include "network/outbound.h"
-#include "pods/configs.h"
-#include "submit.h"
+#include "podspec/objects.h"
+#include "state/submit.h"
 #include "volumes/remote_servers.h"
 
 /* Maximum concurrent exports. The controller retries any that exceed it. */

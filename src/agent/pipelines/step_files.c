@@ -12,7 +12,7 @@
 #include "images/pulls.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_table.h"
 
 int step_files_open(struct agent *agent, struct error *error)
 {

@@ -11,7 +11,7 @@
 #ifndef SHOAL_AGENT_PIPELINES_STEP_FILES_H
 #define SHOAL_AGENT_PIPELINES_STEP_FILES_H
 
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 #include "shoal/core.h"
 
 struct pod_status;

@@ -16,9 +16,8 @@
 #include "jobs.h"
 #include "model/pipeline/pipeline.h"
 #include "os/file.h"
-#include "pods/pod_status.h"
-#include "pods/pod_table.h"
-#include "pods/pods.h"
+#include "podspec/pod_status.h"
+#include "podspec/pod_table.h"
 #include "step_files.h"
 
 /* Images younger than this are not pruned, because their LoadedImage object may not exist yet. */
@@ -156,7 +155,8 @@ static void on_saved(void *context)
         image_strings_fini(&save_job->references);
     if (pod != NULL && !agent->closing) {
         pod->is_saving_files = false;
-        pods_report_again(agent, save_job->pod_uid);
+        pod->has_saved_files = true;
+        agent_due(agent, WORK_SAVED_FILES);
     }
     (void)close(save_job->fd);
     mem_free(save_job);

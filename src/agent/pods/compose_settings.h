@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_COMPOSE_SETTINGS_H
 #define SHOAL_AGENT_COMPOSE_SETTINGS_H
 
-#include "podspec.h"
+#include "podspec/podspec.h"
 
 /* Call both after `podspec_translate`. */
 void compose_settings_apply(struct podspec *podspec);

@@ -1,35 +1,28 @@
 #include "configs.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "api/vault.h"
-#include "api_host.h"
 #include "base/ascii.h"
 #include "base/memory.h"
-#include "config_files.h"
 #include "dirtree/dirtree.h"
 #include "jobs.h"
-#include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
 #include "os/file.h"
 #include "pod_images.h"
-#include "pod_object.h"
-#include "pod_table.h"
-#include "pods.h"
 #include "pods_internal.h"
+#include "podspec/config_files.h"
+#include "podspec/objects.h"
+#include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 #include "secret_dir.h"
 #include "service_account.h"
 #include "state/crash_quarantine.h"
 
-/* File that holds "namespace/name", a newline, and the workload's canonical JSON. */
-#define DESCRIPTION "pod"
 /* Time budget for updates in one loop iteration. */
 #define REFRESH_MS_MAX   3
 #define REFRESH_PAUSE_MS 20
@@ -40,29 +33,6 @@
 #define TOKENS_MAX        16
 
 /* ---- Reading objects */
-
-json_t *configs_object(struct agent *agent, const char *key, struct error *error)
-{
-    struct api_host host;
-    struct core_object object;
-    const struct model_kind_info *kind = model_key_kind(key);
-    /* Fail instead of reporting a quarantined object as missing, which would delete the files of
-     * optional volumes. */
-    if (core_is_quarantined(agent->core, key)) {
-        (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
-        return NULL;
-    }
-    if (!core_object(agent->core, key, &object)) {
-        (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
-        return NULL;
-    }
-    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
-    host_init(agent, &host);
-    if (kind == NULL || !kind->sealed || vault_open(&host, key, json, error) == 0)
-        return json;
-    json_decref(json);
-    return NULL;
-}
 
 /* Adds one ConfigMap or Secret to `configs`, if it exists, and its size to `*size_bytes`. */
 static int read_object(struct agent *agent, const struct model_pod *spec, const char *name,
@@ -116,15 +86,6 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
 }
 
 /* ---- Volume directories */
-
-static int open_configs(const struct agent *agent, struct error *error)
-{
-    int data_fd = open(agent->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int fd = data_fd < 0 ? error_set_errno(error, errno, "%s", agent->options->data_dir)
-                         : config_files_open_directory(data_fd, PODSPEC_CONFIGS_NAME, error);
-    fd_close(data_fd);
-    return fd;
-}
 
 static int write_volume(const struct agent *agent, int pod_fd, const struct podspec *podspec,
                         const struct model_volume *volume, struct error *error)
@@ -192,7 +153,7 @@ static void on_written(void *context)
         agent_warn("pod %s: %s", writing->podspec->id, writing->error.message);
     if (pod == NULL && !agent->closing) {
         configs_remove(agent, writing->pod_uid);
-    } else if (pod != NULL && !pod->in_runtime) {
+    } else if (pod != NULL && pod->state == AGENT_POD_WAITING) {
         mem_free(pod->files_result);
         pod->files_result = mem_dup(&writing->error, sizeof(writing->error));
         pod->retry_boot_ms = 0;
@@ -201,7 +162,7 @@ static void on_written(void *context)
     podspec_free(writing->podspec);
     mem_free(writing);
     if (!agent->closing)
-        pods_try_waiting(agent);
+        agent_due(agent, WORK_WAITING_PODS);
 }
 
 static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[static 16])
@@ -258,7 +219,7 @@ static int write_description(int pod_fd, const struct agent_pod *pod, struct err
     struct buf text = BUF_INIT;
     buf_printf(&text, "%s\n", pod->key);
     buf_append(&text, pod->body.data, pod->body.size_bytes);
-    int result = config_files_write(pod_fd, DESCRIPTION, 0600,
+    int result = config_files_write(pod_fd, CONFIGS_DESCRIPTION, 0600,
                                     (struct bytes){text.data, text.size_bytes}, error);
     buf_fini(&text);
     return result;
@@ -281,7 +242,7 @@ int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **p
         return 0;
     if (pod->files_result != NULL)
         return take_result(pod, error);
-    int configs_fd = open_configs(agent, error);
+    int configs_fd = configs_open_directory(agent, error);
     int pod_fd =
         configs_fd < 0 ? -1 : config_files_open_directory(configs_fd, (*podspec)->id, error);
     int result = pod_fd < 0 || write_description(pod_fd, pod, error) < 0
@@ -298,7 +259,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
     char id[RUNTIME_POD_ID_CHARS + 1];
     if (is_being_written(agent, pod_uid))
         return; /* `on_written` will remove the files when the job finishes. */
-    int fd = open_configs(agent, &error);
+    int fd = configs_open_directory(agent, &error);
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int secrets_fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     pod_id_format(pod_uid, id);
@@ -312,31 +273,6 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 }
 
 /* ---- Changes */
-
-/* Reads the pod's description. Returns false if the pod has no config files. */
-static bool read_description(int pod_fd, struct buf *text)
-{
-    struct error ignored = ERROR_INIT;
-    (void)file_read(pod_fd, DESCRIPTION, O_NOFOLLOW, BUF_LIMIT_BYTES_DEFAULT, text, &ignored);
-    return strchr(buf_text(text), '\n') != NULL;
-}
-
-void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct buf *body)
-{
-    struct buf text = BUF_INIT;
-    struct error ignored = ERROR_INIT;
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    pod_id_format(uid, id);
-    int configs_fd = open_configs(agent, &ignored);
-    int pod_fd = configs_fd < 0
-                     ? -1
-                     : openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (pod_fd >= 0 && read_description(pod_fd, &text))
-        buf_append_text(body, strchr(buf_text(&text), '\n') + 1);
-    buf_fini(&text);
-    fd_close(pod_fd);
-    fd_close(configs_fd);
-}
 
 static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struct buf *text,
                       struct error *error)
@@ -374,7 +310,8 @@ static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[s
     int pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (pod_fd < 0)
         return;
-    if (read_description(pod_fd, &text) && update_pod(agent, pod_fd, uid, &text, &error) < 0)
+    if (configs_read_description(pod_fd, &text) &&
+        update_pod(agent, pod_fd, uid, &text, &error) < 0)
         agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     buf_fini(&text);
     (void)close(pod_fd);
@@ -386,7 +323,7 @@ static bool refresh_some(struct agent *agent)
     struct error error = ERROR_INIT;
     struct agent_pod *pod = NULL;
     boot_ms_t began_boot_ms = agent_now().boot_ms;
-    int fd = open_configs(agent, &error);
+    int fd = configs_open_directory(agent, &error);
     while ((pod = pods_next(agent, pod)) != NULL) {
         if (!pod->configs_stale)
             continue;
@@ -415,7 +352,7 @@ static void on_timer(uv_timer_t *timer)
         agent->pods->configs_changed = false;
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
-        pods_try_waiting(agent);
+        agent_due(agent, WORK_WAITING_PODS);
     }
     uint64_t began_us = iterations_cpu_us();
     bool has_more = refresh_some(agent);

@@ -7,14 +7,11 @@
 #include <jansson.h>
 
 #include "model/decode/pod.h"
-#include "podspec.h"
+#include "podspec/podspec.h"
 
 struct agent_pod;
 struct agent;
 
-/* Returns a new reference to an object, decrypted if it is a Secret. Returns NULL if it does not
- * exist (ERROR_NOT_FOUND) or cannot be decrypted. */
-json_t *configs_object(struct agent *agent, const char *key, struct error *error);
 /* Fills in `podspec->configs` with the objects and tokens that the pod refers to. Fails with
  * ERROR_LIMIT if they are too large or too many. */
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
@@ -29,8 +26,5 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 /* Schedules a retry of waiting pods and an update of files after an object or key changed. The
  * work is spread over several loop iterations if necessary. */
 void configs_refresh(struct agent *agent);
-/* Appends the canonical JSON with which the pod started. It outlives the agent, but is saved only
- * for a pod that has config files or a token. */
-void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct buf *body);
 
 #endif

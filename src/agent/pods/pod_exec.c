@@ -2,7 +2,7 @@
 
 #include "agent_internal.h"
 #include "ephemeral_containers.h"
-#include "pod_table.h"
+#include "podspec/pod_table.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
 

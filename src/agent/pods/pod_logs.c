@@ -3,9 +3,8 @@
 #include "agent_internal.h"
 #include "api/log_origin.h"
 #include "pod_object.h"
-#include "pod_status.h"
-#include "pod_table.h"
-#include "podspec.h"
+#include "podspec/pod_table.h"
+#include "podspec/podspec.h"
 #include "runtime/log.h"
 
 static struct runtime_log_options convert(const struct api_log_options *options)

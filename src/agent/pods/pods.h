@@ -4,18 +4,25 @@
 #define SHOAL_AGENT_PODS_PODS_H
 
 #include "effect/effects.h"
+#include "runtime/runtime.h"
 
 struct agent;
 
-int pods_open(struct agent *agent, struct error *error);
 void pods_start(struct agent *agent, const struct effect *effect);
 void pods_stop(struct agent *agent, const struct effect *effect);
 void pods_limit(struct agent *agent, const struct effect *effect);
 void pods_try_waiting(struct agent *agent);
-/* Reports the pod's status to the core again. */
-void pods_report_again(struct agent *agent, const uint8_t uid[static 16]);
 void pods_close(struct agent *agent);
 /* Reports the progress of the image pulls that pods are waiting for to the core. */
 void pods_report_progress(struct agent *agent);
+/* Reports the status of the pods whose output files have been saved. */
+void pods_report_saved(struct agent *agent);
+void pods_init(struct agent *agent);
+void pods_free(struct agent *agent);
+/* Releases the image pins and config files of pods that are not in the table. */
+void pods_unpin_unknown(struct agent *agent);
+/* The runtime's callbacks. `user` is the agent. */
+void pods_on_status(void *user, const struct runtime_status *status);
+void pods_on_adopted(void *user, const struct runtime_status *status, bool lost);
 
 #endif

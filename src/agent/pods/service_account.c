@@ -7,7 +7,7 @@
 #include "api/token.h"
 #include "base/ascii.h"
 #include "base/base64.h"
-#include "cluster/purpose_keys.h"
+#include "keys/purpose_keys.h"
 #include "listeners/api_port.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"

@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 #define SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 
-#include "podspec.h"
+#include "podspec/podspec.h"
 
 struct agent;
 

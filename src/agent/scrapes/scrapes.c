@@ -12,10 +12,10 @@
 #include "gauges.h"
 #include "http1/request.h"
 #include "http1/response.h"
-#include "pods/pod_object.h"
-#include "pods/pod_table.h"
+#include "podspec/objects.h"
+#include "podspec/pod_table.h"
 #include "shoal/autoscaling.h"
-#include "step.h"
+#include "state/step.h"
 #include "tcp/stream.h"
 
 #define ROUND_MS           5000

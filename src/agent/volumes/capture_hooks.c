@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "model/pod/snapshot_hooks.h"
 #include "os/file.h"
-#include "pods/pod_object.h"
+#include "podspec/objects.h"
 #include "runtime/active_pods.h"
 #include "runtime/exec.h"
 #include "runtime/freeze.h"

@@ -5,8 +5,8 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
-#include "problems.h"
 #include "pvc.h"
+#include "state/problems.h"
 #include "volumes_internal.h"
 
 /* At most one for each stage of each PVC on this node. */

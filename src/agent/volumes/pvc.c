@@ -16,7 +16,6 @@
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
-#include "pods/pods.h"
 #include "state/persistence.h"
 #include "volume/manifest.h"
 #include "volume/receipt.h"
@@ -218,7 +217,7 @@ static void on_created(void *context)
     mem_free(creation->metadata);
     mem_free(creation);
     if (created && !agent->closing) {
-        pods_try_waiting(agent);
+        agent_due(agent, WORK_WAITING_PODS);
         volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
     }
 }

@@ -4,7 +4,7 @@
 #define SHOAL_AGENT_VOLUMES_PVC_H
 
 #include "model/object/volume.h"
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 #include "shoal/core.h"
 
 struct agent;

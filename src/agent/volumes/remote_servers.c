@@ -8,7 +8,6 @@
 #include "ingress_proxy/service_entries.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/volume_type.h"
-#include "pods/pods.h"
 #include "transport/resolve.h"
 #include "volumes_internal.h"
 
@@ -41,7 +40,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
     else
         server->error = *error;
     if (!server->agent->closing)
-        pods_try_waiting(server->agent);
+        agent_due(server->agent, WORK_WAITING_PODS);
 }
 
 /* Returns the entry for the name, or a free or expired one. Returns NULL if all are in use. */

@@ -3,7 +3,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_REMOTE_SERVERS_H
 #define SHOAL_AGENT_VOLUMES_REMOTE_SERVERS_H
 
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 
 struct agent;
 struct remote_servers;

@@ -9,7 +9,7 @@
 #include "model/object/owner.h"
 #include "pvc.h"
 #include "shoal/volume_replicas.h"
-#include "step.h"
+#include "state/step.h"
 #include "transfer.h"
 #include "volume_review.h"
 #include "volumes_internal.h"

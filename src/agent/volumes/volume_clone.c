@@ -13,7 +13,7 @@
 #include "model/validation/canonical.h"
 #include "pvc.h"
 #include "snapshots/snapshot_tasks.h"
-#include "submit.h"
+#include "state/submit.h"
 #include "volume/captures.h"
 #include "volumes_internal.h"
 

@@ -11,13 +11,12 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
-#include "pods/pod_status.h"
-#include "pods/pod_table.h"
+#include "podspec/pod_table.h"
 #include "pvc.h"
 #include "runtime/mount_users.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
-#include "submit.h"
+#include "state/submit.h"
 #include "transfer/volume_send.h"
 #include "volume/snapshots.h"
 #include "volume/volume.h"
@@ -189,15 +188,7 @@ static void publish_retain(struct agent *agent, const char *name)
 
 static void stop_user(void *context, const char *id, uint32_t grace_ms)
 {
-    struct agent *agent = context;
-    struct error gone = ERROR_INIT;
-    uint8_t uid[16];
-    pod_id_parse(id, uid);
-    struct agent_pod *pod = agent_pod_find(agent, uid);
-    if (pod != NULL)
-        pod->stop_requested = true; /* The pod is then replaced without backoff. */
-    (void)runtime_stop_pod(agent->runtime, id, grace_ms,
-                           "the pod's PVC is now bound to different data", &gone);
+    agent_pod_stop(context, id, grace_ms, "the pod's PVC is now bound to different data");
 }
 
 void volume_facts_stop_users(struct agent *agent, const char *name)

@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "jobs.h"
 #include "os/clock.h"
-#include "pods/pods.h"
 #include "runtime/active_pods.h"
 #include "volume/volume.h"
 #include "volume_facts.h"
@@ -106,7 +105,7 @@ void volume_reservation_end(struct agent *agent, const struct api_volume_assignm
     LIST_REMOVE(reservation, link);
     mem_free(reservation);
     if (!agent->closing)
-        pods_try_waiting(agent);
+        agent_due(agent, WORK_WAITING_PODS);
 }
 
 static bool has_reservation(const struct agent *agent, const char *claim_key, bool must_be_sealed)

@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 #define SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 
-#include "pods/podspec.h"
+#include "podspec/podspec.h"
 
 struct agent;
 

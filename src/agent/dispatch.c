@@ -1,0 +1,193 @@
+#include "dispatch.h"
+
+#include <string.h>
+
+#include "acme/certificate.h"
+#include "agent_internal.h"
+#include "backup/backups.h"
+#include "base/assert.h"
+#include "certificates/acme_calls.h"
+#include "images/loaded_images.h"
+#include "images/pulls.h"
+#include "ingress_proxy/ingress_proxy.h"
+#include "listeners/api_port.h"
+#include "listeners/connections.h"
+#include "network/floating.h"
+#include "network/network_watch.h"
+#include "network/services.h"
+#include "pipelines/mlflow.h"
+#include "pods/configs.h"
+#include "pods/pod_object.h"
+#include "pods/pods.h"
+#include "shoal/quarantine.h"
+#include "state/step.h"
+#include "volumes/replica_tasks.h"
+#include "volumes/volume_clone.h"
+#include "volumes/volume_review.h"
+
+/* For each kind, what this node must update when an object changes. */
+static const struct dependents {
+    bool pod, pod_files, pull_credentials, clones, volumes, challenges;
+    enum ingress_scope ingresses;
+} dependents_by_kind[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_POD] = {.pod = true},
+    [MODEL_KIND_CONFIGMAP] = {.pod_files = true},
+    [MODEL_KIND_SECRET] = {.pod_files = true,
+                           .pull_credentials = true,
+                           .ingresses = INGRESS_SCOPE_NAMESPACE},
+    [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
+    [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
+    [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
+    [MODEL_KIND_INGRESS] = {.ingresses = INGRESS_SCOPE_OBJECT},
+    [MODEL_KIND_SERVICE] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
+    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
+    [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
+    [MODEL_KIND_ACMEORDER] = {.challenges = true},
+    [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
+};
+
+static void update_challenges(struct agent *agent, const char *order_key)
+{
+    struct core_object order;
+    struct acme_subject subject;
+    struct model_key ingress;
+    if (core_object(agent->core, order_key, &order) && acme_order_subject(order.body, &subject) &&
+        model_key_set(&ingress, MODEL_KIND_INGRESS, subject.namespace_name, subject.ingress))
+        ingress_proxy_object_changed(agent, &ingress, INGRESS_SCOPE_OBJECT);
+}
+
+static void update_dependents(struct agent *agent, const char *text)
+{
+    struct model_key key;
+    if (!model_key_parse(text, &key))
+        return;
+    const struct dependents *dependents = &dependents_by_kind[key.kind];
+    if (dependents->pull_credentials)
+        pulls_secret_changed(agent, strchr(text, '/') + 1);
+    if (dependents->pod)
+        pod_object_changed(agent, text);
+    if (dependents->pod_files)
+        configs_refresh(agent);
+    if (dependents->clones)
+        volume_clone_check_soon(agent);
+    if (dependents->challenges)
+        update_challenges(agent, text);
+    if (dependents->volumes)
+        volume_review_soon(agent);
+    ingress_proxy_object_changed(agent, &key,
+                                 model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
+                                                                     : dependents->ingresses);
+}
+
+static void on_object(struct agent *agent, struct bytes key)
+{
+    const char *text = (const char *)key.data;
+    if (agent->options->safe_mode || key.size_bytes >= MODEL_KEY_TEXT_BYTES_MAX)
+        return;
+    core_enter(agent->core, text);
+    loaded_changed(agent, key);
+    backups_changed(agent, text);
+    update_dependents(agent, text);
+    core_leave(agent->core);
+}
+
+/* Handles a change of a member's record or of its node status. */
+static void on_node(struct agent *agent, enum effect_table table)
+{
+    if (table == EFFECT_TABLE_MEMBER) {
+        network_member_changed(agent);
+        services_member_changed(agent);
+    }
+    floating_changed(agent);
+}
+
+static void execute_effect(struct agent *agent, const struct effect *effect)
+{
+    switch (effect->kind) {
+    case EFFECT_POD_START:
+        pods_start(agent, effect);
+        return;
+    case EFFECT_POD_STOP:
+        pods_stop(agent, effect);
+        return;
+    case EFFECT_POD_UNTIL:
+        pods_limit(agent, effect);
+        return;
+    case EFFECT_TRACK:
+        core_enter(agent->core, (const char *)effect->key.data);
+        mlflow_send(agent, (const char *)effect->key.data);
+        core_leave(agent->core);
+        return;
+    case EFFECT_SERVICES:
+        ingress_proxy_services_changed(agent);
+        services_changed(agent);
+        return;
+    case EFFECT_REPLICA_TASK:
+        replica_tasks_start(agent, effect->replica_task);
+        return;
+    case EFFECT_ACME_CALL:
+        acme_calls_start(agent, effect);
+        return;
+    case EFFECT_KEYS:
+        api_port_reconcile(agent);
+        configs_refresh(agent);
+        ingress_proxy_keys_changed(agent);
+        return;
+    case EFFECT_NOTIFY:
+        if (effect->table == EFFECT_TABLE_OBJECT)
+            on_object(agent, effect->key);
+        else
+            on_node(agent, effect->table);
+        return;
+    default:
+        UNREACHABLE();
+    }
+}
+
+static void (*const work_functions[WORK_COUNT])(struct agent *agent) = {
+    [WORK_WAITING_PODS] = pods_try_waiting,
+    [WORK_PULL_PROGRESS] = pods_report_progress,
+    [WORK_SAVED_FILES] = pods_report_saved,
+    [WORK_DNS_ADDRESS] = ingress_proxy_update_listeners,
+    [WORK_API_ADDRESSES] = api_port_host_changed,
+    [WORK_API_PORT] = api_port_reconcile,
+    [WORK_API_DEADLINE] = listeners_arm,
+};
+
+/* Returns false if nothing was left to do. Effects go first, so that work sees what they change. */
+static bool dispatch_one(struct agent *agent)
+{
+    struct queued_effect *queued = stepper_take_effect(agent);
+    if (queued != NULL) {
+        execute_effect(agent, &queued->effect);
+        queued_effect_free(queued);
+        return true;
+    }
+    if (agent_flush(agent))
+        return true;
+    if (agent->due == 0)
+        return false;
+    const int work = __builtin_ctz(agent->due);
+    agent->due &= ~(1u << work);
+    work_functions[work](agent);
+    return true;
+}
+
+void dispatch_all(struct agent *agent)
+{
+    while (!agent->shut_down && dispatch_one(agent))
+        continue;
+}
+
+static void on_prepare(uv_prepare_t *prepare)
+{
+    dispatch_all(prepare->data);
+}
+
+void dispatch_open(struct agent *agent)
+{
+    ASSERT(uv_prepare_init(agent->loop, &agent->dispatcher) == 0);
+    agent->dispatcher.data = agent;
+    ASSERT(uv_prepare_start(&agent->dispatcher, on_prepare) == 0);
+}

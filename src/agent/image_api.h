@@ -1,0 +1,9 @@
+/* Loads and lists images for the API. The slow final phase of a load runs in a worker. */
+#ifndef SHOAL_AGENT_IMAGE_API_H
+#define SHOAL_AGENT_IMAGE_API_H
+
+#include "api/host/images.h"
+
+extern const struct api_host_images host_images;
+
+#endif

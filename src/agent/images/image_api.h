@@ -1,9 +1,0 @@
-/* Loads and lists images for the API. The slow final phase of a load runs in a worker. */
-#ifndef SHOAL_AGENT_IMAGES_IMAGE_API_H
-#define SHOAL_AGENT_IMAGES_IMAGE_API_H
-
-#include "api/host/images.h"
-
-extern const struct api_host_images host_images;
-
-#endif

@@ -1,0 +1,158 @@
+#include "objects.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "api/vault.h"
+#include "model/encoding/json_parser.h"
+#include "model/kind.h"
+#include "os/file.h"
+#include "pod_table.h"
+#include "pods/pods_internal.h"
+#include "shoal/pod_objects.h"
+
+json_t *configs_object(struct agent *agent, const char *key, struct error *error)
+{
+    struct core_object object;
+    const struct model_kind_info *kind = model_key_kind(key);
+    /* Fail instead of reporting a quarantined object as missing, which would delete the files of
+     * optional volumes. */
+    if (core_is_quarantined(agent->core, key)) {
+        (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
+        return NULL;
+    }
+    if (!core_object(agent->core, key, &object)) {
+        (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
+        return NULL;
+    }
+    json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
+    if (kind == NULL || !kind->sealed || vault_open(&agent->api_host, key, json, error) == 0)
+        return json;
+    json_decref(json);
+    return NULL;
+}
+
+int configs_open_directory(const struct agent *agent, struct error *error)
+{
+    int data_fd = open(agent->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = data_fd < 0 ? error_set_errno(error, errno, "%s", agent->options->data_dir)
+                         : config_files_open_directory(data_fd, PODSPEC_CONFIGS_NAME, error);
+    fd_close(data_fd);
+    return fd;
+}
+
+bool configs_read_description(int pod_fd, struct buf *text)
+{
+    struct error ignored = ERROR_INIT;
+    (void)file_read(pod_fd, CONFIGS_DESCRIPTION, O_NOFOLLOW, BUF_LIMIT_BYTES_DEFAULT, text,
+                    &ignored);
+    return strchr(buf_text(text), '\n') != NULL;
+}
+
+void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct buf *body)
+{
+    struct buf text = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(uid, id);
+    int configs_fd = configs_open_directory(agent, &ignored);
+    int pod_fd = configs_fd < 0
+                     ? -1
+                     : openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (pod_fd >= 0 && configs_read_description(pod_fd, &text))
+        buf_append_text(body, strchr(buf_text(&text), '\n') + 1);
+    buf_fini(&text);
+    fd_close(pod_fd);
+    fd_close(configs_fd);
+}
+
+struct search {
+    struct agent *agent;
+    const uint8_t *pod_uid; /* NULL to find any pod on this node. */
+    struct agent_pod *found;
+};
+
+static bool consider(struct search *search, const uint8_t pod_uid[static 16])
+{
+    if (search->pod_uid == NULL || memcmp(search->pod_uid, pod_uid, 16) == 0)
+        search->found = agent_pod_find(search->agent, pod_uid);
+    return search->found == NULL;
+}
+
+static bool consider_assignment(void *context, const struct wire_assignment *assignment)
+{
+    return consider(context, assignment->pod_uid);
+}
+
+struct agent_pod *pod_object_of(struct agent *agent, const struct core_object *object,
+                                const uint8_t *pod_uid)
+{
+    struct search search = {.agent = agent, .pod_uid = pod_uid};
+    if (consider(&search, object->uid))
+        core_each_assignment_of(agent->core, object->uid, consider_assignment, &search);
+    return search.found;
+}
+
+void pod_object_read(struct agent *agent, const struct podspec_place *place,
+                     struct podspec *podspec)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    struct error ignored = ERROR_INIT;
+    (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, place->key);
+    if (!core_object(agent->core, key, &object) ||
+        pod_object_of(agent, &object, place->uid) == NULL ||
+        model_pod_decode(object.body, &podspec->object, &ignored) < 0)
+        return;
+    podspec_format_uid(object.uid, podspec->object_uid);
+    podspec->spec.labels = podspec->object.labels;
+    podspec->spec.annotations = podspec->object.annotations;
+    podspec->spec.active_deadline_seconds = podspec->object.active_deadline_seconds;
+}
+
+/* Appends the pod's template, or a Pod that was built from it. */
+static void read_template(struct agent *agent, const struct wire_assignment *assignment,
+                          const char *key, struct buf *body)
+{
+    const struct agent_pod *pod = agent_pod_find(agent, assignment->pod_uid);
+    struct core_object object;
+    if (pod != NULL && pod->body.size_bytes > 0)
+        buf_append(body, pod->body.data, pod->body.size_bytes);
+    else if (core_object(agent->core, key, &object) &&
+             pod_object_of(agent, &object, assignment->pod_uid) != NULL)
+        buf_append(body, object.body.data, object.body.size_bytes);
+    else
+        (void)core_pod_mirror(agent->core, assignment, body);
+}
+
+struct podspec *pod_object_describe_uid(struct agent *agent, const uint8_t uid[static 16],
+                                        const char *name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct buf body = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
+    if (assignment == NULL || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return NULL;
+    (void)snprintf(key, sizeof(key), "%s/%s", model_kind_pod.plural, name);
+    read_template(agent, assignment, key, &body);
+    struct podspec *podspec =
+        body.size_bytes > 0 ? podspec_new((struct bytes){body.data, body.size_bytes}, &ignored)
+                            : NULL;
+    if (podspec != NULL)
+        pod_object_read(agent, &(struct podspec_place){.uid = uid, .key = name}, podspec);
+    buf_fini(&body);
+    return podspec;
+}
+
+struct podspec *pod_object_describe(struct agent *agent, const struct runtime_pod *running)
+{
+    char name[MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
+    uint8_t uid[16];
+    pod_id_parse(running->id, uid);
+    (void)snprintf(name, sizeof(name), "%s/%s", running->namespace_name, running->name);
+    return pod_object_describe_uid(agent, uid, name);
+}

@@ -1,0 +1,232 @@
+#include "podspec/pod_status.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/utf8.h"
+#include "podspec/pod_table.h"
+
+static void container_status(const struct runtime_container_status *from,
+                             struct wire_container_status *to)
+{
+    *to = (struct wire_container_status){
+        .name = utf8_prefix(from->name, WIRE_CONTAINER_STATUS_NAME_BYTES_MAX),
+        .init = from->init_container,
+        .ephemeral = utf8_prefix(from->ephemeral != NULL ? from->ephemeral : "",
+                                 WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
+        .ready = from->ready,
+        .restarts = from->restart_count,
+        .started_wall_ms = from->started_wall_ms,
+    };
+    if (from->state == RUNTIME_CONTAINER_WAITING) {
+        to->state = WIRE_CONTAINER_STATE_WAITING;
+        to->reason = utf8_prefix(from->reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
+        to->message = utf8_prefix(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+    } else if (from->state == RUNTIME_CONTAINER_RUNNING) {
+        to->state = WIRE_CONTAINER_STATE_RUNNING;
+        to->message = utf8_prefix(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+    } else {
+        to->state = WIRE_CONTAINER_STATE_TERMINATED;
+        to->reason = utf8_prefix(from->last.reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
+        const char *message =
+            from->termination_message[0] != '\0' ? from->termination_message : from->last.message;
+        to->message = utf8_prefix(message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        if (from->termination_message[0] != '\0')
+            to->message_rest = utf8_prefix(message + to->message.size_bytes,
+                                           WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+        to->exit_code = from->last.exit_code;
+        to->started_wall_ms = from->last.started_wall_ms;
+        to->finished_wall_ms = from->last.finished_wall_ms;
+    }
+    if (from->has_terminated && from->state != RUNTIME_CONTAINER_TERMINATED) {
+        to->last_reason =
+            utf8_prefix(from->last.reason, WIRE_CONTAINER_STATUS_LAST_REASON_BYTES_MAX);
+        to->last_exit_code = from->last.exit_code;
+        to->finished_wall_ms = from->last.finished_wall_ms;
+    }
+}
+
+bool pod_status_is_rejection(const char *reason)
+{
+    static const char *const rejections[] = {
+        "CreateContainerConfigError", "CreateContainerError", "ErrImageNeverPull", "ErrImagePull",
+        "FailedCreatePodSandBox",     "ImagePullBackOff",     "InvalidImageName",  "StartError"};
+    for (size_t i = 0; i < sizeof(rejections) / sizeof(rejections[0]); i++)
+        if (strcmp(reason, rejections[i]) == 0)
+            return true;
+    return false;
+}
+
+/* Returns true if the pod or a container is waiting because it could not be started. A container
+ * that ran and exited does not count. */
+static bool is_rejected(const struct runtime_status *status)
+{
+    bool rejected = pod_status_is_rejection(status->reason);
+    for (size_t i = 0; i < status->containers_count && !rejected; i++) {
+        const struct runtime_container_status *container = &status->containers[i];
+        if (container->ephemeral != NULL)
+            continue;
+        rejected = container->state == RUNTIME_CONTAINER_WAITING &&
+                   (pod_status_is_rejection(container->reason) ||
+                    (container->has_terminated && pod_status_is_rejection(container->last.reason)));
+    }
+    return rejected;
+}
+
+static enum wire_assignment_state state_of(const struct runtime_status *status)
+{
+    if (status->gone)
+        return WIRE_ASSIGNMENT_STATE_RELEASED;
+    if (status->terminating)
+        return WIRE_ASSIGNMENT_STATE_STOPPING;
+    if (status->phase == RUNTIME_PHASE_SUCCEEDED)
+        return WIRE_ASSIGNMENT_STATE_SUCCEEDED;
+    if (status->phase == RUNTIME_PHASE_FAILED)
+        return WIRE_ASSIGNMENT_STATE_FAILED;
+    bool waiting = false;
+    for (size_t i = 0; i < status->containers_count; i++)
+        waiting = waiting || strcmp(status->containers[i].reason, "CrashLoopBackOff") == 0;
+    if (waiting)
+        return WIRE_ASSIGNMENT_STATE_WAITING;
+    return status->phase == RUNTIME_PHASE_RUNNING ? WIRE_ASSIGNMENT_STATE_RUNNING
+                                                  : WIRE_ASSIGNMENT_STATE_STARTING;
+}
+
+/* Takes the pod's reason and message from the first container that has one. */
+static void summarize(const struct runtime_status *status, const struct pod_status *report,
+                      const char **ret_reason, const char **ret_message)
+{
+    *ret_reason = status->reason;
+    *ret_message = status->message;
+    for (size_t i = 0; i < status->containers_count && (*ret_reason)[0] == '\0'; i++) {
+        const struct runtime_container_status *container = &status->containers[i];
+        if (container->ephemeral != NULL)
+            continue;
+        if (container->state == RUNTIME_CONTAINER_WAITING) {
+            *ret_reason = container->reason;
+            *ret_message = i < WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX ? report->messages[i] : "";
+        } else if (container->state == RUNTIME_CONTAINER_TERMINATED &&
+                   container->last.exit_code != 0) {
+            *ret_reason = container->last.reason;
+            *ret_message = container->last.message;
+        }
+    }
+}
+
+/* Appends the last termination message to the backoff message, which alone would not show the
+ * cause. Example: "back-off 10 s restarting failed container web: open volume: ...". */
+static void explain(const struct runtime_container_status *from, char *message, size_t bytes_max)
+{
+    const char *last = from->has_terminated ? from->last.message : "";
+    bool both = from->message[0] != '\0' && last[0] != '\0';
+    (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
+}
+
+/* Gets the manifest digest of the pinned image. Registries and peers identify the image by this
+ * digest, regardless of architecture. */
+static bool find_manifest(const struct agent *agent, const char *pin,
+                          char ret_digest[static IMAGE_DIGEST_BYTES_MAX])
+{
+    struct image_reference reference = {.name = ""};
+    struct image_known known;
+    if (!image_store_pinned(agent->image_store, pin, reference.digest) ||
+        !image_store_has(agent->image_store, &reference, &known))
+        return false;
+    /* A manually loaded image has one architecture and is identified by its manifest
+     * (images/loaded_images.h). */
+    bool any = known.is_pulled && known.index_digest[0] != '\0';
+    memcpy(ret_digest, any ? known.index_digest : known.manifest_digest, IMAGE_DIGEST_BYTES_MAX);
+    return true;
+}
+
+void pod_status_prepend_message(struct pod_status *report, const struct core_pod *pod,
+                                const char *line)
+{
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        struct wire_container_status *container = &report->containers[i];
+        if (container->init || container->state != WIRE_CONTAINER_STATE_TERMINATED)
+            continue;
+        (void)snprintf(report->message, sizeof(report->message), "%s%.*s%.*s", line,
+                       (int)container->message.size_bytes, (const char *)container->message.data,
+                       (int)container->message_rest.size_bytes,
+                       (const char *)container->message_rest.data);
+        container->message = utf8_prefix(report->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        container->message_rest = utf8_prefix(report->message + container->message.size_bytes,
+                                              WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+        return;
+    }
+}
+
+/* Lists as many complete device names as fit. */
+static void name_devices(const struct runtime_container_status *from, struct pod_status *report,
+                         struct wire_container_status *to)
+{
+    to->devices.data = (const uint8_t *)report->devices + report->devices_bytes;
+    for (size_t i = 0; i < from->allocated_devices_count; i++) {
+        size_t space_bytes = sizeof(report->devices) - report->devices_bytes;
+        int chars = snprintf(report->devices + report->devices_bytes, space_bytes, "%s%s",
+                             i > 0 ? "," : "", from->allocated_devices[i]);
+        if (chars < 0 || (size_t)chars >= space_bytes)
+            return;
+        report->devices_bytes += (size_t)chars;
+        to->devices.size_bytes += (size_t)chars;
+    }
+}
+
+/* Gives the first container the pod's warning once it is ready, when it has no other message. */
+static void add_warning(const struct agent_pod *pod, struct pod_status *report, size_t count)
+{
+    size_t first = 0;
+    while (first < count && report->containers[first].init)
+        first++;
+    if (pod != NULL && first < count && report->containers[first].ready &&
+        report->containers[first].message.size_bytes == 0)
+        report->containers[first].message =
+            utf8_prefix(pod->warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+}
+
+void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
+                             struct pod_status *report, struct core_pod *ret_pod)
+{
+    size_t count = status->containers_count;
+    if (count > WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX)
+        count = WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX;
+    uint8_t uid[16];
+    pod_id_parse(status->id, uid);
+    report->devices_bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        char name[PIN_NAME_BYTES];
+        container_status(&status->containers[i], &report->containers[i]);
+        name_devices(&status->containers[i], report, &report->containers[i]);
+        explain(&status->containers[i], report->messages[i], sizeof(report->messages[i]));
+        if (status->containers[i].state == RUNTIME_CONTAINER_WAITING)
+            report->containers[i].message =
+                utf8_prefix(report->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        pin_name(uid, i, name);
+        if (find_manifest(agent, name, report->image_ids[i]))
+            report->containers[i].image_id =
+                utf8_prefix(report->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
+    }
+    add_warning(agent_pod_find(agent, uid), report, count);
+    *ret_pod = (struct core_pod){
+        .state = state_of(status),
+        .ready = status->ready,
+        .refused = is_rejected(status),
+        .containers = report->containers,
+        .containers_count = count,
+    };
+    memcpy(ret_pod->pod_uid, uid, sizeof(uid));
+    static const uint8_t none[16];
+    /* Behind NAT, other nodes reach a pod on the host network at the advertised address. */
+    const bool is_host = memcmp(status->ip.ip, agent->local_address.ip, sizeof(none)) == 0;
+    if (memcmp(status->ip.ip, none, sizeof(none)) != 0)
+        memcpy(ret_pod->ip, is_host ? agent->advertise.ip : status->ip.ip, sizeof(ret_pod->ip));
+    summarize(status, report, &ret_pod->reason, &ret_pod->message);
+}
+
+bool pod_status_can_skip(const struct runtime_status *status, const struct agent_pod *pod,
+                         bool has_policies)
+{
+    return status->is_transient && pod != NULL && pod->reason[0] == '\0' && !has_policies;
+}

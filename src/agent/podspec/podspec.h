@@ -1,0 +1,100 @@
+/* Translates a pod spec and its image configurations into the runtime's pod description. Everything
+ * except pod_images.c is pure, so that tests can check that the runtime accepts every valid
+ * manifest (tests/agent). */
+#ifndef SHOAL_AGENT_PODSPEC_PODSPEC_H
+#define SHOAL_AGENT_PODSPEC_PODSPEC_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+#include "base/arena.h"
+#include "image/image.h"
+#include "model/decode/pod.h"
+#include "model/pod/downward_api.h"
+#include "runtime/pod.h"
+
+/* Subdirectory of the data directory for ConfigMap files (configs.h). */
+#define PODSPEC_CONFIGS_NAME "configs"
+
+#define PODSPEC_GRANT_ENV_MAX 32
+
+/* The devices allocated to one container (devices.h). */
+struct podspec_grant {
+    struct runtime_device devices[RUNTIME_DEVICES_MAX];
+    size_t devices_count;
+    struct runtime_file files[RUNTIME_FILES_MAX];
+    size_t files_count;
+    struct runtime_env env[PODSPEC_GRANT_ENV_MAX];
+    size_t env_count;
+    const char *held[RUNTIME_DEVICES_MAX];
+    size_t held_count;
+};
+
+struct podspec {
+    struct model_pod spec;
+    /* The stored Pod object, if there is one. Parts of `spec` point into it (pod_object.h). */
+    struct model_pod object;
+    char object_uid[37];
+    /* One per container, init containers first. Owned. */
+    struct image *images[RUNTIME_CONTAINERS_MAX];
+    size_t images_count;
+    /* In the arena; NULL if there are no devices. */
+    struct podspec_grant *grants[RUNTIME_CONTAINERS_MAX];
+    /* Indexed by volume. Owned; NULL for other kinds of volume. */
+    struct image *volume_images[RUNTIME_VOLUMES_MAX];
+    json_t *configs; /* Objects that the pod uses (model/pod/config_refs.h). Owned; may be NULL. */
+    json_t *claims;  /* Data locations (see `pvc_data`) by PVC name. Owned. */
+    json_t *servers; /* The addresses of remote volumes' servers, by name. Owned. */
+    struct arena arena;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    char uid[37];
+    struct model_pod_facts facts;         /* Set by `podspec_set_facts`. */
+    uint32_t users_base;                  /* Set by `podspec_set_facts`. */
+    struct runtime_container *containers; /* Those of `pod`. */
+    struct runtime_pod pod;               /* Set by `podspec_translate`. */
+};
+
+/* The pod's identity and the node that it runs on. */
+struct podspec_place {
+    const uint8_t *uid; /* 16 bytes. */
+    const char *key;    /* "namespace/name" */
+    /* Opaque data that the runtime stores with the pod. Must outlive the podspec. */
+    struct bytes tag;
+    const char *node_name;
+    const char *host_ip;
+    char dns_ip[16];                /* The DNS server for this node's pods. */
+    const char *data_dir, *run_dir; /* Locations of the config files (configs.h). */
+    uint32_t users_base; /* For a pod with a user namespace; see `runtime_choose_users`. */
+    /* Resources for all pods together. The first three are the advertised capacity;
+     * `pods_memory_bytes` is based on the host's actual memory. */
+    uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
+    uint64_t pods_memory_bytes;
+};
+
+/* Returns NULL with ERROR_CORRUPT if the bytes are not a pod or pod template, or with ERROR_LIMIT
+ * if it has too many containers or volumes. */
+struct podspec *podspec_new(struct bytes canonical, struct error *error);
+void podspec_free(struct podspec *podspec); /* Accepts NULL. */
+/* Returns a container by index, counting init containers first. */
+const struct model_container *podspec_container(const struct podspec *podspec, size_t index);
+/* Returns a copy of the string that lives as long as the podspec. */
+const char *podspec_strdup(struct podspec *podspec, const char *text);
+/* Formats a UID as Kubernetes does: 8-4-4-4-12. */
+void podspec_format_uid(const uint8_t uid[static 16], char text[static 37]);
+/* Fills in `id`, `uid` and `facts`. */
+void podspec_set_facts(struct podspec *podspec, const struct podspec_place *place);
+/* Calls `podspec_set_facts` and fills in `pod`. Requires the images of all containers. */
+int podspec_translate(struct podspec *podspec, const struct podspec_place *place,
+                      struct error *error);
+
+/* Defined in podspec_volumes.c. */
+
+/* The step of `podspec_translate` that fills in `pod.volumes`. */
+int podspec_build_volumes(struct podspec *podspec, const struct podspec_place *place,
+                          struct error *error);
+/* Returns true if the volume, or the PersistentVolume of its claim, is on a server. Requires
+ * `claims`. The address is NULL unless it is in `servers`. The strings belong to the podspec. */
+bool podspec_remote(const struct podspec *podspec, const struct model_volume *volume,
+                    struct runtime_remote *ret_remote);
+
+#endif

@@ -1,0 +1,38 @@
+#include "podspec/resolv_conf.h"
+
+#include "ingress_proxy/service_entries.h"
+
+static void put_list(struct buf *text, const char *before, const struct model_strings *items)
+{
+    for (size_t i = 0; i < items->count; i++)
+        buf_printf(text, "%s%s", before, items->items[i]);
+}
+
+const char *resolv_conf_build(const struct model_dns *dns, const char *namespace_name,
+                              const char *dns_ip, struct arena *arena)
+{
+    bool cluster = dns->policy == MODEL_DNS_CLUSTER;
+    struct buf text = BUF_INIT;
+    if (dns->policy == MODEL_DNS_HOST && dns->servers.count == 0 && dns->searches.count == 0 &&
+        dns->options[0] == '\0')
+        return NULL;
+    if (cluster || dns->searches.count > 0)
+        buf_append_text(&text, "search");
+    /* The DNS server appends the host's own search domains (dns/resolve.h). */
+    if (cluster)
+        buf_printf(&text, " %s.svc." CLUSTER_DOMAIN " svc." CLUSTER_DOMAIN " " CLUSTER_DOMAIN,
+                   namespace_name);
+    put_list(&text, " ", &dns->searches);
+    if (cluster)
+        buf_printf(&text, "\nnameserver %s", dns_ip);
+    put_list(&text, "\nnameserver ", &dns->servers);
+    /* As in Kubernetes, this lets programs resolve both "web" and "web.shop". */
+    if (cluster)
+        buf_append_text(&text, "\noptions ndots:5");
+    if (dns->options[0] != '\0') /* A later option overrides one with the same name. */
+        buf_printf(&text, "\noptions %s", dns->options);
+    buf_append_byte(&text, '\n');
+    const char *kept = (const char *)arena_copy(arena, text.data, text.size_bytes).data;
+    buf_fini(&text);
+    return kept;
+}

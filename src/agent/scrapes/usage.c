@@ -1,0 +1,97 @@
+#include "scrapes/usage.h"
+
+#include "agent_internal.h"
+#include "base/integer.h"
+#include "base/memory.h"
+#include "ingress_proxy/ingress_proxy.h"
+#include "ingress_proxy/request_rates.h"
+#include "podspec/pod_table.h"
+#include "runtime/runtime.h"
+#include "scrapes/scrapes.h"
+#include "state/step.h"
+
+#define USAGE_MS 15000
+
+struct pod_usages {
+    struct wire_pod_usage *items;
+    size_t count, capacity;
+};
+
+/* Adds the total usage of the pod's containers. */
+static void add_pod(void *user, const struct pod_usage *usage)
+{
+    struct pod_usages *pod_usages = user;
+    uint64_t cpu_nano = 0, memory_bytes = 0;
+    for (size_t i = 0; i < usage->containers_count; i++) {
+        cpu_nano += usage->containers[i].cpu_nano;
+        memory_bytes += usage->containers[i].memory_bytes;
+    }
+    MEM_GROW(pod_usages->items, pod_usages->count, pod_usages->capacity);
+    struct wire_pod_usage *usage_item = &pod_usages->items[pod_usages->count++];
+    *usage_item = (struct wire_pod_usage){.cpu_milli = saturate_u32(cpu_nano / 1000000),
+                                          .memory_kib = saturate_u32(memory_bytes >> 10)};
+    pod_id_parse(usage->id, usage_item->pod_uid);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct pod_usages pod_usages = {.items = NULL};
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct request_rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->usage_boot_ms};
+    if (agent->closing || agent->shut_down || rates.elapsed_ms == 0)
+        return;
+    agent->usage_boot_ms = now_boot_ms;
+    runtime_each_usage(agent->runtime, false, add_pod, &pod_usages);
+    ingress_proxy_each_request_delta(agent, request_rates_add, &rates);
+    request_rates_add_up(&rates);
+    const struct wire_usage usage = {.usages = pod_usages.items,
+                                     .usages_count = pod_usages.count,
+                                     .rates = rates.items,
+                                     .rates_count = rates.count};
+    if (pod_usages.count + rates.count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    mem_free(pod_usages.items);
+    mem_free(rates.items);
+    if (pod_usages.count > 0)
+        scrapes_start(agent);
+}
+
+void usage_open(struct agent *agent)
+{
+    agent->usage_boot_ms = agent_now().boot_ms;
+    agent_timer_init(agent, &agent->usage_timer);
+    (void)uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
+}
+
+static void host_usage_each(void *context, void (*each)(void *user, const struct pod_usage *usage),
+                            void *user)
+{
+    struct agent *agent = context;
+    runtime_each_usage(agent->runtime, true, each, user);
+}
+
+static struct usage host_usage_node(void *context)
+{
+    struct agent *agent = context;
+    return runtime_node_usage(agent->runtime);
+}
+
+static size_t host_usage_hour(void *context, const char *namespace_name, const char *name,
+                              uint32_t since_s, struct usage_point *ret_points)
+{
+    const struct agent *agent = context;
+    return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
+}
+
+static void host_report_metric(void *context, const json_t *report)
+{
+    agent_step(context, &(struct event){.kind = EVENT_METRIC, .metric = report});
+}
+
+const struct api_host_usage host_usage = {
+    .each_pod = host_usage_each,
+    .node = host_usage_node,
+    .history = host_usage_hour,
+    .report_metric = host_report_metric,
+};
