@@ -125,5 +125,11 @@ void agent_stop(struct agent *agent);
 /* Initializes a timer and sets its `data` to the agent. Shutdown closes all such handles before it
  * frees the subsystems. */
 void agent_timer_init(struct agent *agent, uv_timer_t *timer);
+/* Initializes a timer that its owner closes. */
+void loop_timer_init(struct agent *agent, uv_timer_t *timer, void *data);
+/* Callbacks for `uv_close`. They free the handle's `data`, or the allocation that starts with it.
+ */
+void loop_free_data(uv_handle_t *handle);
+void loop_free_handle(uv_handle_t *handle);
 
 #endif

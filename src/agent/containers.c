@@ -1,7 +1,6 @@
 #include "containers.h"
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "builds/builds.h"
@@ -165,24 +164,18 @@ static void on_teardown_limit(uv_timer_t *timer)
     teardown->is_done = true;
 }
 
-static void on_teardown_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 /* Removes the shim, the cgroup and then the bridge when no pods remain. Takes milliseconds. The
  * bridge stays if the shim hangs or holds unreported pods. */
 static void tear_down(struct agent *agent)
 {
     struct error error = ERROR_INIT;
     struct teardown *teardown = MEM_NEW(struct teardown);
-    ASSERT(uv_timer_init(agent->loop, &teardown->limit) == 0);
-    teardown->limit.data = teardown;
+    loop_timer_init(agent, &teardown->limit, teardown);
     (void)uv_timer_start(&teardown->limit, on_teardown_limit, TEARDOWN_MS_MAX, 0);
     runtime_shutdown(agent->runtime, 0, on_torn_down, teardown);
     while (!teardown->is_done)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)&teardown->limit, on_teardown_closed);
+    uv_close((uv_handle_t *)&teardown->limit, loop_free_data);
     if (!teardown->complete)
         return;
     secret_dir_remove(agent->options->run_dir);

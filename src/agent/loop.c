@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/memory.h"
 
 static uint64_t clock_us(clockid_t clock)
 {
@@ -52,8 +53,23 @@ void agent_stop(struct agent *agent)
     uv_stop(agent->loop);
 }
 
-void agent_timer_init(struct agent *agent, uv_timer_t *timer)
+void loop_timer_init(struct agent *agent, uv_timer_t *timer, void *data)
 {
     ASSERT(uv_timer_init(agent->loop, timer) == 0);
-    timer->data = agent;
+    timer->data = data;
+}
+
+void agent_timer_init(struct agent *agent, uv_timer_t *timer)
+{
+    loop_timer_init(agent, timer, agent);
+}
+
+void loop_free_data(uv_handle_t *handle)
+{
+    mem_free(handle->data);
+}
+
+void loop_free_handle(uv_handle_t *handle)
+{
+    mem_free(handle);
 }

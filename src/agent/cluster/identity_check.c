@@ -57,11 +57,6 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
                                         .refused = error->code == ERROR_DENIED});
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 void identity_close(struct agent *agent)
 {
     struct identity_run *run = agent->cluster->identity_run;
@@ -72,7 +67,7 @@ void identity_close(struct agent *agent)
     effects_fini(&run->effects);
     identity_check_free(agent->identity_check);
     agent->identity_check = NULL;
-    uv_close((uv_handle_t *)&run->timer, on_timer_closed);
+    uv_close((uv_handle_t *)&run->timer, loop_free_data);
 }
 
 static int reject(const struct agent *agent, const struct identity_result *result,
@@ -155,8 +150,7 @@ static int begin(struct agent *agent, struct error *error)
     run->agent = agent;
     agent->identity_check = identity_check_new(&config, agent_now().boot_ms);
     effects_init(&run->effects);
-    ASSERT(uv_timer_init(agent->loop, &run->timer) == 0);
-    run->timer.data = run;
+    loop_timer_init(agent, &run->timer, run);
     (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
     for (size_t i = 0; i < agent->seeds_count; i++)
         identity_check_add_peer(agent->identity_check, &agent->seeds[i]);
@@ -288,11 +282,6 @@ static void on_stop_timer(uv_timer_t *timer)
     on_stopped(timer->data);
 }
 
-static void on_stop_timer_closed(uv_handle_t *handle)
-{
-    mem_free(handle);
-}
-
 void identity_stop_pods(struct agent *agent)
 {
     struct stopping stopping = {.done = false};
@@ -318,6 +307,6 @@ void identity_stop_pods(struct agent *agent)
     runtime_shutdown(stopping.runtime, STOP_GRACE_MS, on_stopped, &stopping);
     while (!stopping.done)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)timer, on_stop_timer_closed);
+    uv_close((uv_handle_t *)timer, loop_free_handle);
     runtime_close(stopping.runtime);
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
 #include "keys/keys.h"
@@ -99,11 +98,6 @@ static void send_request(uv_timer_t *timer)
     buf_fini(&payload);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 int join_run(struct agent *agent, struct error *error)
 {
     if (!agent->keys->has_token)
@@ -118,8 +112,7 @@ int join_run(struct agent *agent, struct error *error)
         return -1;
     }
     agent_log("requesting admission from the nodes given with --join");
-    ASSERT(uv_timer_init(agent->loop, &join->timer) == 0);
-    join->timer.data = join;
+    loop_timer_init(agent, &join->timer, join);
     (void)uv_timer_start(&join->timer, send_request, 0, REQUEST_INTERVAL_MS);
     while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
@@ -132,6 +125,6 @@ int join_run(struct agent *agent, struct error *error)
         result = -1;
     }
     net_close(join->net, NULL, NULL);
-    uv_close((uv_handle_t *)&join->timer, on_timer_closed);
+    uv_close((uv_handle_t *)&join->timer, loop_free_data);
     return result;
 }

@@ -27,18 +27,13 @@ struct bridge_write {
     uint8_t data[];
 };
 
-static void on_pipe_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 static void drop(struct bridge *bridge)
 {
     if (bridge->tunnel != NULL)
         net_tunnel_close(bridge->tunnel);
     bridge->tunnel = NULL;
     if (!uv_is_closing((uv_handle_t *)&bridge->pipe))
-        uv_close((uv_handle_t *)&bridge->pipe, on_pipe_closed);
+        uv_close((uv_handle_t *)&bridge->pipe, loop_free_data);
 }
 
 static size_t queued_bytes(const struct bridge *bridge)

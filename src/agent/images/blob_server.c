@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "image/source.h"
 #include "images_internal.h"
@@ -386,9 +385,8 @@ void blobs_open(struct agent *agent)
     blobs->agent = agent;
     TAILQ_INIT(&blobs->fetches);
     TAILQ_INIT(&blobs->readers);
-    ASSERT(uv_timer_init(agent->loop, &blobs->timer) == 0);
-    ASSERT(uv_timer_init(agent->loop, &blobs->cleanup) == 0);
-    blobs->timer.data = blobs->cleanup.data = blobs;
+    loop_timer_init(agent, &blobs->timer, blobs);
+    loop_timer_init(agent, &blobs->cleanup, blobs);
     blobs->handles_count = 2;
     agent->images->blobs = blobs;
 }

@@ -1,7 +1,6 @@
 /* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
 #include "agent_internal.h"
 #include "api/host/images.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "image_scope.h"
 #include "images_internal.h"
@@ -18,17 +17,12 @@ struct waiting {
     void *user;
 };
 
-static void on_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 void pull_client_leave(void *context, void *handle)
 {
     struct waiting *waiting = handle;
     (void)context;
     pulls_release(waiting->pull);
-    uv_close((uv_handle_t *)&waiting->timer, on_closed);
+    uv_close((uv_handle_t *)&waiting->timer, loop_free_data);
 }
 
 static void on_check(uv_timer_t *timer)
@@ -65,8 +59,7 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     buf_fini(&secrets);
     waiting->on_progress = on_progress;
     waiting->user = user;
-    ASSERT(uv_timer_init(agent->loop, &waiting->timer) == 0);
-    waiting->timer.data = waiting;
+    loop_timer_init(agent, &waiting->timer, waiting);
     (void)uv_timer_start(&waiting->timer, on_check, CHECK_MS, CHECK_MS);
     *ret_handle = waiting;
     return 0;

@@ -400,9 +400,8 @@ void pulls_open(struct agent *agent)
     struct pulls *pulls = MEM_NEW(struct pulls);
     pulls->agent = agent;
     TAILQ_INIT(&pulls->list);
-    ASSERT(uv_timer_init(agent->loop, &pulls->tick) == 0);
-    ASSERT(uv_timer_init(agent->loop, &pulls->review) == 0);
-    pulls->tick.data = pulls->review.data = pulls;
+    loop_timer_init(agent, &pulls->tick, pulls);
+    loop_timer_init(agent, &pulls->review, pulls);
     pulls->handles_count = 2;
     agent->images->pulls = pulls;
 }

@@ -20,7 +20,7 @@ void pulls_open(struct agent *agent);
 void pulls_close(struct agent *agent);
 
 /* Makes the pod wait for this image. Returns true if the image has been pulled. Each finished pull
- * calls `pods_try_waiting`. */
+ * makes WORK_WAITING_PODS due. */
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request);
 /* Retries failed pulls that use this Secret, given as "NAMESPACE/NAME". */
 void pulls_secret_changed(struct agent *agent, const char *secret);

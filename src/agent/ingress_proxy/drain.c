@@ -23,11 +23,6 @@ struct ingress_drain {
     void *user;
 };
 
-static void on_closed(uv_handle_t *handle)
-{
-    mem_free(handle);
-}
-
 void ingress_drain_close(struct agent *agent)
 {
     struct ingress_drain *last = agent->ingress_drain;
@@ -35,7 +30,7 @@ void ingress_drain_close(struct agent *agent)
         return;
     agent->ingress_drain = NULL;
     fd_close(last->fd);
-    uv_close((uv_handle_t *)&last->timer, on_closed);
+    uv_close((uv_handle_t *)&last->timer, loop_free_handle);
     last->done(last->user);
 }
 
@@ -71,8 +66,7 @@ bool ingress_drain_await(void *context, void (*done)(void *user), void *user)
     struct ingress_drain *last = MEM_NEW(struct ingress_drain);
     *last = (struct ingress_drain){
         .fd = -1, .until_ms = uv_now(agent->loop) + WAIT_MS_MAX, .done = done, .user = user};
-    ASSERT(uv_timer_init(agent->loop, &last->timer) == 0);
-    last->timer.data = agent;
+    loop_timer_init(agent, &last->timer, agent);
     agent->ingress_drain = last;
     floating_set_draining(agent, true);
     (void)uv_timer_start(&last->timer, on_check, CHECK_MS, CHECK_MS);

@@ -107,15 +107,10 @@ struct write {
     uint8_t *data;
 };
 
-static void on_pipe_closed(uv_handle_t *handle)
-{
-    mem_free(handle);
-}
-
 static void disconnect(struct ingress_proxy *ingress_proxy)
 {
     if (ingress_proxy->pipe != NULL)
-        uv_close((uv_handle_t *)ingress_proxy->pipe, on_pipe_closed);
+        uv_close((uv_handle_t *)ingress_proxy->pipe, loop_free_handle);
     ingress_proxy->pipe = NULL;
     (void)uv_timer_stop(&ingress_proxy->resolver_check);
     ingress_proxy->resending = false;
@@ -632,11 +627,9 @@ void ingress_proxy_open(struct agent *agent)
     ingress_proxy->agent = agent;
     ingress_proxy->opened_boot_ms = agent_now().boot_ms;
     ingress_proxy->mirror = table_cache_new();
-    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->update_timer) == 0);
-    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->resolver_check) == 0);
-    ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
-    ASSERT(uv_timer_init(agent->loop, &ingress_proxy->urgent_timer) == 0);
-    ingress_proxy->urgent_timer.data = ingress_proxy;
+    loop_timer_init(agent, &ingress_proxy->update_timer, ingress_proxy);
+    loop_timer_init(agent, &ingress_proxy->resolver_check, ingress_proxy);
+    loop_timer_init(agent, &ingress_proxy->urgent_timer, ingress_proxy);
     ingress_proxy->counts = request_counts_new();
     ingress_proxy->ingresses_stale = true;
     for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))

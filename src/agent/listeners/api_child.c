@@ -53,16 +53,11 @@ static struct polled *polled_new(struct api_child *child, int fd)
     return polled;
 }
 
-static void on_polled_closed(uv_handle_t *handle)
-{
-    mem_free(handle);
-}
-
 static void polled_close(struct polled **polled)
 {
     if (*polled == NULL)
         return;
-    uv_close((uv_handle_t *)&(*polled)->poll, on_polled_closed);
+    uv_close((uv_handle_t *)&(*polled)->poll, loop_free_handle);
     close((*polled)->fd);
     *polled = NULL;
 }
@@ -297,8 +292,7 @@ struct api_child *api_child_new(struct agent *agent)
     struct api_child *child = MEM_NEW(struct api_child);
     child->agent = agent;
     buf_init(&child->certificate, API_PROXY_MESSAGE_BYTES_MAX);
-    ASSERT(uv_timer_init(agent->loop, &child->restart) == 0);
-    child->restart.data = child;
+    loop_timer_init(agent, &child->restart, child);
     return child;
 }
 

@@ -7,7 +7,6 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api_child.h"
-#include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -283,8 +282,7 @@ void api_port_open(struct agent *agent)
     struct api_port *api_port = MEM_NEW(struct api_port);
     api_port->agent = agent;
     api_port->proxy = api_child_new(agent);
-    ASSERT(uv_timer_init(agent->loop, &api_port->timer) == 0);
-    api_port->timer.data = api_port;
+    loop_timer_init(agent, &api_port->timer, api_port);
     agent->listeners->api_port = api_port;
 }
 

@@ -4,7 +4,6 @@
 
 #include "agent_internal.h"
 #include "api/floating.h"
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "floating_holder.h"
@@ -271,8 +270,7 @@ void floating_open(struct agent *agent)
     struct floating *floating = MEM_NEW(struct floating);
     *floating = (struct floating){.agent = agent, .is_active = true};
     arena_init(&floating->arena, SIZE_MAX);
-    ASSERT(uv_timer_init(agent->loop, &floating->timer) == 0);
-    floating->timer.data = floating;
+    loop_timer_init(agent, &floating->timer, floating);
     agent->network->floating = floating;
     list_host(floating);
     floating->host_is_stale = !take_listing(floating);

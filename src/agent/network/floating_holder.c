@@ -285,8 +285,7 @@ struct floating_holder *holder_new(struct agent *agent, const struct podnet_host
     size_t links_count = 0;
     struct floating_holder *holder = MEM_NEW(struct floating_holder);
     *holder = (struct floating_holder){.agent = agent, .host = host, .arp_fd = -1};
-    ASSERT(uv_timer_init(agent->loop, &holder->timer) == 0);
-    holder->timer.data = holder;
+    loop_timer_init(agent, &holder->timer, holder);
     for (size_t i = 0; i < host->addresses_count; i++) {
         const struct podnet_address *address = &host->addresses[i];
         if (!address->is_floating)

@@ -345,17 +345,15 @@ static void wake(struct network_watch *watch)
 void network_start_reconciling(struct agent *agent)
 {
     struct network_watch *watch = MEM_NEW(struct network_watch);
-    uv_timer_t *const timers[] = {&watch->timer, &watch->moved_timer, &watch->check_timer};
     *watch = (struct network_watch){.agent = agent,
                                     .unsettled = true,
                                     .nodes_changed = true,
                                     .check_due = true,
                                     .pause_ms = GATHER_MS,
                                     .check_pause_ms = CHECK_MS};
-    for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
-        ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
-        timers[i]->data = watch;
-    }
+    loop_timer_init(agent, &watch->timer, watch);
+    loop_timer_init(agent, &watch->moved_timer, watch);
+    loop_timer_init(agent, &watch->check_timer, watch);
     ASSERT(uv_poll_init(agent->loop, &watch->poll, podnet_watch_fd(agent->podnet)) == 0);
     watch->poll.data = watch;
     agent->network->watch = watch;

@@ -90,15 +90,10 @@ static void on_path_probe(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buf
     advance_finder_soon(paths);
 }
 
-static void on_probe_socket_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 static void close_probe_socket(struct probe_socket **socket)
 {
     if (*socket != NULL)
-        uv_close((uv_handle_t *)&(*socket)->udp, on_probe_socket_closed);
+        uv_close((uv_handle_t *)&(*socket)->udp, loop_free_data);
     *socket = NULL;
 }
 
@@ -235,8 +230,7 @@ int peer_paths_open(struct agent *agent, const int netns_fds[static PATH_KINDS],
     randombytes_buf(&seed, sizeof(seed));
     paths->finder = path_finder_new(&(struct path_finder_host){paths, send_finder_request},
                                     load_be32(agent->network->pod_subnet.network.ip + 12), seed);
-    ASSERT(uv_timer_init(agent->loop, &paths->timer) == 0);
-    paths->timer.data = paths;
+    loop_timer_init(agent, &paths->timer, paths);
     agent->network->paths = paths;
     return 0;
 }

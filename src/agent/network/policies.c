@@ -6,7 +6,6 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "base/arena.h"
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/object/owner.h"
@@ -241,8 +240,7 @@ void policies_open(struct agent *agent)
     struct policy_feed *feed = MEM_NEW(struct policy_feed);
     feed->agent = agent;
     arena_init(&feed->arena, SIZE_MAX);
-    ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0);
-    feed->timer.data = feed;
+    loop_timer_init(agent, &feed->timer, feed);
     agent->network->policies = feed;
 }
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "net_probes.h"
 #include "network_internal.h"
@@ -204,8 +203,7 @@ void self_test_open(struct agent *agent)
 {
     struct self_test *test = MEM_NEW(struct self_test);
     test->agent = agent;
-    ASSERT(uv_timer_init(agent->loop, &test->timer) == 0);
-    test->timer.data = test;
+    loop_timer_init(agent, &test->timer, test);
     (void)uv_timer_start(&test->timer, on_test_due, TEST_MS, 0);
     agent->network->self_test = test;
 }

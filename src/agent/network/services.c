@@ -7,7 +7,6 @@
 #include "api/api.h"
 #include "api/api_service.h"
 #include "base/arena.h"
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
@@ -563,9 +562,8 @@ void services_open(struct agent *agent)
     feed->agent = agent;
     feed->retry_ms = RETRY_MS;
     arena_init(&feed->arena, SIZE_MAX);
-    ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0 &&
-           uv_timer_init(agent->loop, &feed->retry_timer) == 0);
-    feed->timer.data = feed->retry_timer.data = feed;
+    loop_timer_init(agent, &feed->timer, feed);
+    loop_timer_init(agent, &feed->retry_timer, feed);
     agent->network->services = feed;
     services_changed(agent);
 }

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "model/pod/snapshot_hooks.h"
 #include "os/file.h"
@@ -105,8 +104,7 @@ static struct capture_hooks *create(struct agent *agent)
 {
     struct capture_hooks *hooks = MEM_NEW(struct capture_hooks);
     hooks->agent = agent;
-    ASSERT(uv_timer_init(agent->loop, &hooks->timer) == 0);
-    hooks->timer.data = hooks;
+    loop_timer_init(agent, &hooks->timer, hooks);
     return hooks;
 }
 
@@ -127,11 +125,6 @@ static const char *marker_of(const struct agent *agent, const char *pod_id,
     return path;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
 void capture_hooks_free(struct capture_hooks *hooks)
 {
     if (hooks == NULL)
@@ -139,7 +132,7 @@ void capture_hooks_free(struct capture_hooks *hooks)
     for (size_t i = 0; i < hooks->pods_count; i++)
         model_snapshot_hooks_fini(&hooks->pods[i].hooks);
     mem_free(hooks->pods);
-    uv_close((uv_handle_t *)&hooks->timer, on_closed);
+    uv_close((uv_handle_t *)&hooks->timer, loop_free_data);
 }
 
 /* ---- One command */
