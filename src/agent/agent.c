@@ -346,7 +346,7 @@ static void free_all(struct agent *agent)
     builds_free(agent);
     images_free(agent);
     state_free(agent);
-    pods_free(agent);
+    agent_pods_free(agent);
     devices_close(agent);
     crashes_close();
     core_free(agent->core);
@@ -390,7 +390,7 @@ static void init_all(struct agent *agent)
     cluster_init(agent);
     state_init(agent);
     listeners_init(agent);
-    pods_init(agent);
+    agent_pods_init(agent);
     images_init(agent);
     builds_init(agent);
     volumes_init(agent);

@@ -1,4 +1,4 @@
-/* Replaces src/agent/pods/pods.c with pods that have no containers, so that a few agents can
+/* Replaces the container runtime with pods that have no containers, so that a few agents can
  * publish more assignments than the host could run (`scripts/bench state`). As soon as the agent
  * has one of the Deployments web-FIRST to web-FIRST+COUNT-1 in the default namespace, it adopts all
  * its replicas as Ready, through the path that a restarted agent uses. Set SHOAL_LOAD="FIRST
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/containers.h"
 #include "agent/pods/pods.h"
 #include "agent/state/step.h"
 #include "base/assert.h"
@@ -208,7 +209,11 @@ void __wrap_usage_open(struct agent *agent)
 
 /* ---- the pods interface that the agent calls */
 
-void pods_start(struct agent *agent, const struct effect *effect)
+__typeof__(pods_start) __wrap_pods_start;
+__typeof__(pods_stop) __wrap_pods_stop;
+__typeof__(containers_open) __wrap_containers_open;
+
+void __wrap_pods_start(struct agent *agent, const struct effect *effect)
 {
     agent_log("load: asked to start %.*s, which nothing here should", (int)effect->key.size_bytes,
               (const char *)effect->key.data);
@@ -218,7 +223,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
     pod->ready = true;
 }
 
-void pods_stop(struct agent *agent, const struct effect *effect)
+void __wrap_pods_stop(struct agent *agent, const struct effect *effect)
 {
     struct core_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
     agent_log("load: asked to stop a pod: %s", (const char *)effect->text.data);
@@ -226,40 +231,11 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     pod->state = WIRE_ASSIGNMENT_STATE_RELEASED;
 }
 
-/* No real pod runs, so there is no deadline to enforce. */
-void pods_limit(struct agent *agent, const struct effect *effect)
-{
-    (void)agent;
-    (void)effect;
-}
-
-void pods_try_waiting(struct agent *agent)
-{
-    (void)agent;
-}
-
-void pods_report_again(struct agent *agent, const uint8_t uid[static 16])
-{
-    (void)agent;
-    (void)uid;
-}
-
-void pods_report_progress(struct agent *agent)
-{
-    (void)agent;
-}
-
-int pods_open(struct agent *agent, struct error *error)
+int __wrap_containers_open(struct agent *agent, struct error *error)
 {
     (void)error;
     parse_environment();
     agent_timer_init(agent, &load.timer);
     (void)uv_timer_start(&load.timer, look, LOOK_MS, LOOK_MS);
     return 0;
-}
-
-void pods_close(struct agent *agent)
-{
-    (void)agent;
-    mem_free(load.adopted);
 }

@@ -10,6 +10,7 @@
 #include "builds_internal.h"
 #include "model/pod/build_pod.h"
 #include "podspec/pod_table.h"
+#include "runtime/runtime.h"
 #include "state/submit.h"
 
 /* ---- Pods */

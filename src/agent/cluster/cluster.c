@@ -8,6 +8,7 @@
 #include "keys/keys.h"
 #include "keys/purpose_keys.h"
 #include "labels.h"
+#include "state/submit.h"
 
 void cluster_init(struct agent *agent)
 {

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
+#include "keys/keys.h"
 #include "keys/pod_vault.h"
 #include "seal/random.h"
 #include "transport/net.h"

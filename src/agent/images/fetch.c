@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
+#include "pause_image.h"
 #include "pull_secrets.h"
 #include "registry/registry.h"
 

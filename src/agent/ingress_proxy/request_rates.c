@@ -6,6 +6,8 @@
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "model/kind.h"
+#include "state/step.h"
 
 /* `name` has the form "namespace/name". */
 static void add_rate(struct request_rates *rates, enum model_kind kind, const char *name,

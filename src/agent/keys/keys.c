@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "keys/key_ring_file.h"
 #include "seal/random.h"
 #include "transport/net.h"

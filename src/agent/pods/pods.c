@@ -76,7 +76,7 @@ void pods_report_progress(struct agent *agent)
 
 /* ---- Starting */
 
-void pods_init(struct agent *agent)
+void agent_pods_init(struct agent *agent)
 {
     struct pods *pods = agent->pods = MEM_NEW(struct pods);
     TAILQ_INIT(&pods->start_queue);
@@ -84,7 +84,7 @@ void pods_init(struct agent *agent)
     agent_timer_init(agent, &pods->configs_timer);
 }
 
-void pods_free(struct agent *agent)
+void agent_pods_free(struct agent *agent)
 {
     mem_free(agent->pods);
 }

@@ -17,8 +17,8 @@ void pods_close(struct agent *agent);
 void pods_report_progress(struct agent *agent);
 /* Reports the status of the pods whose output files have been saved. */
 void pods_report_saved(struct agent *agent);
-void pods_init(struct agent *agent);
-void pods_free(struct agent *agent);
+void agent_pods_init(struct agent *agent);
+void agent_pods_free(struct agent *agent);
 /* Releases the image pins and config files of pods that are not in the table. */
 void pods_unpin_unknown(struct agent *agent);
 /* The runtime's callbacks. `user` is the agent. */

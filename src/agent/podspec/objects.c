@@ -7,12 +7,14 @@
 
 #include "agent_internal.h"
 #include "api/vault.h"
+#include "config_files.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "os/file.h"
 #include "pod_table.h"
 #include "pods/pods_internal.h"
 #include "shoal/pod_objects.h"
+#include "shoal/quarantine.h"
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {

@@ -12,11 +12,13 @@
 #include "base/memory.h"
 #include "json_pool.h"
 #include "keys/keys.h"
+#include "model/kind.h"
 #include "problems.h"
 #include "shoal/identity.h"
 #include "shoal/quarantine.h"
 #include "state/persistence.h"
 #include "submit.h"
+#include "transport/net.h"
 
 /* The heap is trimmed only after this much traffic and time. A trim takes milliseconds, and bulk
  * transfers should keep their buffers. */

@@ -2,6 +2,7 @@
 #ifndef SHOAL_ACME_CERTIFICATE_H
 #define SHOAL_ACME_CERTIFICATE_H
 
+#include "base/buf.h"
 #include "base/time.h"
 #include "model/kind.h"
 
