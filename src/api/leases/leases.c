@@ -217,10 +217,11 @@ static void write_register(struct lease_op *op)
 
 static void begin_write(struct lease_op *op)
 {
-    uint64_t version =
-        op->write.dry_run ? 0 : backend_stamp(op->api, op->write.object, op->write.base_version);
-    uint64_t id = hash64_pair(hash64_pair(revision_peer(op->api), version), (uintptr_t)op);
-    lease_writes_add(op->base_writes, relay_self(op->api), (uint32_t)id, op->writes);
+    uint32_t id = 0;
+    if (!op->write.dry_run)
+        (void)backend_stamp(op->api, op->write.object, op->write.base_version);
+    op->api->host.random(op->api->host.context, &id, sizeof(id));
+    lease_writes_add(op->base_writes, relay_self(op->api), id, op->writes);
     write_register(op);
 }
 
