@@ -14,7 +14,7 @@ static struct rig rig;
 static struct rig_connection watch;
 static struct response response;
 /* The peer's records. The pod runs the second version. */
-static struct buf versions[2], started, running, released;
+static struct buf versions[2], started, running, released, late, adopted, second;
 
 static void request(const char *method, const char *url, const char *body, int status)
 {
@@ -45,6 +45,15 @@ static bool record_pod(void *context, const struct wire_assignment *stored)
     assignment.node = PEER_NODE;
     assignment.node_generation = 1;
     wire_put_assignment(&started, &assignment);
+    struct wire_assignment other = assignment;
+    other.seq = 1;
+    wire_put_assignment(&late, &other);
+    other.node_generation = 2;
+    wire_put_assignment(&adopted, &other);
+    other = assignment;
+    other.pod_uid[0] ^= 1;
+    other.pod_name = bytes_of_string("web-second");
+    wire_put_assignment(&second, &other);
     assignment.seq++;
     wire_put_assignment(&running, &assignment);
     assignment.seq++;
@@ -59,13 +68,13 @@ static void deliver(const struct buf *record)
     rig_turn(&rig, 1);
 }
 
-static void hear_from_peer(uint32_t incarnation)
+static void hear_from_peer(uint64_t generation, uint32_t incarnation)
 {
     struct buf record = BUF_INIT;
     struct wire_member member;
     wire_member_init(&member);
     member.node = PEER_NODE;
-    member.generation = 1;
+    member.generation = generation;
     member.incarnation = incarnation;
     member.name = bytes_of_string("n2");
     member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
@@ -88,14 +97,15 @@ static void setup(void)
     rig_fini(&rig);
     rig_init(&rig);
     rig_turn(&rig, 300);
-    hear_from_peer(0);
+    hear_from_peer(1, 0);
     watcher_open(&rig, &watch, PODS, "", "");
     rig_turn(&rig, 1);
 }
 
 static void teardown(void)
 {
-    struct buf *const records[] = {&versions[0], &versions[1], &started, &running, &released};
+    struct buf *const records[] = {&versions[0], &versions[1], &started, &running,
+                                   &released,    &late,        &adopted, &second};
     for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
         buf_fini(records[i]);
     rig_hang_up(&watch);
@@ -129,6 +139,78 @@ START_TEST(a_pod_appears_with_its_version)
 }
 END_TEST
 
+START_TEST(a_workload_that_arrives_right_after_its_pod_is_added)
+{
+    struct rig_connection workloads;
+    watcher_open(&rig, &workloads, DEPLOYMENTS, "", "");
+    buf_append(&started, versions[1].data, versions[1].size_bytes);
+    deliver(&started);
+    json_t *events = watcher_take(&workloads, NULL);
+    ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "ADDED");
+    json_decref(events);
+    rig_hang_up(&workloads);
+}
+END_TEST
+
+/* The pod's record is no newer than the workload, whose own revision therefore stays the same. */
+START_TEST(a_late_pod_gives_its_workload_a_new_revision)
+{
+    struct rig_connection workloads;
+    char listed[32];
+    deliver(&versions[1]);
+    request("GET", DEPLOYMENTS "/web", NULL, 200);
+    (void)snprintf(listed, sizeof(listed), "%s",
+                   field_text(response.json, "metadata.resourceVersion"));
+    watcher_open(&rig, &workloads, DEPLOYMENTS, "", "");
+    json_decref(watcher_take(&workloads, NULL));
+    deliver(&late);
+    json_t *events = watcher_take(&workloads, NULL);
+    const json_t *event = json_array_get(events, 0);
+    ck_assert_str_eq(field_text(event, "type"), "MODIFIED");
+    ck_assert_str_ne(field_text(event, "object.metadata.resourceVersion"), listed);
+    json_decref(events);
+    rig_hang_up(&workloads);
+}
+END_TEST
+
+START_TEST(the_pod_of_a_lost_node_is_added_when_that_node_restarts)
+{
+    struct core_member peer = {.evictable = false};
+    deliver(&versions[1]);
+    deliver(&started);
+    rig_hang_up(&watch);
+    for (int i = 0; !peer.evictable; i++) {
+        ck_assert_int_lt(i, 1000);
+        rig_turn(&rig, 100);
+        ck_assert(core_member(rig.core, PEER_NODE, &peer));
+    }
+    rig_turn(&rig, 1000);
+    watcher_open(&rig, &watch, PODS, "&fieldSelector=spec.nodeName%3Dn2", "");
+    json_decref(watcher_take(&watch, NULL));
+    hear_from_peer(2, 0);
+    deliver(&adopted);
+    json_t *events = watcher_take(&watch, NULL);
+    ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "ADDED");
+    json_decref(events);
+}
+END_TEST
+
+START_TEST(a_budget_counts_the_two_pods_of_a_moving_replica_once)
+{
+    rig_store(&rig, "poddisruptionbudgets.policy/default/b",
+              "{\"apiVersion\":\"policy/"
+              "v1\",\"kind\":\"PodDisruptionBudget\",\"metadata\":{\"name\":\"b\",\"namespace\":"
+              "\"default\"},"
+              "\"spec\":{\"minAvailable\":1,\"selector\":{}}}");
+    buf_append(&started, second.data, second.size_bytes);
+    deliver(&started);
+    deliver(&versions[1]);
+    expect_pods(2, "web");
+    request("GET", "/apis/policy/v1/namespaces/default/poddisruptionbudgets/b", NULL, 200);
+    ck_assert_int_eq(field_number(response.json, "status.currentHealthy", 0), 1);
+}
+END_TEST
+
 START_TEST(a_pod_that_ends_while_hidden_is_never_reported)
 {
     deliver(&started);
@@ -144,7 +226,7 @@ START_TEST(a_pod_is_not_hidden_for_long)
     expect_pods(0, "");
     for (uint32_t i = 1; i <= 50; i++) {
         rig_turn(&rig, 100);
-        hear_from_peer(i);
+        hear_from_peer(1, i);
     }
     expect_pods(1, "");
 }
@@ -156,6 +238,10 @@ int main(void)
     TCase *tcase = tcase_create("early_pods");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_pod_appears_with_its_version, 0, 2);
+    tcase_add_test(tcase, a_workload_that_arrives_right_after_its_pod_is_added);
+    tcase_add_test(tcase, a_late_pod_gives_its_workload_a_new_revision);
+    tcase_add_test(tcase, the_pod_of_a_lost_node_is_added_when_that_node_restarts);
+    tcase_add_test(tcase, a_budget_counts_the_two_pods_of_a_moving_replica_once);
     tcase_add_test(tcase, a_pod_that_ends_while_hidden_is_never_reported);
     tcase_add_test(tcase, a_pod_is_not_hidden_for_long);
     suite_add_tcase(suite, tcase);

@@ -403,6 +403,32 @@ START_TEST(pods_that_are_deleted_with_their_workload_are_reported)
 }
 END_TEST
 
+START_TEST(an_object_with_another_uid_is_deleted_and_added)
+{
+    static const char key[] = "configmaps/lab/a";
+    struct core_object stored;
+    struct wire_object other;
+    struct buf payload = BUF_INIT;
+    receive_config("a", "x");
+    list(CONFIGS);
+    resume(CONFIGS, "");
+    set_peer(WIRE_MEMBER_STATUS_ALIVE);
+    ck_assert(core_object(rig.core, key, &stored));
+    wire_object_init(&other);
+    other.key = (struct bytes){(const uint8_t *)key, strlen(key)};
+    other.version = (struct wire_version){.hlc = stored.version.hlc + 1, .node = 0x22};
+    other.generation = 1;
+    other.created_wall_ms = stored.created_wall_ms;
+    other.body = stored.body;
+    memset(other.uid, 0x22, sizeof(other.uid));
+    wire_put_object(&payload, &other);
+    rig_datagram(&rig, 0x22, (struct bytes){payload.data, payload.size_bytes});
+    rig_turn(&rig, 5);
+    expect("DELETED/a ADDED/a");
+    buf_fini(&payload);
+}
+END_TEST
+
 START_TEST(a_node_is_added_and_deleted)
 {
     list("/api/v1/nodes");
@@ -573,6 +599,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_event_from_another_node_does_not_hide_earlier_changes, 0, 2);
     tcase_add_loop_test(tcase, an_object_is_added_and_deleted_as_it_matches, 0, 2);
     tcase_add_loop_test(tcase, pods_that_are_deleted_with_their_workload_are_reported, 0, 3);
+    tcase_add_test(tcase, an_object_with_another_uid_is_deleted_and_added);
     tcase_add_test(tcase, a_node_is_added_and_deleted);
     tcase_add_test(tcase, a_watch_can_send_only_metadata);
     tcase_add_test(tcase, only_the_first_table_of_a_watch_has_columns);

@@ -167,6 +167,9 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
     struct note *note = note_find(changes, key);
     if (note == NULL)
         note = note_add(changes, kind, key, change != EFFECT_APPEARED);
+    /* An earlier report can name a new object, such as the workload of a pod in the same step. */
+    if (change == EFFECT_APPEARED && !note->report.vanished)
+        note->report.existed = false;
     note->report.delayed = note->report.delayed || note->round != changes->round;
     note->report.selected = note->examined;
     if (change == EFFECT_VANISHED && !note->report.vanished) {

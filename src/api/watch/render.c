@@ -108,8 +108,12 @@ static uint64_t revision_for(const struct rendering *rendering, enum change_type
 {
     const struct logged_object *known = known_of(rendering);
     uint64_t above = (rendering->now.wall_ms - 1) << 16;
-    bool is_new =
-        known != NULL ? own > known->revision : rendering->report->written || own + LATE >= above;
+    const struct model_kind_info *kind = rendering->report->kind;
+    /* A workload's revision stays the same if its pods' changes arrive out of order. */
+    bool counts_pods = model_kind_is_workload(kind) && !kind->standalone;
+    bool is_new = known != NULL
+                      ? own > known->revision
+                      : rendering->report->written || (!counts_pods && own + LATE >= above);
     if (type == CHANGE_ADDED || (type == CHANGE_MODIFIED && is_new))
         return own;
     if (known != NULL && known->revision > above)

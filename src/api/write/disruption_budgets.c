@@ -1,11 +1,14 @@
 #include "disruption_budgets.h"
 #include "kinds/kinds.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "model/pod/identity.h"
 #include "model/units/timestamp.h"
 #include "shoal/evictions.h"
 #include "shoal/quarantine.h"
@@ -27,6 +30,7 @@ struct tally {
     const struct model_budget *budget;
     struct model_budget_pods pods;
     json_t *owners;            /* Maps an owner's UID to [reference, pod count]. */
+    json_t *replicas;          /* The replicas of ReplicaSets that have a healthy pod. */
     wall_ms_t changed_wall_ms; /* When the readiness of a pod last changed. */
 };
 
@@ -74,12 +78,30 @@ static void note_readiness(struct tally *tally, const json_t *pod)
         tally->changed_wall_ms = wall_ms;
 }
 
+/* Returns true if a healthy pod of the same replica and template has been counted. A replica has
+ * two pods while it moves to another node, and one of them is about to stop. */
+static bool is_second_pod(struct tally *tally, const json_t *pod)
+{
+    const json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
+    const json_t *annotations = field_at(pod, "metadata.annotations");
+    const char *slot = json_text(json_object_get(annotations, "shoal.dev/slot"));
+    char replica[128];
+    if (slot[0] == '\0' || strcmp(field_text(owner, "kind"), "ReplicaSet") != 0)
+        return false;
+    (void)snprintf(replica, sizeof(replica), "%s/%s/%s", field_text(owner, "uid"),
+                   json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
+    const bool is_second = json_object_get(tally->replicas, replica) != NULL;
+    (void)json_object_set(tally->replicas, replica, json_true());
+    return is_second;
+}
+
 static bool add_pod(void *context, json_t *pod)
 {
     struct tally *tally = context;
     if (pod != NULL && model_budget_selects(tally->budget, pod)) {
         tally->pods.count++;
-        tally->pods.healthy_count += budget_pod_is_healthy(tally->api, pod);
+        tally->pods.healthy_count +=
+            budget_pod_is_healthy(tally->api, pod) && !is_second_pod(tally, pod);
         add_owned(tally, pod);
         note_readiness(tally, pod);
     }
@@ -111,7 +133,8 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
                                           const struct model_budget *budget,
                                           wall_ms_t *changed_wall_ms)
 {
-    struct tally tally = {.api = api, .budget = budget, .owners = json_object()};
+    struct tally tally = {
+        .api = api, .budget = budget, .owners = json_object(), .replicas = json_object()};
     struct list_cursor cursor = {.takes_outline = true};
     const char *uid = NULL;
     json_t *entry = NULL;
@@ -121,6 +144,7 @@ static struct model_budget_state state_of(struct api *api, const char *namespace
         tally.pods.wanted += wanted_of(api, namespace_name, entry);
     }
     json_decref(tally.owners);
+    json_decref(tally.replicas);
     if (changed_wall_ms != NULL && tally.changed_wall_ms > *changed_wall_ms)
         *changed_wall_ms = tally.changed_wall_ms;
     return model_budget_count(budget, &tally.pods);

@@ -33,19 +33,28 @@ void object_encode(const struct store_object *object, struct buf *payload)
     wire_object_encode(&wire, payload);
 }
 
-static void notify_object(struct core *core, const struct store_change *change)
+static void notify_vanished(struct core *core, const struct store_change *change)
 {
     struct buf last = BUF_INIT;
-    enum effect_change kind = change->object == NULL   ? EFFECT_VANISHED
-                              : change->before == NULL ? EFFECT_APPEARED
-                                                       : EFFECT_CHANGED;
-    if (kind == EFFECT_VANISHED && change->before != NULL &&
-        change->before->body.size_bytes <= LAST_BODY_BYTES_MAX && !core->config.safe_mode &&
-        !store_is_quarantined(core->store, &change->before->version))
+    if (change->before != NULL && change->before->body.size_bytes <= LAST_BODY_BYTES_MAX &&
+        !core->config.safe_mode && !store_is_quarantined(core->store, &change->before->version))
         object_encode(change->before, &last);
-    effects_notify(core->effects, EFFECT_TABLE_OBJECT, kind, bytes_of_string(change->key),
-                   (struct bytes){last.data, last.size_bytes});
+    effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_VANISHED,
+                   bytes_of_string(change->key), (struct bytes){last.data, last.size_bytes});
     buf_fini(&last);
+}
+
+/* An object that replaces one with another UID is a deletion and a creation to readers. */
+static void notify_object(struct core *core, const struct store_change *change)
+{
+    const bool is_same = change->object != NULL && change->before != NULL &&
+                         memcmp(change->object->uid, change->before->uid, 16) == 0;
+    if (change->object == NULL || (change->before != NULL && !is_same))
+        notify_vanished(core, change);
+    if (change->object != NULL)
+        effects_notify(core->effects, EFFECT_TABLE_OBJECT,
+                       is_same ? EFFECT_CHANGED : EFFECT_APPEARED, bytes_of_string(change->key),
+                       (struct bytes){.data = NULL});
 }
 
 static void notify_assignment(struct core *core, const struct wire_assignment *assignment,
@@ -68,8 +77,8 @@ void notify_change(struct core *core, const struct store_change *change)
         notify_assignment(core, change->assignment,
                           change->assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED
                               ? EFFECT_VANISHED
-                          : change->verdict == STORE_NEW ? EFFECT_APPEARED
-                                                         : EFFECT_CHANGED);
+                          : change->verdict == STORE_NEW || change->was_stale ? EFFECT_APPEARED
+                                                                              : EFFECT_CHANGED);
     else if (change->type == WIRE_MESSAGE_NODE_STATUS && change->node_status != NULL)
         effects_notify(core->effects, EFFECT_TABLE_ASSIGNMENT, EFFECT_CHANGED,
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});

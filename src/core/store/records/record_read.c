@@ -18,7 +18,7 @@ static bool is_awaited(const struct store *store, const struct record *record)
     return record->kind == RECORD_ASSIGNMENT && record->awaited && has_stale_node(store, record);
 }
 
-static bool is_stale(const struct store *store, const struct record *record)
+bool record_is_stale(const struct store *store, const struct record *record)
 {
     return has_stale_node(store, record) && !is_awaited(store, record);
 }
@@ -107,7 +107,8 @@ void store_each_assignment_after(const struct store *store,
         at = index_next(&store->assignments_by_slot, at);
     for (uint32_t id; (id = index_get(&store->assignments_by_slot, at)) != INDEX_NONE;
          at = index_next(&store->assignments_by_slot, at))
-        if (!is_stale(store, record_at(store, id)) && !visit(context, shown(store, id, &space)))
+        if (!record_is_stale(store, record_at(store, id)) &&
+            !visit(context, shown(store, id, &space)))
             return;
 }
 
@@ -138,7 +139,7 @@ static uint32_t slot_walk_next(const struct store *store, struct slot_walk *walk
             record->ordinal > walk->last)
             return INDEX_NONE;
         walk->at = index_next(&store->assignments_by_slot, walk->at);
-        if (is_stale(store, record) == walk->stale_only)
+        if (record_is_stale(store, record) == walk->stale_only)
             return id;
     }
     return INDEX_NONE;
@@ -355,7 +356,7 @@ const struct wire_assignment *store_assignment_of_pod(const struct store *store,
             .kind = RECORD_ASSIGNMENT, .node = node->more->id, .pod_uid = pod_uid};
         uint32_t id = record_find(store, &probe);
         if (id == INDEX_NONE || record_at(store, id)->tombstone ||
-            is_stale(store, record_at(store, id)))
+            record_is_stale(store, record_at(store, id)))
             continue;
         found = id;
         found_node = node->more->id;
@@ -386,7 +387,7 @@ void store_each_decline_of_slot(const struct store *store, struct instant now,
             record->ordinal != slot->ordinal)
             return;
         const struct timer *timer = slab_at(&store->timers, record->timer);
-        bool active = timer->due_boot_ms > now.boot_ms && !is_stale(store, record);
+        bool active = timer->due_boot_ms > now.boot_ms && !record_is_stale(store, record);
         if (active && !visit(context, record_reader_decline(store, id), timer->due_boot_ms))
             return;
     }

@@ -120,4 +120,7 @@ struct bytes record_unpack(const struct store *store, const struct record *recor
  * valid as long as that of `record_unpack`. */
 struct bytes record_tail(const struct store *store, const struct record *record);
 
+/* Returns true if readers do not see the record, because its node is lost. */
+bool record_is_stale(const struct store *store, const struct record *record);
+
 #endif
