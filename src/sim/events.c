@@ -67,6 +67,7 @@ bool sim_next(struct sim *sim, uint64_t until_ms, struct sim_event *ret_event)
         at = child;
     }
     sim->now_ms = first->at_ms;
+    sim->events_count++;
     *ret_event = *first;
     mem_free(first);
     return true;

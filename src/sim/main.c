@@ -13,9 +13,9 @@
 
 static const char usage[] =
     "Usage: shoal sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"
-    "Simulates a cluster in virtual time, using the same core as the agent. Injects user writes "
-    "and faults,\n"
-    "and checks the system's invariants throughout.\n\n"
+    "Simulates a cluster in virtual time, using the same core and API as the agent. Injects user "
+    "writes\n"
+    "and faults, and checks the system's invariants throughout.\n\n"
     "  --nodes N           number of nodes (default 5, at most 10000)\n"
     "  --seed S            random seed, which determines the whole run (default 1)\n"
     "  --first-seed S      with --seeds, the first seed\n"
@@ -26,7 +26,8 @@ static const char usage[] =
     "                      "
     "loss,duplicate,reorder,partition,one-way,bridge,flap,stall,clock,drift,\n"
     "                      "
-    "slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,mass-start,versions\n"
+    "slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,mass-start,versions,\n"
+    "                      slow-cpu,slow-sync\n"
     "  --no-faults         same as --faults none\n"
     "  --liar              add a malicious node that forges records and accusations\n"
     "  --writes COUNT      limit user writes (default: one every 0.3 to 3 s)\n"
@@ -36,6 +37,7 @@ static const char usage[] =
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
+    "  --no-api            run only the cores, and let users write to them directly\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
     "seed\n"
     "  --csv FILE          write all measurements: seed, virtual ms, line, name, value\n"
@@ -87,6 +89,7 @@ enum option_id {
     REPLICAS,
     CRON_FORBIDS,
     ON_DEMAND,
+    NO_API,
     NO_SHRINK,
     SCENARIO,
     CSV,
@@ -115,6 +118,7 @@ static const struct option long_options[] = {
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
     {"svg", required_argument, NULL, SVG},
+    {"no-api", no_argument, NULL, NO_API},
     {"no-shrink", no_argument, NULL, NO_SHRINK},
     {"no-faults", no_argument, NULL, NO_FAULTS},
     {"trace", no_argument, NULL, TRACE},
@@ -209,15 +213,11 @@ static int take_number(struct command *command, int id, const char *value)
 static bool *flag_of(struct command *command, int id)
 {
     bool *const flags[] = {
-        [LIAR] = &command->options.liar,
-        [ADMISSION] = &command->options.admission,
-        [RUN_ONCE] = &command->options.run_once,
-        [ON_DEMAND] = &command->options.on_demand,
-        [REPLICAS] = &command->options.replicas,
-        [CRON_FORBIDS] = &command->options.cron_forbids,
-        [NO_SHRINK] = &command->no_shrink,
-        [TRACE] = &command->options.trace,
-        [QUIET] = &command->quiet,
+        [LIAR] = &command->options.liar,         [ADMISSION] = &command->options.admission,
+        [RUN_ONCE] = &command->options.run_once, [ON_DEMAND] = &command->options.on_demand,
+        [REPLICAS] = &command->options.replicas, [CRON_FORBIDS] = &command->options.cron_forbids,
+        [NO_API] = &command->options.no_api,     [NO_SHRINK] = &command->no_shrink,
+        [TRACE] = &command->options.trace,       [QUIET] = &command->quiet,
     };
     return (size_t)id < sizeof(flags) / sizeof(flags[0]) ? flags[id] : NULL;
 }
@@ -284,6 +284,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --replicas", stdout);
     if (options->on_demand)
         (void)fputs(" --on-demand", stdout);
+    if (options->no_api)
+        (void)fputs(" --no-api", stdout);
     (void)fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }
 
@@ -297,11 +299,12 @@ static void print_broken(const struct sim_options *options, const struct sim_res
 static void print_held(const struct sim_options *options, const struct sim_result *result)
 {
     (void)printf("seed %" PRIu64 ": held: %" PRIu32 " nodes, %" PRIu64 " s virtual, %" PRIu64
-                 " steps, %" PRIu64 " faults, %" PRIu64 " writes, %" PRIu64 " pods, %" PRIu64
-                 " datagrams, settled in %" PRIu64 " s, trace %016" PRIx64 "\n",
+                 " steps, %" PRIu64 " faults, %" PRIu64 " requests, %" PRIu64 " writes, %" PRIu64
+                 " pods, %" PRIu64 " datagrams, settled in %" PRIu64 " s, trace %016" PRIx64 "\n",
                  options->seed, options->nodes, result->virtual_ms / 1000, result->steps,
-                 result->faults, result->writes_acknowledged, result->pods_started,
-                 result->datagrams, result->settled_ms / 1000, result->trace_hash);
+                 result->faults, result->requests, result->writes_acknowledged,
+                 result->pods_started, result->datagrams, result->settled_ms / 1000,
+                 result->trace_hash);
 }
 
 /* Runs one seed in this process, so that its measurements are available for reports and plots. */

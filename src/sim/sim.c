@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "cluster/api_host.h"
+#include "cluster/connections.h"
 #include "scenario/apps.h"
 #include "scenario/script.h"
 #include "scenario/stats.h"
@@ -34,6 +36,8 @@ static void plan(struct sim *sim)
         struct sim_event check = {.kind = SIM_CHECK, .at_ms = sim->now_ms + at_ms};
         sim_schedule(sim, &check);
     }
+    if (!sim->options.run_once && !sim->options.admission)
+        watchers_start(sim);
     if (sim->options.liar && sim->options.nodes > 2)
         liar_next(sim);
     if (sim->options.faults != 0) {
@@ -45,6 +49,7 @@ static void plan(struct sim *sim)
 bool sim_run_until(struct sim *sim, uint64_t until_ms)
 {
     struct sim_event event;
+    sim_api_flush(sim);
     while (!sim->result->broken && sim_next(sim, until_ms, &event)) {
         if (event.kind == SIM_FAULT)
             faults_next(sim);
@@ -62,8 +67,13 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
             users_write(sim);
         else if (event.kind == SIM_LEASE)
             leases_act(sim, event.number);
+        else if (event.kind == SIM_WATCHERS)
+            watchers_tick(sim);
+        else if (event.kind == SIM_USER_CONNECTION)
+            sim_connection_deliver(sim, &event);
         else if (event.kind != SIM_WRITE)
             node_deliver(sim, &sim->nodes[event.to], &event);
+        sim_api_flush(sim);
     }
     if (!sim->result->broken)
         sim->now_ms = until_ms;
@@ -76,7 +86,7 @@ bool sim_await_quiet(struct sim *sim, const char *when)
     const uint64_t start_ms = 10000; /* Time for a pod to become Ready after its backoff. */
     const uint64_t last_ms = sim->now_ms + SETTLE_MS_MAX + SIM_BACK_OFF_MS_MAX;
     uint64_t give_up_ms = sim->now_ms + SETTLE_MS_MAX;
-    while (sim_run_until(sim, sim->now_ms + 1000)) {
+    while (requests_await(sim) && sim_run_until(sim, sim->now_ms + 1000)) {
         if (check_quiet(sim, reason))
             return true;
         if (sim->now_ms + start_ms > give_up_ms && sim_backs_off(sim))
@@ -91,10 +101,11 @@ bool sim_await_quiet(struct sim *sim, const char *when)
 static void settle(struct sim *sim)
 {
     static void (*const checks[])(struct sim * sim) = {
-        check_settled,      leases_check,   check_one_death, check_rollouts, check_priority,
-        check_undo,         check_canary,   check_drains,    check_alone,    check_services,
-        check_duplicates,   check_copies,   check_counter,   check_clocks,   check_deletions,
-        check_certificates, check_floating, check_alerts};
+        check_settled,   leases_check,       check_watches,  check_one_death, check_rollouts,
+        check_priority,  check_undo,         check_canary,   check_drains,    check_alone,
+        check_services,  check_duplicates,   check_copies,   check_counter,   check_clocks,
+        check_deletions, check_certificates, check_floating, check_quotas,    check_evictions,
+        check_alerts};
     uint64_t begin_ms = sim->now_ms;
     faults_end(sim);
     if (sim->options.run_once) {
@@ -127,6 +138,9 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     prng_seed(&sim->affinity_prng, hash64_pair(options->seed, 20));
     prng_seed(&sim->volume_prng, hash64_pair(options->seed, 21));
     prng_seed(&sim->statefulset_prng, hash64_pair(options->seed, 22));
+    prng_seed(&sim->api_prng, hash64_pair(options->seed, 175));
+    prng_seed(&sim->slowdown_prng, hash64_pair(options->seed, 176));
+    TAILQ_INIT(&sim->woken);
     effects_init(&sim->effects);
     sim->shared = intern_new();
     sim->nodes = MEM_NEW_ARRAY(struct sim_node, sim->options.nodes);
@@ -198,15 +212,17 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         plot_write(sim, options->svg);
     ret_result->trace_hash = sim->hash;
     ret_result->virtual_ms = sim->now_ms;
+    watchers_stop(sim);
+    requests_free(sim);
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         node_fini(sim, &sim->nodes[i]);
+    ASSERT(RB_EMPTY(&sim->connections));
     sim_events_free(sim);
     leases_fini(sim);
     effects_fini(&sim->effects);
     mem_free(sim->nodes);
     mem_free(sim->side);
     mem_free(sim->pending);
-    mem_free(sim->replied);
     mem_free(sim->volumes);
     mem_free(sim->once);
     apps_free(sim);

@@ -2,6 +2,8 @@
 #ifndef SHOAL_SIM_INTERNAL_H
 #define SHOAL_SIM_INTERNAL_H
 
+#include <sys/queue.h>
+
 #include "base/intern.h"
 #include "base/prng.h"
 #include "base/tree.h"
@@ -23,18 +25,23 @@ enum sim_event_kind {
     SIM_POD_READY,
     SIM_POD_ENDED, /* A Job's pod exits on its own. */
     SIM_POD_GONE,
-    SIM_POD_UNTIL, /* The shim stops a pod whose deadline was not extended. */
-    SIM_WAKE,      /* The core's timer expires. */
-    SIM_SERVICES,  /* The agent updates its Service table. */
-    SIM_BOOT,      /* The agent starts. */
-    SIM_RESUME,    /* A paused agent resumes. */
+    SIM_POD_UNTIL,       /* The shim stops a pod whose deadline was not extended. */
+    SIM_WAKE,            /* The core's timer expires. */
+    SIM_SERVICES,        /* The agent updates its Service table. */
+    SIM_API_TICK,        /* The API's timer expires. */
+    SIM_CONNECTION,      /* Input arrives on one of the agent's API connections. */
+    SIM_USER_CONNECTION, /* Likewise for a user, who does not depend on the agent. */
+    SIM_CPU_IDLE,        /* A slow agent turns to its backlog. */
+    SIM_BOOT,            /* The agent starts. */
+    SIM_RESUME,          /* A paused agent resumes. */
     SIM_FAULT,
     SIM_FLAP, /* A flapping partition starts or heals. */
     SIM_WRITE,
-    SIM_LEASE,  /* Register client `number` sends its next request. */
-    SIM_UPDATE, /* A scenario writes `number` bytes to a new key. */
-    SIM_LIE,    /* The malicious node acts. */
-    SIM_CHECK,  /* Check the invariants that always hold. */
+    SIM_LEASE,    /* Register client `number` sends its next request. */
+    SIM_WATCHERS, /* The clients of checks/watches.c act. */
+    SIM_UPDATE,   /* A scenario writes `number` bytes to a new key. */
+    SIM_LIE,      /* The malicious node acts. */
+    SIM_CHECK,    /* Check the invariants that always hold. */
 };
 
 struct sim_event {
@@ -112,6 +119,7 @@ struct sim_node {
     bool stalled;          /* The agent is paused. */
     uint32_t watched;      /* The node that this one watches, or `SIM_NO_NODE`. */
     struct core *core;     /* NULL while the agent is down. */
+    struct sim_api *api;   /* NULL while the agent is down, and with `options.no_api`. */
     int64_t clock_skew_ms; /* Wall clock offset. */
     int32_t drift_ppm;     /* Applies to the wall clock and the boot clock. */
     bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
@@ -121,6 +129,10 @@ struct sim_node {
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
     uint64_t disk_busy_until_ms;
+    uint64_t sync_begin_ms;     /* When the disk begins the last sync that was requested. */
+    uint64_t cpu_busy_until_us; /* 0 if the CPU has never been slow. */
+    uint64_t slow_cpu_until_ms, slow_sync_until_ms;
+    uint32_t slow_step_us, slow_sync_ms; /* The cost of a step and of a sync until then. */
     uint64_t requested_sequence, persisted_sequence; /* Disk writes since the agent started. */
     struct sim_records disk;
     struct sim_pods pods;
@@ -129,7 +141,7 @@ struct sim_node {
     uint8_t shown[16][16]; /* The UID that this node reports for each workload. */
     bool is_shown[16];
     uint64_t used_cpu_milli, used_memory_bytes;
-    struct sim_event *parked; /* Events that arrived during a stall. */
+    struct sim_event *parked; /* Events that arrived while the agent was paused or busy. */
     size_t parked_count, parked_capacity;
 };
 
@@ -186,7 +198,6 @@ struct sim_pending {
     uint64_t incarnation;
     uint32_t workload;
     bool deletes;
-    uint32_t replicas;
 };
 
 /* A rollout being checked (checks/rollout.c). */
@@ -198,17 +209,21 @@ struct sim_rollout {
     uint32_t surge, unavailable;
 };
 
+RB_HEAD(sim_connections, sim_connection);
+
 struct sim {
     struct sim_options options;
     struct sim_result *result;
     /* Separate generators, so that removing faults or writes leaves the rest of a run unchanged. */
     struct prng prng, fault_prng, write_prng;
     struct prng liar_prng, job_prng, daemon_prng, affinity_prng, volume_prng, statefulset_prng;
+    struct prng api_prng, slowdown_prng;
     struct sim_mix mix;
     uint64_t now_ms;
     struct sim_queued *heap;
     size_t heap_count, heap_capacity;
     uint64_t orders;
+    uint64_t events_count; /* Number of events that have run. */
     struct sim_node *nodes;
     struct effects effects;
     struct intern *shared; /* Deduplicated storage for the records of all nodes and disks. */
@@ -238,10 +253,16 @@ struct sim {
     size_t volumes_count, volumes_capacity;
     struct sim_pending *pending;
     size_t pending_count, pending_capacity;
+    TAILQ_HEAD(, sim_api) woken; /* The APIs that have work to do before the next event. */
+    struct sim_connections connections;
+    uint64_t connections_count;    /* Number of connections ever opened. */
+    LIST_HEAD(, sim_write) writes; /* Writes of users that have no response yet. */
+    uint64_t failed_writes_count;
     uint64_t requests;
     bool *replied; /* Indexed by request ID. */
     size_t replied_count, replied_capacity;
     struct sim_leases *leases;
+    struct sim_watches *watches;           /* NULL unless checks/watches.c is running. */
     struct sim_counter *counter;           /* NULL unless workloads/counter.c is running. */
     struct sim_certificates *certificates; /* NULL unless workloads/certificates.c is running. */
     struct sim_alerts *alerts;             /* NULL unless workloads/alerts.c is running. */
@@ -274,6 +295,7 @@ struct address sim_address(uint32_t node);
 /* Returns the ID of the key with which a running node seals packets; 0 if it has no key ring. */
 uint8_t sim_sealing_key(const struct sim_node *node);
 bool sim_has_key(const struct sim_node *node, uint8_t key_id);
+uint64_t sim_latency_ms(const struct sim *sim, struct prng *prng);
 void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_send_stream(struct sim *sim, uint32_t from, const struct effect *effect);
 void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effect);
@@ -285,6 +307,12 @@ bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to);
 /* ---- cluster/node.c */
 void node_init(struct sim *sim, uint32_t index);
 void node_fini(struct sim *sim, struct sim_node *node);
+/* Returns the virtual time that the node has reached. A slow CPU runs past `sim->now_ms`. */
+uint64_t node_time_ms(const struct sim *sim, const struct sim_node *node);
+/* Returns the first virtual time at which the node's clock shows `boot_ms`. */
+uint64_t node_virtual_ms(const struct sim_node *node, boot_ms_t boot_ms);
+/* On a slow CPU, lets the time of one step pass, divided by `divisor`. */
+void node_use_cpu(const struct sim *sim, struct sim_node *node, uint32_t divisor);
 struct instant node_now(const struct sim *sim, const struct sim_node *node);
 /* Returns the node's Service table, or NULL. Like an agent, updates it only if the core has
  * reported a change. */
@@ -345,16 +373,32 @@ void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table tab
 void node_lose_disk(struct sim *sim, struct sim_node *node);
 
 /* ---- workloads/requests.c */
-/* Assigns the request's ID. */
-void request_send(struct sim *sim, struct sim_node *node, struct core_request request);
+struct user_write {
+    enum core_verb verb; /* CORE_CREATE, CORE_APPLY or CORE_DELETE. */
+    const char *key;
+    const char *manifest; /* Valid YAML or JSON with one object; NULL for a deletion. */
+    enum core_ack ack;
+    bool foreground;
+};
+/* Starts the write as an HTTP request. It takes effect later, in any order with other writes. */
+void request_to_api(struct sim *sim, struct sim_node *node, const struct user_write *write);
+/* Short forms of `request_to_api`. */
+void request_write(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
+                   const char *manifest);
 void request_delete(struct sim *sim, struct sim_node *node, const char *key);
+/* Runs until these writes have their responses, so it must not be called from an event. Returns
+ * false on a violation. */
+bool requests_await(struct sim *sim);
+void requests_free(struct sim *sim);
+/* Writes to the node's core at once, without admission or a coordinator. This is for conflicts
+ * that the API lets through only in rare races. */
+void request_to_core(struct sim *sim, struct sim_node *node, const struct user_write *write);
+/* Steps the core with the request, whose ID becomes `++sim->requests`. */
+void request_send(struct sim *sim, struct sim_node *node, struct core_request request);
 /* Checks that the request was sent and has had no other reply. */
 void request_check_reply(struct sim *sim, const struct sim_node *node, uint64_t request);
 /* Returns the canonical form of a valid manifest with one object. The caller frees it. */
 char *request_canonical(const char *manifest, size_t *ret_size_bytes);
-/* Sends the canonical form of `manifest`. */
-void request_write(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
-                   const char *manifest);
 
 /* ---- workloads/deployments.c */
 void users_init(struct sim *sim);
@@ -369,8 +413,11 @@ void users_update(struct sim *sim, size_t size_bytes);
 /* Returns the workload's manifest with a new template; the caller frees it. `strategy` is JSON, or
  * NULL for the default. */
 char *users_body(struct sim *sim, uint32_t workload, uint32_t replicas, const char *strategy);
-/* Writes the workload through a random node. */
+/* Writes the workload through a random node, and waits for the response. */
 void users_put(struct sim *sim, uint32_t workload, const char *body, uint32_t replicas);
+/* Call before and after a core gets any request, and for its reply. */
+void users_submitting(struct sim *sim, struct sim_node *node, const struct core_request *request);
+void users_submitted(struct sim *sim, struct sim_node *node, const struct core_request *request);
 void users_reply(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/pipelines.c */
@@ -492,7 +539,7 @@ enum core_ack durability_level(struct sim *sim);
 void durability_lose_disk(struct sim *sim, struct sim_node *node);
 /* Records a request to delete `uid`. */
 void durability_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
-/* Records `hlc` as an upper bound on the version of the last requested deletion. */
+/* Records `hlc` as an upper bound on the version of the deletions that have none yet. */
 void durability_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc);
 /* Returns true if a user has ever requested the deletion of `uid`. */
 bool durability_is_deleting(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
@@ -537,6 +584,14 @@ void fault_heal(struct sim *sim); /* Ends all network faults. */
 void fault_flap(struct sim *sim);
 void fault_stall(struct sim *sim, struct sim_node *node, uint64_t for_ms);
 void fault_crash(struct sim *sim, struct sim_node *node, uint64_t down_ms);
+
+/* ---- faults/slowdowns.c */
+/* These draw the severity from `prng`. */
+void fault_slow_cpu(struct sim *sim, struct sim_node *node, struct prng *prng, uint64_t for_ms);
+void fault_slow_sync(struct sim *sim, struct sim_node *node, struct prng *prng, uint64_t for_ms);
+/* Occasionally slows a node down. */
+void slowdowns_next(struct sim *sim);
+void slowdowns_end(struct sim *sim);
 
 /* ---- checks/scheduling.c */
 bool sim_wants_fast(uint32_t workload);
@@ -641,6 +696,22 @@ void check_duplicates(struct sim *sim);
 
 /* ---- checks/deletions.c */
 void check_deletions(struct sim *sim);
+
+/* ---- checks/watches.c */
+void watchers_start(struct sim *sim);
+void watchers_stop(struct sim *sim); /* Does nothing if they are not running. */
+void watchers_tick(struct sim *sim);
+/* These record which versions the node has seen. */
+void watchers_node_started(struct sim *sim, const struct sim_node *node);
+void watchers_object_changed(struct sim *sim, const struct sim_node *node, const char *key);
+/* Call after the faults have ended. Stops the watches. */
+void check_watches(struct sim *sim);
+
+/* ---- checks/quotas.c */
+void check_quotas(struct sim *sim);
+
+/* ---- checks/evictions.c */
+void check_evictions(struct sim *sim);
 
 /* ---- checks/isolation.c */
 void check_alone(struct sim *sim);

@@ -12,22 +12,23 @@ test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-f
 test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
 foreach name, options : {
-  'stale-cluster-time': '--nodes 2 --seed 105 --duration 60',
-  'stale-cluster-time-after-restart': '--nodes 2 --seed 7700012 --duration 60',
-  'slot-taken-twice': '--nodes 3 --seed 140 --duration 3 --faults reorder --writes 0',
-  'old-refutations': '--nodes 2 --seed 8000393 --duration 60 --faults all',
-  'gang-slot-released': '--nodes 7 --seed 8000515 --duration 15 --admission --liar',
-  'pod-failed-after-partition': '--nodes 4 --seed 8000971 --duration 150 --run-once',
-  'back-off-with-affinity': '--nodes 5 --seed 8000744 --duration 30',
-  'history-of-removed-slot': '--nodes 2 --seed 202612280095 --duration 60 --admission',
-  'assignment-before-record': '--nodes 3 --seed 202612280013 --duration 60 --admission',
-  'assignment-before-record-retry': '--nodes 3 --seed 202612280198 --duration 60 --admission',
+  'stale-cluster-time': '--no-api --nodes 2 --seed 105 --duration 60 --faults duplicate,reorder,partition,one-way,stall,clock,drift,slow-disk,lost-disk,restart',
+  'stale-cluster-time-after-restart': '--no-api --nodes 2 --seed 7700012 --duration 60 --faults bridge,flap,clock,drift,crash,power',
+  'slot-taken-twice': '--no-api --nodes 3 --seed 140 --duration 3 --faults reorder --writes 0',
+  'old-refutations': '--no-api --nodes 2 --seed 8000393 --duration 60 --faults loss,duplicate,reorder,partition,one-way,bridge,flap,stall,clock,drift,slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,mass-start,versions',
+  'gang-slot-released': '--no-api --nodes 7 --seed 8000515 --duration 15 --admission --liar --faults duplicate,partition,bridge,stall,clock,drift,slow-disk,full-disk,crash,restart,all-restart',
+  'pod-failed-after-partition': '--no-api --nodes 4 --seed 8000971 --duration 150 --run-once --faults loss,reorder,one-way,bridge,flap,stall,clock,full-disk,power',
+  'back-off-with-affinity': '--no-api --nodes 5 --seed 8000744 --duration 30 --faults reorder,one-way,bridge,flap,stall,drift,full-disk,lost-disk,mass-start',
+  'history-of-removed-slot': '--no-api --nodes 2 --seed 202612280095 --duration 60 --admission --faults reorder,one-way,bridge,flap,drift,full-disk,crash,restart,mass-start,versions',
+  'assignment-before-record': '--no-api --nodes 3 --seed 202612280013 --duration 60 --admission --faults duplicate,reorder,one-way,bridge,flap,stall,clock,drift,slow-disk,power,lost-disk,restart,mass-start',
+  'assignment-before-record-retry': '--no-api --nodes 3 --seed 202612280198 --duration 60 --admission --faults loss,duplicate,reorder,one-way,stall,drift,crash,restart,mass-start,versions',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)
+test('sim/determinism', executable('test_sim_determinism', 'test_determinism.c', dependencies: [sim_dep, check_dep]), suite: 'sim', timeout: 600)
 test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: [sim_dep, check_dep]), suite: 'unit')
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)

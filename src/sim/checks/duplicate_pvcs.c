@@ -65,6 +65,7 @@ static void check(struct sim *sim, size_t first)
 static bool delete_pvcs(struct sim *sim, struct sim_node *node)
 {
     volumes_delete_all(sim, node);
+    (void)requests_await(sim);
     for (size_t i = 0; i < sim->volumes_count; i++)
         if (node->core == NULL || is_current(node, &sim->volumes[i]))
             return false;

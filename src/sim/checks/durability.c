@@ -80,8 +80,9 @@ void durability_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[s
 void durability_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc)
 {
     struct sim_acked_write *acked = &sim->durability->of[workload];
-    ASSERT(acked->deletions_count > 0);
-    acked->deletions[acked->deletions_count - 1].hlc = hlc;
+    for (size_t i = 0; i < acked->deletions_count; i++)
+        if (acked->deletions[i].hlc == UINT64_MAX)
+            acked->deletions[i].hlc = hlc;
 }
 
 bool durability_is_deleting(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16])

@@ -108,9 +108,13 @@ static bool await_holders(struct trial *trial, const struct trial *before, const
 static void create_services(struct sim *sim)
 {
     char key[64], manifest[512];
-    request_write(sim, &sim->nodes[0], CORE_APPLY, "addresspools.shoal.dev//lan",
-                  "{apiVersion: shoal.dev/v1, kind: AddressPool, metadata: {name: lan}, "
-                  "spec: {addresses: [172.16.0.200-172.16.0.203]}}");
+    request_to_core(sim, &sim->nodes[0],
+                    &(struct user_write){
+                        .verb = CORE_APPLY,
+                        .key = "addresspools.shoal.dev//lan",
+                        .manifest =
+                            "{apiVersion: shoal.dev/v1, kind: AddressPool, metadata: {name: lan}, "
+                            "spec: {addresses: [172.16.0.200-172.16.0.203]}}"});
     for (uint32_t number = 0; number < SERVICES_COUNT; number++) {
         (void)snprintf(key, sizeof(key), "services/kube-public/f%u", number);
         (void)snprintf(manifest, sizeof(manifest),
@@ -118,7 +122,8 @@ static void create_services(struct sim *sim)
                        "kube-public, annotations: {shoal.dev/floating-address: 172.16.0.200}}, "
                        "spec: {type: LoadBalancer, ports: [{port: 80}]}}",
                        number);
-        request_write(sim, &sim->nodes[number % sim->options.nodes], CORE_APPLY, key, manifest);
+        request_to_core(sim, &sim->nodes[number % sim->options.nodes],
+                        &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = manifest});
     }
 }
 

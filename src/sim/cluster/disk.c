@@ -1,6 +1,7 @@
 /* The simulated disk. Each batch of writes is applied atomically, or lost entirely if the agent
  * crashes. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/memory.h"
 #include "sim_internal.h"
@@ -94,13 +95,22 @@ void sim_disk_collect(struct buf *batch, const struct effect *effect)
     buf_append(batch, effect->payload.data, effect->payload.size_bytes);
 }
 
+/* Makes the disk busy with a sync. On a slow disk, all commits that wait share one. */
+static void sync_disk(struct sim *sim, struct sim_node *node)
+{
+    const uint64_t now_ms = node_time_ms(sim, node), sync_ms = prng_between(&sim->prng, 1, 5);
+    const bool is_slow = now_ms < node->slow_sync_until_ms;
+    if (is_slow && node->sync_begin_ms > now_ms)
+        return;
+    node->sync_begin_ms = MAX(node->disk_busy_until_ms, now_ms);
+    node->disk_busy_until_ms = node->sync_begin_ms + (is_slow ? node->slow_sync_ms : sync_ms);
+}
+
 void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence)
 {
     if (batch->size_bytes == 0)
         return;
-    uint64_t begin_ms =
-        node->disk_busy_until_ms > sim->now_ms ? node->disk_busy_until_ms : sim->now_ms;
-    node->disk_busy_until_ms = begin_ms + prng_between(&sim->prng, 1, 5);
+    sync_disk(sim, node);
     struct sim_event event = {.kind = SIM_PERSISTED,
                               .to = node->index,
                               .from = node->index,
@@ -128,7 +138,7 @@ void sim_disk_die(struct sim *sim, struct sim_node *node)
     }
     check_forget(node);
     node->requested_sequence = node->persisted_sequence = 0;
-    node->disk_busy_until_ms = 0;
+    node->disk_busy_until_ms = node->sync_begin_ms = 0;
 }
 
 void sim_disk_measure(struct sim_node *node, uint64_t *records_count, uint64_t *size_bytes)

@@ -8,6 +8,8 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
+#define API_PORT 6443
+
 /* Fakes a signature with a hash, because a real one costs 60 us. This is enough, because the
  * simulated attacker never signs as another node. */
 static uint64_t signature_of(uint64_t node, struct bytes statement)
@@ -79,6 +81,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     config->self.name = bytes_of_string(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
+    config->self.api_port = sim->options.no_api ? 0 : API_PORT;
     config->self.capacity = (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,
                                                     .memory_bytes = node_memory_bytes(node->index),
                                                     .ephemeral_bytes = SIM_MEMORY_BYTES,

@@ -49,11 +49,16 @@ bool sim_reaches(const struct sim *sim, uint32_t from, uint32_t to)
     return sim->one_way && sim->side[from] < sim->side[to];
 }
 
+uint64_t sim_latency_ms(const struct sim *sim, struct prng *prng)
+{
+    if (prng_chance_ppm(prng, sim->mix.late_ppm))
+        return prng_between(prng, LATENCY_MAX_MS, sim->mix.late_max_ms);
+    return prng_between(prng, LATENCY_MIN_MS, LATENCY_MAX_MS);
+}
+
 static uint64_t latency_ms(struct sim *sim)
 {
-    if (prng_chance_ppm(&sim->prng, sim->mix.late_ppm))
-        return prng_between(&sim->prng, LATENCY_MAX_MS, sim->mix.late_max_ms);
-    return prng_between(&sim->prng, LATENCY_MIN_MS, LATENCY_MAX_MS);
+    return sim_latency_ms(sim, &sim->prng);
 }
 
 static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind, uint32_t from,
@@ -62,7 +67,7 @@ static struct sim_event event_to(const struct sim *sim, enum sim_event_kind kind
     return (struct sim_event){.kind = kind,
                               .from = from,
                               .to = to,
-                              .at_ms = sim->now_ms + in_ms,
+                              .at_ms = node_time_ms(sim, &sim->nodes[from]) + in_ms,
                               .incarnation = sim->nodes[to].incarnation,
                               .address = sim_address(from)};
 }

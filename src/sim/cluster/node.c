@@ -1,10 +1,13 @@
-/* A simulated node: its power, its agent's core, a disk that loses unsynced writes, and pods that
- * outlive the agent. */
+/* A simulated node: its power, its agent's core and API, a disk that loses unsynced writes, and
+ * pods that outlive the agent. */
 #include <string.h>
+#include <sys/param.h>
 
+#include "api_host.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "connections.h"
 #include "scenario/absences.h"
 #include "scenario/stats.h"
 #include "scenario/turnover.h"
@@ -20,8 +23,7 @@ static uint64_t drifted_ms(const struct sim_node *node, uint64_t now_ms)
     return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * node->drift_ppm / 1000000);
 }
 
-/* Returns the first virtual time at which the node's clock shows `boot_ms`. */
-static uint64_t undrifted_ms(const struct sim_node *node, boot_ms_t boot_ms)
+uint64_t node_virtual_ms(const struct sim_node *node, boot_ms_t boot_ms)
 {
     if (node->drift_ppm == 0 || boot_ms == BOOT_MS_NEVER)
         return boot_ms;
@@ -39,6 +41,7 @@ static void notice(struct sim *sim, struct sim_node *node, const struct effect *
     uint64_t node_id = 0;
     if (effect->table == EFFECT_TABLE_OBJECT) {
         check_object(sim, node, key);
+        watchers_object_changed(sim, node, key);
         stats_object(sim, node, key);
         absences_check_object(sim, node, key);
     } else if (effect->table == EFFECT_TABLE_MEMBER) {
@@ -57,6 +60,12 @@ const struct services *node_services(struct sim_node *node)
     return node->services;
 }
 
+static void refresh_services(struct sim_node *node)
+{
+    (void)node_services(node);
+    sim_api_services_changed(node);
+}
+
 static void update_services(struct sim *sim, struct sim_node *node)
 {
     const struct sim_event later = {.kind = SIM_SERVICES,
@@ -66,7 +75,7 @@ static void update_services(struct sim *sim, struct sim_node *node)
                                     .at_ms = sim->now_ms + SERVICES_BATCH_MS};
     node->services_changed = true;
     if (sim->options.nodes < SERVICES_BATCH_NODES_MIN)
-        (void)node_services(node);
+        refresh_services(node);
     else
         sim_schedule(sim, &later);
 }
@@ -97,7 +106,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         sim_pods_stop(sim, node, effect);
         return;
     case EFFECT_POD_UNTIL:
-        sim_pods_limit(sim, node, effect, undrifted_ms(node, effect->until_boot_ms));
+        sim_pods_limit(sim, node, effect, node_virtual_ms(node, effect->until_boot_ms));
         return;
     case EFFECT_REPLY:
         request_check_reply(sim, node, effect->request);
@@ -147,7 +156,7 @@ static void plan_wake(struct sim *sim, struct sim_node *node)
     boot_ms_t deadline_ms = core_deadline(node->core);
     if (deadline_ms == BOOT_MS_NEVER)
         return;
-    deadline_ms = undrifted_ms(node, deadline_ms);
+    deadline_ms = node_virtual_ms(node, deadline_ms);
     if (deadline_ms < sim->now_ms)
         deadline_ms = sim->now_ms;
     if (deadline_ms == node->wake_at_ms)
@@ -162,9 +171,21 @@ static void plan_wake(struct sim *sim, struct sim_node *node)
     sim_schedule(sim, &event);
 }
 
+uint64_t node_time_ms(const struct sim *sim, const struct sim_node *node)
+{
+    return MAX(sim->now_ms, node->cpu_busy_until_us / 1000);
+}
+
+void node_use_cpu(const struct sim *sim, struct sim_node *node, uint32_t divisor)
+{
+    if (node_time_ms(sim, node) < node->slow_cpu_until_ms)
+        node->cpu_busy_until_us =
+            MAX(node->cpu_busy_until_us, sim->now_ms * 1000) + node->slow_step_us / divisor;
+}
+
 struct instant node_now(const struct sim *sim, const struct sim_node *node)
 {
-    uint64_t boot_ms = drifted_ms(node, sim->now_ms);
+    uint64_t boot_ms = drifted_ms(node, node_time_ms(sim, node));
     return (struct instant){.boot_ms = boot_ms,
                             .wall_ms = SIM_EPOCH_WALL_MS + boot_ms + (uint64_t)node->clock_skew_ms};
 }
@@ -177,10 +198,13 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     sim->result->steps++;
     effects_clear(&sim->effects);
     core_step(node->core, node_now(sim, node), event, &sim->effects);
+    node_use_cpu(sim, node, 1);
     sim->hash = hash64_pair(sim->hash, sim->now_ms ^ (uint64_t)node->index << 40);
     sim->hash = effects_hash(&sim->effects, sim->hash);
-    for (size_t i = 0; i < sim->effects.count; i++)
+    for (size_t i = 0; i < sim->effects.count; i++) {
         apply_effect(sim, node, &sim->effects.items[i], &batch, &sequence);
+        sim_api_effect(node, &sim->effects.items[i]);
+    }
     sim_disk_commit(sim, node, &batch, sequence);
     buf_fini(&batch);
     plan_wake(sim, node);
@@ -189,6 +213,7 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     if (sim->options.cron_runs == 0 &&
         sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
         core_validate(node->core);
+    sim_api_stepped(node);
 }
 
 void node_boot(struct sim *sim, struct sim_node *node)
@@ -209,6 +234,8 @@ void node_boot(struct sim *sim, struct sim_node *node)
     sim_trace(sim, "m%u starts its agent, generation %u", node->index, (unsigned)node->generation);
     sim_disk_restore(sim, node);
     node_step(sim, node, &(struct event){.kind = EVENT_START});
+    sim_api_start(sim, node);
+    watchers_node_started(sim, node);
     sim_pods_adopt(sim, node);
     node_step(sim, node, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
@@ -223,6 +250,7 @@ void node_kill_agent(struct sim *sim, struct sim_node *node)
     if (node->core == NULL)
         return;
     sim_trace(sim, "m%u: the agent is killed", node->index);
+    sim_api_stop(sim, node);
     core_free(node->core);
     node->core = NULL;
     node->services = NULL;
@@ -251,25 +279,21 @@ void node_power_off(struct sim *sim, struct sim_node *node)
     sim_pods_lose(node);
 }
 
-static void park(struct sim_node *node, const struct sim_event *event)
+/* Queues the event if the agent is paused, is busy or has a backlog. Takes ownership of the payload
+ * if it returns true. */
+static bool park(struct sim *sim, struct sim_node *node, const struct sim_event *event)
 {
+    const uint64_t idle_ms = node_time_ms(sim, node);
+    if (node->core == NULL || (!node->stalled && idle_ms == sim->now_ms && node->parked_count == 0))
+        return false;
+    if (!node->stalled && node->parked_count == 0)
+        sim_schedule(sim, &(struct sim_event){.kind = SIM_CPU_IDLE,
+                                              .to = node->index,
+                                              .from = node->index,
+                                              .at_ms = idle_ms});
     MEM_GROW(node->parked, node->parked_count, node->parked_capacity);
     node->parked[node->parked_count++] = *event;
-}
-
-static void resume(struct sim *sim, struct sim_node *node)
-{
-    struct sim_event *parked = node->parked;
-    size_t parked_count = node->parked_count;
-    node->parked = NULL;
-    node->parked_count = node->parked_capacity = 0;
-    node->stalled = false;
-    sim_trace(sim, "m%u resumes", node->index);
-    node->wake_at_ms = BOOT_MS_NEVER;
-    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
-    for (size_t i = 0; i < parked_count; i++)
-        node_deliver(sim, node, &parked[i]);
-    mem_free(parked);
+    return true;
 }
 
 static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim_event *event)
@@ -297,14 +321,18 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         out.refused = true;
         break;
     case SIM_SERVICES:
-        (void)node_services(node);
+        refresh_services(node);
+        return;
+    case SIM_API_TICK:
+        sim_api_tick(node, event);
+        return;
+    case SIM_CONNECTION:
+        sim_connection_deliver(sim, event);
         return;
     case SIM_ADMITTED:
         admission_sim_deliver(sim, node, event);
         return;
     case SIM_PERSISTED:
-        sim_disk_apply(sim, node, event->payload);
-        node->persisted_sequence = event->number;
         out = (struct event){.kind = EVENT_PERSISTED, .sequence = event->number};
         break;
     default:
@@ -315,6 +343,38 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         break;
     }
     node_step(sim, node, &out);
+}
+
+static void deliver_to_agent(struct sim *sim, struct sim_node *node, const struct sim_event *event)
+{
+    if (park(sim, node, event))
+        return;
+    if (is_about_pod(event->kind))
+        sim_pods_deliver(sim, node, event);
+    else
+        deliver_now(sim, node, event);
+    sim_release(event->payload);
+}
+
+/* Delivers the queued events in order. Those that find the agent busy again are queued again. */
+static void deliver_parked(struct sim *sim, struct sim_node *node)
+{
+    struct sim_event *parked = node->parked;
+    size_t parked_count = node->parked_count;
+    node->parked = NULL;
+    node->parked_count = node->parked_capacity = 0;
+    for (size_t i = 0; i < parked_count; i++)
+        deliver_to_agent(sim, node, &parked[i]);
+    mem_free(parked);
+}
+
+static void resume(struct sim *sim, struct sim_node *node)
+{
+    node->stalled = false;
+    sim_trace(sim, "m%u resumes", node->index);
+    node->wake_at_ms = BOOT_MS_NEVER;
+    node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
+    deliver_parked(sim, node);
 }
 
 void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event)
@@ -329,18 +389,17 @@ void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event
     } else if (event->kind == SIM_RESUME) {
         if (node->stalled && node->core != NULL)
             resume(sim, node);
-    } else if (is_about_pod(event->kind)) {
-        if (node->stalled) {
-            park(node, event);
-            return;
+    } else if (event->kind == SIM_CPU_IDLE) {
+        if (!node->stalled)
+            deliver_parked(sim, node);
+    } else if (is_about_pod(event->kind) ||
+               (node->core != NULL && event->incarnation == node->incarnation)) {
+        if (event->kind == SIM_PERSISTED) { /* The disk does not wait for the agent. */
+            sim_disk_apply(sim, node, event->payload);
+            node->persisted_sequence = event->number;
         }
-        sim_pods_deliver(sim, node, event);
-    } else if (node->core != NULL && event->incarnation == node->incarnation) {
-        if (node->stalled) {
-            park(node, event);
-            return;
-        }
-        deliver_now(sim, node, event);
+        deliver_to_agent(sim, node, event);
+        return;
     }
     sim_release(event->payload);
 }
@@ -362,6 +421,7 @@ void node_init(struct sim *sim, uint32_t index)
 
 void node_fini(struct sim *sim, struct sim_node *node)
 {
+    sim_api_stop(sim, node);
     core_free(node->core);
     sim_pods_lose(node);
     node_lose_disk(sim, node);

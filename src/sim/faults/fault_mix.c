@@ -25,6 +25,8 @@ static const char *const names[SIM_FAULTS_COUNT] = {
     [SIM_FAULT_ALL_RESTART] = "all-restart",
     [SIM_FAULT_MASS_START] = "mass-start",
     [SIM_FAULT_VERSIONS] = "versions",
+    [SIM_FAULT_SLOW_CPU] = "slow-cpu",
+    [SIM_FAULT_SLOW_SYNC] = "slow-sync",
 };
 
 const char *sim_fault_name(enum sim_fault fault)

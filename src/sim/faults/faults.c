@@ -2,6 +2,9 @@
 #include "base/assert.h"
 #include "sim_internal.h"
 
+/* The kinds from here on have their own generator (slowdowns.c). */
+#define KINDS_COUNT SIM_FAULT_SLOW_CPU
+
 static void schedule(struct sim *sim, enum sim_event_kind kind, uint32_t node, uint64_t in_ms)
 {
     struct sim_event event = {.kind = kind, .to = node, .from = node, .at_ms = sim->now_ms + in_ms};
@@ -167,6 +170,9 @@ static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
     case SIM_FAULT_MASS_START:
     case SIM_FAULT_VERSIONS:
         return; /* These faults last the whole run; nothing to inject. */
+    case SIM_FAULT_SLOW_CPU:
+    case SIM_FAULT_SLOW_SYNC:
+        break;
     }
     UNREACHABLE();
 }
@@ -176,14 +182,15 @@ void faults_next(struct sim *sim)
     if (sim->quiet)
         return;
     struct sim_node *node = &sim->nodes[draw(sim, 0, sim->options.nodes - 1)];
-    enum sim_fault kind = (enum sim_fault)draw(sim, 0, SIM_FAULTS_COUNT);
-    if (kind == SIM_FAULTS_COUNT || draw(sim, 0, 7) == 0) {
+    enum sim_fault kind = (enum sim_fault)draw(sim, 0, KINDS_COUNT);
+    if (kind == KINDS_COUNT || draw(sim, 0, 7) == 0) {
         sim_trace(sim, "the network is healed");
         fault_heal(sim);
     } else if (sim_has_fault(sim, kind)) {
         sim->result->faults++;
         inject(sim, kind, node);
     }
+    slowdowns_next(sim);
     schedule(sim, SIM_FAULT, 0, draw(sim, 50, sim->mix.gap_max_ms));
 }
 
@@ -192,6 +199,7 @@ void faults_end(struct sim *sim)
     sim->quiet = true;
     sim->loss_ppm = sim->options.loss_ppm;
     fault_heal(sim);
+    slowdowns_end(sim);
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->core == NULL)

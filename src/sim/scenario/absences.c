@@ -89,7 +89,7 @@ static void write_object(struct sim *sim, struct sim_node *node, const char *key
             request_delete(sim, node, key);
         else
             request_write(sim, node, CORE_CREATE, key, body);
-        if (shows(node, key) != deletes)
+        if (!requests_await(sim) || shows(node, key) != deletes)
             return;
         (void)sim_run_until(sim, sim->now_ms + 100);
     }

@@ -22,6 +22,7 @@ struct sim_apps {
 
 /* ---- Writes */
 
+/* Scenarios limit the gossip traffic per pod, so applications are written to the cores. */
 static void write_deployment(struct sim *sim, struct sim_node *node, struct app *app)
 {
     char text[512];
@@ -48,7 +49,8 @@ static void write_service(struct sim *sim, struct sim_node *node, uint32_t numbe
         "{apiVersion: v1, kind: Service, metadata: {name: %s}, spec: {type: NodePort, "
         "clusterIP: 10.96.%u.%u, selector: {app: %s}, ports: [{port: 80, nodePort: %u}]}}",
         name, 2 + number / 250, 1 + number % 250, name, 30100 + number);
-    request_write(sim, node, CORE_APPLY, key, text);
+    request_to_core(sim, node,
+                    &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = text});
 }
 
 struct sim_node *apps_pick_writer(struct sim *sim)

@@ -410,6 +410,7 @@ void script_run(struct sim *sim, struct script *script)
     for (uint32_t at = 0; at < script->statements_count && !sim->result->broken;) {
         player.statement = &script->statements[at];
         at = act(&player, at);
+        (void)requests_await(sim);
     }
     mem_free(player.chosen);
     mem_free(player.drawn);

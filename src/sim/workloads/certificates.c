@@ -243,8 +243,11 @@ static void delete_objects(struct sim *sim)
     request_delete(sim, &sim->nodes[0], INGRESS_KEY);
     if (!sim_await_quiet(sim, "after an Ingress was deleted"))
         return;
-    request_delete(sim, &sim->nodes[0],
-                   acme_order_key(subject.namespace_name, subject.secret, key));
+    /* The API does not let users write orders. */
+    request_to_core(
+        sim, &sim->nodes[0],
+        &(struct user_write){.verb = CORE_DELETE,
+                             .key = acme_order_key(subject.namespace_name, subject.secret, key)});
     (void)sim_await_quiet(sim, "after an order was deleted");
 }
 

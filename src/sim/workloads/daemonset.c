@@ -40,10 +40,10 @@ void daemons_write(struct sim *sim, struct sim_node *node)
     struct core_object object;
     if (choice == 0 && core_object(node->core, KEY, &object)) {
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
-        request_send(sim, node,
-                     (struct core_request){.verb = CORE_DELETE,
-                                           .key = KEY,
-                                           .foreground = sim->daemons_count % 3 > 0});
+        request_to_api(sim, node,
+                       &(struct user_write){.verb = CORE_DELETE,
+                                            .key = KEY,
+                                            .foreground = sim->daemons_count % 3 > 0});
     } else if (choice < 4) {
         apply(sim, node, choice == 3);
     }

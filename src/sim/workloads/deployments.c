@@ -59,31 +59,30 @@ struct sim_node *users_pick(struct sim *sim)
     return NULL;
 }
 
-static void send(struct sim *sim, struct sim_node *node, const struct core_request *request,
-                 const struct sim_pending *pending)
+static uint32_t workload_of(const struct sim *sim, const struct core_request *request)
 {
-    struct event event = {.kind = EVENT_REQUEST, .request = *request};
-    event.request.id = ++sim->requests;
-    MEM_GROW(sim->pending, sim->pending_count, sim->pending_capacity);
-    sim->pending[sim->pending_count] = *pending;
-    sim->pending[sim->pending_count].request = sim->requests;
-    sim->pending[sim->pending_count].node = node->index;
-    sim->pending[sim->pending_count++].incarnation = node->incarnation;
-    node_step(sim, node, &event);
+    for (uint32_t i = 0; i < sim->workloads_count && request->key != NULL; i++)
+        if (strcmp(sim->workloads[i].key, request->key) == 0)
+            return i;
+    return SIM_NO_WORKLOAD;
+}
+
+static void apply_workload(struct sim *sim, struct sim_node *node, uint32_t number,
+                           const char *body, enum core_ack ack)
+{
+    const struct sim_workload *workload = &sim->workloads[number];
+    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, node->index,
+              workload->replicas, workload->template_number);
+    request_to_api(sim, node,
+                   &(struct user_write){
+                       .verb = CORE_APPLY, .key = workload->key, .manifest = body, .ack = ack});
 }
 
 void users_delete(struct sim *sim, struct sim_node *node, uint32_t number, enum core_ack ack)
 {
-    const struct core_request request = {
-        .verb = CORE_DELETE, .key = sim->workloads[number].key, .ack = ack};
-    struct core_object object;
-    bool there = core_object(node->core, request.key, &object);
-    sim_trace(sim, "user deletes %s at m%u", request.key, node->index);
-    if (there)
-        durability_deleting(sim, number, object.uid);
-    send(sim, node, &request, &(struct sim_pending){.workload = number, .deletes = true});
-    if (there)
-        durability_deletion_sent(sim, number, core_hlc(node->core));
+    const char *key = sim->workloads[number].key;
+    sim_trace(sim, "user deletes %s at m%u", key, node->index);
+    request_to_api(sim, node, &(struct user_write){.verb = CORE_DELETE, .key = key, .ack = ack});
 }
 
 void users_write(struct sim *sim)
@@ -102,11 +101,9 @@ void users_write(struct sim *sim)
     volumes_write(sim, node);
     volumes_write_set(sim, node);
     statefulset_write(sim, node);
-    struct core_request request = {
-        .verb = CORE_APPLY, .key = workload->key, .ack = durability_level(sim)};
-    struct sim_pending pending = {.workload = number};
+    const enum core_ack ack = durability_level(sim);
     if (workload->exists && choice == 0) {
-        users_delete(sim, node, number, request.ack);
+        users_delete(sim, node, number, ack);
         return;
     }
     if (!workload->exists || choice < 5)
@@ -114,13 +111,9 @@ void users_write(struct sim *sim)
             (uint32_t)prng_between(&sim->write_prng, 1, sim->options.nodes < 8 ? 8 : REPLICAS_MAX);
     else
         workload->template_number++;
-    pending.replicas = workload->replicas;
     size_t size_bytes = 0;
     char *body = body_of(number, workload->replicas, workload->template_number, NULL, &size_bytes);
-    request.body = (struct bytes){.data = (const uint8_t *)body, .size_bytes = size_bytes};
-    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, node->index,
-              workload->replicas, workload->template_number);
-    send(sim, node, &request, &pending);
+    apply_workload(sim, node, number, body, ack);
     mem_free(body);
     if (node->core != NULL)
         users_write_service(sim, node, number);
@@ -128,16 +121,9 @@ void users_write(struct sim *sim)
 
 void users_apply(struct sim *sim, uint32_t replicas)
 {
-    struct sim_node *node = users_pick(sim);
-    struct sim_workload *workload = &sim->workloads[0];
     size_t size_bytes = 0;
-    if (node == NULL)
-        return;
-    workload->replicas = replicas;
     char *body = body_of(0, replicas, 0, NULL, &size_bytes);
-    const struct core_request request = {
-        .verb = CORE_APPLY, .key = workload->key, .body = {(const uint8_t *)body, size_bytes}};
-    send(sim, node, &request, &(struct sim_pending){.replicas = replicas});
+    users_put(sim, 0, body, replicas);
     mem_free(body);
 }
 
@@ -151,15 +137,11 @@ char *users_body(struct sim *sim, uint32_t number, uint32_t replicas, const char
 void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t replicas)
 {
     struct sim_node *node = users_pick(sim);
-    struct sim_workload *workload = &sim->workloads[number];
-    const struct core_request request = {
-        .verb = CORE_APPLY, .key = workload->key, .body = {(const uint8_t *)body, strlen(body)}};
     if (node == NULL)
         return;
-    workload->replicas = replicas;
-    sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", workload->key, node->index,
-              replicas, workload->template_number);
-    send(sim, node, &request, &(struct sim_pending){.workload = number, .replicas = replicas});
+    sim->workloads[number].replicas = replicas;
+    apply_workload(sim, node, number, body, CORE_ACK_LOCAL);
+    (void)requests_await(sim);
 }
 
 void users_update(struct sim *sim, size_t size_bytes)
@@ -180,6 +162,32 @@ void users_update(struct sim *sim, size_t size_bytes)
                  (struct core_request){
                      .verb = CORE_APPLY, .key = key, .body = {body.data, body.size_bytes}});
     buf_fini(&body);
+}
+
+/* ---- What the cores acknowledge. A response to a client does not show an object's own version. */
+
+void users_submitting(struct sim *sim, struct sim_node *node, const struct core_request *request)
+{
+    const uint32_t number = workload_of(sim, request);
+    struct core_object object;
+    if (number == SIM_NO_WORKLOAD)
+        return;
+    MEM_GROW(sim->pending, sim->pending_count, sim->pending_capacity);
+    sim->pending[sim->pending_count++] =
+        (struct sim_pending){.request = request->id,
+                             .node = node->index,
+                             .incarnation = node->incarnation,
+                             .workload = number,
+                             .deletes = request->verb == CORE_DELETE};
+    if (request->verb == CORE_DELETE && core_object(node->core, request->key, &object))
+        durability_deleting(sim, number, object.uid);
+}
+
+void users_submitted(struct sim *sim, struct sim_node *node, const struct core_request *request)
+{
+    const uint32_t number = workload_of(sim, request);
+    if (number != SIM_NO_WORKLOAD && request->verb == CORE_DELETE)
+        durability_deletion_sent(sim, number, core_hlc(node->core));
 }
 
 static int compare_versions(const struct wire_version *a, const struct wire_version *b)
@@ -208,6 +216,9 @@ void users_reply(struct sim *sim, struct sim_node *node, const struct effect *ef
     wire_arena_init(&arena, (size_t)1 << 20);
     ASSERT(wire_object_decode(effect->payload, &arena, &object) == WIRE_OK);
     if (pending.deletes) {
+        /* A deletion gets a new version if its coordinator changes. */
+        durability_deleting(sim, pending.workload, object.uid);
+        durability_deletion_sent(sim, pending.workload, core_hlc(node->core));
         if (memcmp(workload->uid, object.uid, sizeof(object.uid)) == 0)
             workload->exists = false;
         memcpy(workload->deleted_uid, object.uid, sizeof(object.uid));

@@ -80,7 +80,7 @@ static void create_all(struct sim *sim, struct sim_node *node)
     struct core_object claim;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
         apply_claim(sim, node, volume, 1, true);
-        if (core_object(node->core, replicas_claim_keys[volume], &claim))
+        if (requests_await(sim) && core_object(node->core, replicas_claim_keys[volume], &claim))
             memcpy(sim->replicas->uids[volume], claim.uid, sizeof(claim.uid));
     }
     (void)replicas_run_for(sim,

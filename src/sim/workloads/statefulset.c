@@ -52,9 +52,10 @@ void statefulset_write(struct sim *sim, struct sim_node *node)
  * start. First waits for all nodes to learn its newest version. */
 void statefulset_faults_end(struct sim *sim)
 {
-    struct sim_node *node =
-        durability_lost_disks(sim) && sim_run_until(sim, sim->now_ms + SPREAD_MS) ? users_pick(sim)
-                                                                                  : NULL;
+    struct sim_node *node = durability_lost_disks(sim) && requests_await(sim) &&
+                                    sim_run_until(sim, sim->now_ms + SPREAD_MS)
+                                ? users_pick(sim)
+                                : NULL;
     if (node != NULL)
         request_delete(sim, node, KEY);
 }

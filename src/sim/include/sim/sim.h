@@ -1,5 +1,5 @@
-/* The deterministic simulator, which runs a cluster of cores in virtual time. The same options
- * always give the same run. */
+/* The deterministic simulator, which runs the core and the API of every node in virtual time. The
+ * same options always give the same run. */
 #ifndef SHOAL_SIM_SIM_H
 #define SHOAL_SIM_SIM_H
 
@@ -22,7 +22,7 @@ enum sim_fault {
     SIM_FAULT_STALL,     /* An agent is paused (SIGSTOP, swapping, a paused VM). */
     SIM_FAULT_CLOCK,     /* Wall clocks jump. */
     SIM_FAULT_DRIFT,     /* Clocks run at different speeds for the whole run. */
-    SIM_FAULT_SLOW_DISK, /* Disk writes are slow. */
+    SIM_FAULT_SLOW_DISK, /* One disk write is slow. */
     SIM_FAULT_FULL_DISK, /* Disk writes wait for free space. */
     /* An agent crashes, may lose its last disk write, and restarts seconds later. */
     SIM_FAULT_CRASH,
@@ -32,8 +32,10 @@ enum sim_fault {
     SIM_FAULT_ALL_RESTART, /* Many agents restart at once. */
     SIM_FAULT_MASS_START,  /* All nodes start in the same millisecond. */
     SIM_FAULT_VERSIONS,    /* Some nodes send fields and messages from a newer version. */
+    SIM_FAULT_SLOW_CPU,    /* For a while, each step of an agent takes time. */
+    SIM_FAULT_SLOW_SYNC,   /* For a while, each sync of a disk is slow. */
 };
-#define SIM_FAULTS_COUNT (SIM_FAULT_VERSIONS + 1)
+#define SIM_FAULTS_COUNT (SIM_FAULT_SLOW_SYNC + 1)
 #define SIM_FAULTS_ALL   ((UINT32_C(1) << SIM_FAULTS_COUNT) - 1)
 
 /* Returns a name such as "loss" or "one-way", never NULL. */
@@ -58,6 +60,7 @@ struct sim_options {
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
+    bool no_api;           /* Nodes run no API, and users write to the cores. */
     bool trace;            /* Print all trace lines and faults to stdout. */
     struct script *script; /* A scenario that replaces random users and faults, or NULL. */
     FILE *csv, *svg;       /* Outputs for measurements; may be NULL. */
@@ -70,6 +73,7 @@ struct sim_result {
     uint64_t trace_hash;
     uint64_t steps, datagrams, datagram_bytes, streams, stream_bytes, faults, writes_acknowledged,
         pods_started;
+    uint64_t requests; /* HTTP requests of users. */
     uint64_t virtual_ms;
     uint64_t settled_ms; /* Time from the last fault to convergence. */
 };
