@@ -156,8 +156,9 @@ static void decide(const struct change_run *run)
     struct binding_change *change = run->change;
     const struct decision_input input = input_of(run);
     struct model_binding next = change->claim.binding;
-    enum decision decision = is_move(change) ? move_decide(&input, &next, &change->error)
-                                             : rebinding_decide(&input, &next, &change->error);
+    enum binding_decision decision = is_move(change)
+                                         ? move_decide(&input, &next, &change->error)
+                                         : rebinding_decide(&input, &next, &change->error);
     if (decision == DECISION_FAIL) {
         fail(run);
     } else if (decision == DECISION_KEEP || change->wanted.is_check) {

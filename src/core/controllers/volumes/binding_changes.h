@@ -47,7 +47,7 @@ void binding_changes_take_report(struct control *control, const struct replica_r
 void binding_changes_abandon(struct control *control, uint64_t ticket);
 
 /* ---- moves.c, rebinding.c */
-enum decision {
+enum binding_decision {
     DECISION_FAIL, /* `error` says why. */
     DECISION_KEEP, /* The binding needs no change. */
     DECISION_COPY, /* Copy the data to this node, and then decide again. */
@@ -62,10 +62,10 @@ struct decision_input {
 int move_precheck(const struct decision_input *input, struct error *error);
 /* Both get the register's value in `binding`, and edit it for DECISION_WRITE, except for raising
  * its revision by one. */
-enum decision move_decide(const struct decision_input *input, struct model_binding *binding,
-                          struct error *error);
-enum decision rebinding_decide(const struct decision_input *input, struct model_binding *binding,
-                               struct error *error);
+enum binding_decision move_decide(const struct decision_input *input, struct model_binding *binding,
+                                  struct error *error);
+enum binding_decision rebinding_decide(const struct decision_input *input,
+                                       struct model_binding *binding, struct error *error);
 
 /* ---- move_expiry.c, register_restore.c: each does nothing unless it is due */
 void move_expiry_run(const struct reconcile_context *ctx);

@@ -6,7 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
-static enum decision reject_move(struct error *error, const char *message)
+static enum binding_decision reject_move(struct error *error, const char *message)
 {
     (void)error_set(error, ERROR_CONFLICT, "%s", message);
     return DECISION_FAIL;
@@ -94,8 +94,8 @@ int move_precheck(const struct decision_input *input, struct error *error)
 }
 
 /* A `node` of 0 cancels the move. */
-static enum decision set_destination(const struct decision_input *input,
-                                     struct model_binding *binding, uint64_t node)
+static enum binding_decision set_destination(const struct decision_input *input,
+                                             struct model_binding *binding, uint64_t node)
 {
     if (binding->moving_to == node)
         return DECISION_KEEP;
@@ -104,8 +104,8 @@ static enum decision set_destination(const struct decision_input *input,
     return DECISION_WRITE;
 }
 
-static enum decision finish_move(const struct decision_input *input, struct model_binding *binding,
-                                 struct error *error)
+static enum binding_decision finish_move(const struct decision_input *input,
+                                         struct model_binding *binding, struct error *error)
 {
     const struct binding_change *change = input->change;
     /* An earlier write has taken effect, unless a failover has brought the volume here since. */
@@ -123,8 +123,8 @@ static enum decision finish_move(const struct decision_input *input, struct mode
     return DECISION_WRITE;
 }
 
-enum decision move_decide(const struct decision_input *input, struct model_binding *binding,
-                          struct error *error)
+enum binding_decision move_decide(const struct decision_input *input, struct model_binding *binding,
+                                  struct error *error)
 {
     const struct volume_request *wanted = &input->change->wanted;
     switch (wanted->verb) {

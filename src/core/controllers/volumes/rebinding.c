@@ -85,8 +85,8 @@ static void adopt_volume(const struct decision_input *input, struct model_bindin
         binding->adopted_epoch = binding->epoch;
 }
 
-static enum decision recover_volume(const struct decision_input *input,
-                                    struct model_binding *binding)
+static enum binding_decision recover_volume(const struct decision_input *input,
+                                            struct model_binding *binding)
 {
     const struct volume_request *wanted = &input->change->wanted;
     bool is_behind = binding->revision < wanted->revision || binding->epoch < wanted->epoch;
@@ -101,8 +101,8 @@ static enum decision recover_volume(const struct decision_input *input,
     return DECISION_WRITE;
 }
 
-enum decision rebinding_decide(const struct decision_input *input, struct model_binding *binding,
-                               struct error *error)
+enum binding_decision rebinding_decide(const struct decision_input *input,
+                                       struct model_binding *binding, struct error *error)
 {
     switch (input->change->wanted.verb) {
     case VOLUME_READ:
