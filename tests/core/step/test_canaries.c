@@ -72,7 +72,7 @@ END_TEST
 START_TEST(other_ingresses_are_left_alone)
 {
     ck_assert_str_eq(report(100, 100), "");
-    put_ingress("");
+    put_ingress("team: shop");
     ck_assert_str_eq(report(100, 100), "");
 }
 END_TEST
