@@ -3,7 +3,6 @@
 #include "agent_internal.h"
 #include "api/host/node.h"
 #include "backup/online_backup.h"
-#include "cluster/cluster_internal.h"
 #include "cluster/labels.h"
 #include "cluster/peer_file.h"
 #include "cluster/peer_tunnel.h"

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/integer.h"
 #include "base/memory.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"

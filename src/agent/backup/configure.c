@@ -1,5 +1,4 @@
 /* Changes the settings, after testing the storage and the password. */
-#include <string.h>
 
 #include "agent_internal.h"
 #include "base/bytes.h"

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "export.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
 #include "model/validation/canonical.h"
 
 /* Each operation has a thread, and needs 32 MiB to derive a key. */

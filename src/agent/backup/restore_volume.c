@@ -1,7 +1,6 @@
 /* Restores a snapshot as the volume of a PVC that waits to adopt one. The volume appears only when
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
 #include <errno.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "agent_internal.h"
@@ -13,7 +12,7 @@
 #include "os/file.h"
 #include "volume/volume.h"
 #include "volumes/pvc.h"
-#include "volumes/volumes.h"
+#include "volumes/volume_reservation.h"
 
 static bool adopts(const struct core_object *pvc)
 {

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "confirm.h"

@@ -12,7 +12,6 @@
 #include "base/memory.h"
 #include "build_deadlines.h"
 #include "builds_internal.h"
-#include "images/namespace_images.h"
 #include "images/pull_secrets.h"
 #include "images/tenant_tags.h"
 #include "jobs.h"

@@ -5,7 +5,6 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
-#include "cluster_internal.h"
 #include "keys/keys.h"
 #include "seeds.h"
 #include "service_manager.h"

@@ -7,7 +7,6 @@
 
 #include "agent/uninstall.h"
 #include "agent_internal.h"
-#include "cluster_internal.h"
 #include "disk/disk.h"
 #include "os/file.h"
 #include "transport/net.h"

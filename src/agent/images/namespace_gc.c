@@ -1,6 +1,5 @@
 /* Garbage collects the images of namespaces (namespace_images.h). */
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "api/api.h"
 #include "api/api_service.h"
 #include "api/ingress.h"
 #include "base/ascii.h"

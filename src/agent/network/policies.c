@@ -1,6 +1,5 @@
 #include "policies.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"

@@ -1,8 +1,5 @@
 #include "self_test.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "net_probes.h"

@@ -1,6 +1,5 @@
 #include "services.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"

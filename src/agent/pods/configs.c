@@ -1,7 +1,6 @@
 #include "configs.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

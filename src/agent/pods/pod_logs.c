@@ -2,7 +2,6 @@
 
 #include "agent_internal.h"
 #include "api/log_origin.h"
-#include "pod_object.h"
 #include "podspec/pod_table.h"
 #include "podspec/podspec.h"
 #include "runtime/log.h"

@@ -12,7 +12,6 @@
 #include "model/kind.h"
 #include "os/file.h"
 #include "pod_table.h"
-#include "pods/pods_internal.h"
 #include "shoal/pod_objects.h"
 #include "shoal/quarantine.h"
 

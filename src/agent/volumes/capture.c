@@ -2,7 +2,6 @@
 #include "capture.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "agent_internal.h"
 #include "base/memory.h"

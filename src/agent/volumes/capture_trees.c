@@ -1,5 +1,4 @@
 /* Creates and removes the trees of captures. */
-#include <stdio.h>
 #include <string.h>
 
 #include <sodium.h>

@@ -5,7 +5,6 @@
 
 #include "agent_internal.h"
 #include "api/api.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "host_info.h"
 #include "jobs.h"

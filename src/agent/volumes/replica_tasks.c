@@ -8,7 +8,6 @@
 #include "jobs.h"
 #include "model/object/owner.h"
 #include "pvc.h"
-#include "shoal/volume_replicas.h"
 #include "state/step.h"
 #include "transfer.h"
 #include "volume_review.h"

@@ -9,7 +9,6 @@
 #include "effect/volume_request.h"
 #include "jobs.h"
 #include "model/object/owner.h"
-#include "shoal/volume_replicas.h"
 #include "state/step.h"
 #include "state/submit.h"
 #include "volume/volume.h"

@@ -4,12 +4,10 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "capture.h"
 #include "effect/volume_request.h"
 #include "jobs.h"
-#include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "pvc.h"
 #include "snapshots/snapshot_tasks.h"

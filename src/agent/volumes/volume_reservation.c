@@ -127,3 +127,17 @@ bool volume_is_sealed(const struct agent *agent, const char *claim_key)
 {
     return has_reservation(agent, claim_key, true);
 }
+
+bool volumes_begin_copy(struct agent *agent)
+{
+    struct volumes *volumes = agent->volumes;
+    if (volumes->copying || (volumes->reviewing && !volumes->cleaned))
+        return false;
+    volumes->copying = volumes->cleaned = true;
+    return true;
+}
+
+void volumes_end_copy(struct agent *agent)
+{
+    agent->volumes->copying = false;
+}

@@ -22,5 +22,9 @@ void volume_reservation_end(struct agent *agent, const struct api_volume_assignm
 
 bool volume_is_reserved(const struct agent *agent, const char *claim_key);
 bool volume_is_sealed(const struct agent *agent, const char *claim_key);
+/* Reserves the directory for incoming volumes (`volume_receive`), which serves one copy at a time.
+ * Returns false if it is in use. */
+bool volumes_begin_copy(struct agent *agent);
+void volumes_end_copy(struct agent *agent);
 
 #endif

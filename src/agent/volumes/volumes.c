@@ -38,20 +38,6 @@ void volumes_free(struct agent *agent)
     mem_free(agent->volumes);
 }
 
-bool volumes_begin_copy(struct agent *agent)
-{
-    struct volumes *volumes = agent->volumes;
-    if (volumes->copying || (volumes->reviewing && !volumes->cleaned))
-        return false;
-    volumes->copying = volumes->cleaned = true;
-    return true;
-}
-
-void volumes_end_copy(struct agent *agent)
-{
-    agent->volumes->copying = false;
-}
-
 const struct api_host_volumes host_volumes = {
     .measure = volume_usage_begin,
     .open = volume_send_open,

@@ -10,11 +10,6 @@ void volumes_init(struct agent *agent);
 void volumes_close(struct agent *agent);
 void volumes_free(struct agent *agent);
 
-/* Reserves the directory for incoming volumes (`volume_receive`), which serves one copy at a time.
- * Returns false if it is in use. */
-bool volumes_begin_copy(struct agent *agent);
-void volumes_end_copy(struct agent *agent);
-
 extern const struct api_host_volumes host_volumes;
 
 #endif

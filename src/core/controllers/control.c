@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
+#include "volumes/replication.h"
 
 /* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
  * quarantine. */

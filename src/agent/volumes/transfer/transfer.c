@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
@@ -12,7 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "volume_receive.h"
 #include "volumes/pvc.h"
-#include "volumes/volumes.h"
+#include "volumes/volume_reservation.h"
 #include "volumes/volumes_internal.h"
 
 #define ATTEMPTS_MAX     50

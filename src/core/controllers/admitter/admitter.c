@@ -1,14 +1,12 @@
 /* Obtains the records that a workload's slots lack. The workload's coordinator does this. Further
  * nodes step in, one after another, if nothing happens. A node admits its own pod of a DaemonSet.
  */
-#include <stdio.h>
 
 #include "admission/admission.h"
 #include "admission/reviews.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
-#include "model/object/owner.h"
 #include "model/pod/admitted.h"
 #include "model/validation/canonical.h"
 

@@ -1,7 +1,6 @@
 /* Evaluates the metrics that adapters report or nodes scrape, as kube-controller-manager's
  * ReplicaCalculator does. All amounts are in thousandths. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/hash.h"
 #include "base/json_text.h"

@@ -6,12 +6,10 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "model/custom/object.h"
-#include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/selectors.h"
 #include "model/object/status_register.h"
-#include "model/schema/limits.h"
 
 const struct store_object *scale_reference_find(const struct store *store,
                                                 const struct store_object *autoscaler,

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "control_internal.h"
 #include "kinds/job.h"
 #include "model/object/owner.h"
 #include "objects/object_controller.h"

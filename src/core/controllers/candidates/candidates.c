@@ -1,6 +1,5 @@
 /* Finds the candidate nodes for a workload and counts its replicas on each. Replicas are spread
  * over nodes first, then over zones, then by load (proto/placement.md 1). */
-#include <string.h>
 
 #include "base/bisect.h"
 #include "base/hash.h"

@@ -60,23 +60,13 @@ void volumes_publish_binding(const struct reconcile_context *ctx, const struct s
                              const struct model_binding *binding);
 
 /* ---- Replicated volumes (replication.h) */
-struct replication *replication_new(void);
-void replication_free(struct replication *replication);
 /* Reports a new version of any object. O(PVCs) for a StorageClass, and otherwise O(log n). */
 void replication_object_written(struct control *control, const struct store *store,
                                 const struct store_object *object);
 void replication_on_response(struct control *control,
                              const struct control_register_response *response);
 void replication_run(const struct reconcile_context *ctx);
-boot_ms_t replication_deadline(const struct replication *replication);
 
-/* Records which PVCs a pod mounts, when it is started or adopted. */
-void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec);
-/* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
-void fencing_note_stop(struct control *control, const struct control_pod *pod);
-/* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
- * and 0 if that is not known yet. */
-boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod);
 /* Returns NULL if a pod may start with this PVC, which is bound to this node. Otherwise returns the
  * reason, which is empty if the wait is likely to be short. Ends the volume's idle period. */
 const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc);

@@ -1,7 +1,5 @@
 #include "kinds/controller.h"
 
-#include <string.h>
-
 #include "base/memory.h"
 #include "control_internal.h"
 

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "control_internal.h"
 #include "kinds/job.h"
 #include "model/encoding/json_field.h"
 #include "state/index_ranges.h"

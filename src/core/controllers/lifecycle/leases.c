@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "volumes/replication.h"
 
 /* A pod is killed this long before its lease expires. */
 #define KILL_MS 1000

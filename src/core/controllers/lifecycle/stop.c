@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "volumes/replication.h"
 
 static void pod_free(struct control *control, struct control_pod *pod)
 {

@@ -14,7 +14,6 @@
 #include "model/object/finalizers.h"
 #include "store/deleted_version.h"
 #include "store/hlc.h"
-#include "store/quarantine.h"
 
 /* A terminating definition looks for its objects at a quarter of its age, within these bounds. */
 #define RECHECK_MS_MIN 100

@@ -1,7 +1,5 @@
 #include "status_collector.h"
 
-#include <string.h>
-
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 

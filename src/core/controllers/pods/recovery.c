@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "volumes/replication.h"
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
  * unknown. */

@@ -1,5 +1,4 @@
 /* Builds the status of a workload, as shown to users. */
-#include <string.h>
 
 #include "base/memory.h"
 #include "control_internal.h"

@@ -15,6 +15,7 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
+#include "volumes/replication.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a
  * voter's limit of 256. */
@@ -251,6 +252,19 @@ void volumes_write_owned(const struct reconcile_context *ctx, const struct store
                                       kind->api_version, "kind", kind->name, "metadata", "name",
                                       parsed.name, "namespace", parsed.namespace_name, "spec",
                                       spec));
+    json_decref(spec);
+}
+
+void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
+                     const char *key, json_t *spec)
+{
+    const struct store_object *pvc = store_object(ctx->view->store, claim->key);
+    const struct store_object *object = store_object(ctx->view->store, key);
+    json_t *stored = object != NULL ? model_body_parse(object->body) : NULL;
+    if (pvc != NULL && memcmp(pvc->uid, claim->binding.claim_uid, sizeof(pvc->uid)) == 0 &&
+        !json_equal(json_object_get(stored, "spec"), spec))
+        volumes_write_owned(ctx, pvc, key, json_incref(spec));
+    json_decref(stored);
     json_decref(spec);
 }
 

@@ -6,6 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
+#include "volumes/replication.h"
 
 void binding_name_node(const struct control_view *view, uint64_t node,
                        char ret_name[static MODEL_NAMESPACE_CHARS_MAX + 1])

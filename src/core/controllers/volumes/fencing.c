@@ -28,77 +28,6 @@
 
 /* ---- Pods */
 
-void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec)
-{
-    buf_fini(&pod->claim_keys);
-    pod->claim_keys = BUF_INIT;
-    pod->knows_claims = true;
-    for (size_t i = 0; i < spec->claims_count; i++) {
-        struct model_key key;
-        char text[MODEL_KEY_TEXT_BYTES_MAX];
-        if (!model_claim_of_slot(spec, &spec->claims[i], pod->ordinal, &key))
-            continue;
-        (void)model_key_format(&key, text);
-        buf_append(&pod->claim_keys, text, strlen(text) + 1);
-    }
-}
-
-void fencing_note_stop(struct control *control, const struct control_pod *pod)
-{
-    const char *keys = (const char *)pod->claim_keys.data;
-    for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
-        for (struct tracked_volume *volume = tracked_from(control, keys + at);
-             volume != NULL && strcmp(volume->claim.key, keys + at) == 0;
-             volume = tracked_after(volume))
-            tracked_schedule(control, volume, 0);
-}
-
-/* A pod whose template is no longer known may mount any PVC of its namespace. */
-static bool mounts(const struct control_pod *pod, const struct tracked_volume *volume)
-{
-    const char *keys = (const char *)pod->claim_keys.data;
-    if (!pod->knows_claims)
-        return pod->state != POD_ASSIGNED &&
-               keys_share_namespace(volume->claim.key, pod->workload->key);
-    for (size_t at = 0; at < pod->claim_keys.size_bytes; at += strlen(keys + at) + 1)
-        if (strcmp(keys + at, volume->claim.key) == 0)
-            return true;
-    return false;
-}
-
-bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume)
-{
-    for (struct control_pod *pod = pods_first(control); pod != NULL;
-         pod = pods_after(control, pod->uid))
-        if (!pod_is_finished(pod) && mounts(pod, volume))
-            return true;
-    return false;
-}
-
-/* Returns the time until which pods may use the volume, or 0 if only the shim knows. */
-static boot_ms_t until_of(const struct tracked_volume *volume)
-{
-    if (volume->tracked_boot_ms == 0)
-        return 0;
-    if (volume->claim_state == CLAIM_DELETED || volume->tenure == TENURE_NONE)
-        return BOOT_MS_NEVER;
-    if (tenure_is_fenced(volume))
-        return volume->until_boot_ms;
-    return volume->tenure == TENURE_HELD ? BOOT_MS_NEVER : 0;
-}
-
-boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod)
-{
-    boot_ms_t until_boot_ms = BOOT_MS_NEVER;
-    if (pod->knows_claims && pod->claim_keys.size_bytes == 0)
-        return until_boot_ms;
-    for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
-         volume = tracked_after(volume))
-        if (until_of(volume) < until_boot_ms && mounts(pod, volume))
-            until_boot_ms = until_of(volume);
-    return until_boot_ms;
-}
-
 const char *fencing_obstacle(const struct reconcile_context *ctx, const struct store_object *pvc)
 {
     struct tracked_volume *volume = tracked_find(ctx->control, pvc->key, pvc->uid);
@@ -108,7 +37,7 @@ const char *fencing_obstacle(const struct reconcile_context *ctx, const struct s
         tracked_schedule(ctx->control, volume, 0);
     volume->idle_id = 0;
     if (tenure_is_confirmed(volume) && !volume->may_store_idle &&
-        ctx->view->now.boot_ms + LEASE_STOP_MS < until_of(volume))
+        ctx->view->now.boot_ms + LEASE_STOP_MS < tracked_until(volume))
         return NULL;
     if (volume->claim.binding.promoting)
         return "the volume is failing over to this node";
@@ -143,7 +72,7 @@ static void fence_pods(const struct reconcile_context *ctx, struct tracked_volum
                                "fail over to another node";
     for (struct control_pod *pod = pods_first(control), *next; pod != NULL; pod = next) {
         next = pods_after(control, pod->uid);
-        if (pod_is_finished(pod) || !mounts(pod, volume))
+        if (pod_is_finished(pod) || !pod_mounts(pod, volume))
             continue;
         if (pod->state == POD_ASSIGNED) {
             if (has_written)
@@ -176,7 +105,7 @@ static bool may_be_written(const struct reconcile_context *ctx, const struct tra
 {
     for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
          pod = pods_after(ctx->control, pod->uid))
-        if (mounts(pod, volume) && (!pod_is_finished(pod) || has_stopping_sidecar(ctx, pod)))
+        if (pod_mounts(pod, volume) && (!pod_is_finished(pod) || has_stopping_sidecar(ctx, pod)))
             return true;
     return false;
 }

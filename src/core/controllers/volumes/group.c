@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
+#include "volumes/replication.h"
 
 /* The cost of skipping one workload; see RUN_BYTES_MAX. */
 #define WORKLOAD_BYTES 16
@@ -168,12 +168,6 @@ static void add_workload(const struct control_view *view, struct volume_group *g
     for (uint32_t n = 0; mounter.ordinal < end && n <= GROUP_VOLUMES_MAX; mounter.ordinal++, n++)
         add_slot(view, group, &mounter);
     version_fini(&version);
-}
-
-bool keys_share_namespace(const char *a, const char *b)
-{
-    const char *own = strchr(a, '/'), *other = strchr(b, '/');
-    return own != NULL && other != NULL && strncmp(own, other, strcspn(own + 1, "/") + 2) == 0;
 }
 
 /* Adds the PVCs that are mounted together with `key`. Returns false if they are not all known. */

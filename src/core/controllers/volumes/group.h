@@ -48,7 +48,6 @@ bool group_is_repelled(const struct volume_group *group, const struct control_me
 /* Reads what `node` has published about its replica of a volume. Returns false if nothing. */
 bool group_replica(const struct store *store, const struct group_volume *volume, uint64_t node,
                    struct model_replica *ret_replica);
-bool keys_share_namespace(const char *a, const char *b);
 void group_read_policy(const struct store *store, const struct store_object *pvc,
                        struct model_volume_policy *ret_policy);
 

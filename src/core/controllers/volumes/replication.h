@@ -5,7 +5,7 @@
 
 #include "controllers/volume_replicas.h"
 #include "group.h"
-#include "states.h"
+#include "state/volume_states.h"
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000
@@ -124,20 +124,6 @@ struct replication {
     struct register_restore restore;
 };
 
-/* ---- tracking.c */
-struct tracked_volume *tracked_find(const struct control *control, const char *key,
-                                    const uint8_t uid[static 16]);
-struct tracked_volume *tracked_ensure(struct control *control, const char *key,
-                                      const uint8_t uid[static 16]);
-/* Iterate in key order, starting with the first volume whose key is not less than `key`. */
-struct tracked_volume *tracked_from(const struct control *control, const char *key);
-struct tracked_volume *tracked_after(struct tracked_volume *volume);
-/* Schedules a reconciliation no later than `boot_ms`. */
-void tracked_schedule(struct control *control, struct tracked_volume *volume, boot_ms_t boot_ms);
-/* Writes an object that the PVC owns, unless it is unchanged. Takes ownership of `spec`. */
-void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
-                     const char *key, json_t *spec);
-
 /* ---- binding_requests.c */
 /* Writes `binding`, with the idle period unless that is 0, if the register has `sequence`. */
 void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
@@ -170,7 +156,6 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
 /* Returns true if the register's last value shows that no pod runs on the volume's node. */
 bool fencing_has_expired(const struct tracked_volume *volume);
 void fencing_note_replaced(struct control *control, const char *claim_key);
-bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume);
 
 /* ---- replica_nodes.c: the volume's node */
 /* Chooses the nodes that keep the replicas of the volume's group. */
@@ -224,5 +209,38 @@ struct failover_choice {
 void failover_choose(const struct control *control, const struct control_view *view,
                      const struct volume_group *group, uint64_t node,
                      struct failover_choice *ret_choice);
+
+/* ---- state/tracked_volumes.c */
+struct replication *replication_new(void);
+void replication_free(struct replication *replication);
+boot_ms_t replication_deadline(const struct replication *replication);
+struct tracked_volume *tracked_find(const struct control *control, const char *key,
+                                    const uint8_t uid[static 16]);
+/* Iterate in key order, starting with the first volume whose key is not less than `key`. */
+struct tracked_volume *tracked_from(const struct control *control, const char *key);
+struct tracked_volume *tracked_after(struct tracked_volume *volume);
+struct tracked_volume *tracked_ensure(struct control *control, const char *key,
+                                      const uint8_t uid[static 16]);
+/* Schedules a reconciliation no later than `boot_ms`. */
+void tracked_schedule(struct control *control, struct tracked_volume *volume, boot_ms_t boot_ms);
+void tracked_remove(struct replication *replication, struct tracked_volume *volume);
+bool keys_share_namespace(const char *a, const char *b);
+/* Records which PVCs a pod pod_mounts, when it is started or adopted. */
+void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec);
+/* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
+void fencing_note_stop(struct control *control, const struct control_pod *pod);
+bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume);
+/* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
+ * and 0 if that is not known yet. */
+boot_ms_t fencing_until(const struct control *control, const struct control_pod *pod);
+/* A pod whose template is no longer known may mount any PVC of its namespace. */
+bool pod_mounts(const struct control_pod *pod, const struct tracked_volume *volume);
+/* Returns the time until which pods may use the volume, or 0 if only the shim knows. */
+boot_ms_t tracked_until(const struct tracked_volume *volume);
+
+/* ---- binding.c */
+/* Writes an object that the PVC owns, unless it is unchanged. Takes ownership of `spec`. */
+void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
+                     const char *key, json_t *spec);
 
 #endif

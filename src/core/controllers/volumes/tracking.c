@@ -3,118 +3,13 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "binding_changes.h"
-#include "model/encoding/json_parser.h"
 #include "model/encoding/json_search.h"
 #include "model/object/owner.h"
+#include "volumes/replication.h"
 
 /* The cost of reading a volume's objects; see RUN_BYTES_MAX. */
 #define VOLUME_BYTES 4096
-
-static int compare_volumes(const struct tracked_volume *a, const struct tracked_volume *b)
-{
-    int order = strcmp(a->claim.key, b->claim.key);
-    return order != 0 ? order : memcmp(a->claim.binding.claim_uid, b->claim.binding.claim_uid, 16);
-}
-
-TREE_GENERATE(tracked_volumes, tracked_volume, link, compare_volumes)
-
-struct replication *replication_new(void)
-{
-    struct replication *replication = MEM_NEW(struct replication);
-    replication->due_boot_ms = replication->changes_due_boot_ms = BOOT_MS_NEVER;
-    replication->expiry.due_boot_ms = replication->restore.due_boot_ms = BOOT_MS_NEVER;
-    TAILQ_INIT(&replication->changes);
-    return replication;
-}
-
-static void untrack(struct replication *replication, struct tracked_volume *volume)
-{
-    RB_REMOVE(tracked_volumes, &replication->volumes, volume);
-    mem_free(volume);
-}
-
-void replication_free(struct replication *replication)
-{
-    while (!RB_EMPTY(&replication->volumes))
-        untrack(replication, RB_ROOT(&replication->volumes));
-    for (struct binding_change *change; (change = TAILQ_FIRST(&replication->changes)) != NULL;) {
-        TAILQ_REMOVE(&replication->changes, change, link);
-        mem_free(change);
-    }
-    mem_free(replication);
-}
-
-boot_ms_t replication_deadline(const struct replication *replication)
-{
-    boot_ms_t due_boot_ms = replication->due_boot_ms;
-    if (replication->expiry.due_boot_ms < due_boot_ms)
-        due_boot_ms = replication->expiry.due_boot_ms;
-    if (replication->restore.due_boot_ms < due_boot_ms)
-        due_boot_ms = replication->restore.due_boot_ms;
-    return due_boot_ms;
-}
-
-static void identify(struct tracked_volume *volume, const char *key, const uint8_t uid[static 16])
-{
-    (void)snprintf(volume->claim.key, sizeof(volume->claim.key), "%s", key);
-    memcpy(volume->claim.binding.claim_uid, uid, 16);
-}
-
-struct tracked_volume *tracked_find(const struct control *control, const char *key,
-                                    const uint8_t uid[static 16])
-{
-    struct tracked_volume probe;
-    identify(&probe, key, uid);
-    return RB_FIND(tracked_volumes, &control->replication->volumes, &probe);
-}
-
-struct tracked_volume *tracked_from(const struct control *control, const char *key)
-{
-    struct tracked_volume probe;
-    identify(&probe, key, (const uint8_t[16]){0});
-    return RB_NFIND(tracked_volumes, &control->replication->volumes, &probe);
-}
-
-struct tracked_volume *tracked_after(struct tracked_volume *volume)
-{
-    return RB_NEXT(tracked_volumes, NULL, volume);
-}
-
-struct tracked_volume *tracked_ensure(struct control *control, const char *key,
-                                      const uint8_t uid[static 16])
-{
-    struct tracked_volume *volume = tracked_find(control, key, uid);
-    if (volume == NULL) {
-        volume = MEM_NEW(struct tracked_volume);
-        identify(volume, key, uid);
-        RB_INSERT(tracked_volumes, &control->replication->volumes, volume);
-    }
-    tracked_schedule(control, volume, 0);
-    return volume;
-}
-
-void tracked_schedule(struct control *control, struct tracked_volume *volume, boot_ms_t boot_ms)
-{
-    if (boot_ms < volume->due_boot_ms)
-        volume->due_boot_ms = boot_ms;
-    if (boot_ms < control->replication->due_boot_ms)
-        control->replication->due_boot_ms = boot_ms;
-}
-
-void tracked_publish(const struct reconcile_context *ctx, const struct group_volume *claim,
-                     const char *key, json_t *spec)
-{
-    const struct store_object *pvc = store_object(ctx->view->store, claim->key);
-    const struct store_object *object = store_object(ctx->view->store, key);
-    json_t *stored = object != NULL ? model_body_parse(object->body) : NULL;
-    if (pvc != NULL && memcmp(pvc->uid, claim->binding.claim_uid, sizeof(pvc->uid)) == 0 &&
-        !json_equal(json_object_get(stored, "spec"), spec))
-        volumes_write_owned(ctx, pvc, key, json_incref(spec));
-    json_decref(stored);
-    json_decref(spec);
-}
 
 /* ---- Which volumes concern this node */
 
@@ -297,7 +192,7 @@ void replication_run(const struct reconcile_context *ctx)
         }
         next = tracked_after(volume);
         if (is_due && !is_needed(ctx, volume))
-            untrack(replication, volume);
+            tracked_remove(replication, volume);
         else
             tracked_schedule(control, volume, volume->due_boot_ms);
     }

@@ -6,7 +6,6 @@
 #include "core_internal.h"
 #include "model/object/status_register.h"
 #include "placement/eligibility.h"
-#include "shoal/volume_moves.h"
 
 /* Number of peers that are queried for a missing version. */
 #define QUERIED_MAX 8

@@ -49,3 +49,24 @@ void coordinator_members_changed(struct core *core)
     core->commits->changes++;
     core->commits->changed_boot_ms = core->now.boot_ms;
 }
+
+/* How long after a membership change a key is fetched before it is written. This is 15 rounds of
+ * anti-entropy, after which a new coordinator has the writes of its predecessor. */
+#define HANDOVER_MS 30000
+
+void coordinator_note_absences(struct core *core)
+{
+    struct member_view self;
+    uint64_t absences = member_gaps(core->members);
+    if (member_find(core->members, core->node, &self))
+        absences += self.record->incarnation;
+    if (absences == core->commits->absences)
+        return;
+    core->commits->absences = absences;
+    coordinator_members_changed(core);
+}
+
+bool coordinator_may_be_new(const struct core *core)
+{
+    return !core->synced || core->now.boot_ms < core->commits->changed_boot_ms + HANDOVER_MS;
+}

@@ -1,5 +1,4 @@
 /* Connects the register module (strong registers and leases) to the rest of the core. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"

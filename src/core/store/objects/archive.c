@@ -1,8 +1,6 @@
 /* Copies an archive from one node to another, page by page (proto/state.md 4.3). */
 #include "store/archive.h"
 
-#include <string.h>
-
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "entries.h"

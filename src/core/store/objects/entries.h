@@ -104,7 +104,6 @@ void tombstones_validate(const struct store *store);
 /* ---- set_aside.c */
 
 void set_aside_fini(struct store *store);
-bool set_aside_has(const struct store *store, const char *key);
 /* Schedules a search for objects whose serial is deleted. */
 void set_aside_schedule_sweep(struct store *store);
 /* Loads a set-aside object from disk. Returns false if it does not decode. */

@@ -187,11 +187,6 @@ uint64_t store_deleted_version(const struct store *store, const char *key)
     return id != INDEX_NONE ? entry_at(store, id)->head->parent_hlc : 0;
 }
 
-bool store_name_known(const struct store *store, const char *key)
-{
-    return entry_first(store, key) != INDEX_NONE || set_aside_has(store, key);
-}
-
 static bool at_least(const struct version *held, const struct wire_version *version)
 {
     return held->view.version.hlc != version->hlc ? held->view.version.hlc > version->hlc
@@ -239,4 +234,30 @@ const uint8_t *store_namespace_uid(const struct store *store, const char *key)
 {
     const struct version *current = entry_current(store, key);
     return current != NULL && current->has_namespace ? current->namespace_uid : NULL;
+}
+
+const struct store_object *store_quarantined_object(const struct store *store, const char *key)
+{
+    const struct store_object *object =
+        store->quarantined_count > 0 ? store_raw_object(store, key) : NULL;
+    return object != NULL && store_is_quarantined(store, &object->version) ? object : NULL;
+}
+
+void store_enter(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_raw_object(store, key);
+    if (object != NULL)
+        trail_enter(&store->reads->trail, key, object->version.hlc, object->version.node);
+    else
+        trail_enter(&store->reads->trail, NULL, 0, 0);
+}
+
+void store_leave(const struct store *store)
+{
+    trail_leave(&store->reads->trail);
+}
+
+struct trail *store_trail(const struct store *store)
+{
+    return &store->reads->trail;
 }

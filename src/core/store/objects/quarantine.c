@@ -39,13 +39,6 @@ bool store_is_quarantined(const struct store *store, const struct wire_version *
     return at < store->quarantined_count && compare_versions(&store->quarantined[at], version) == 0;
 }
 
-const struct store_object *store_quarantined_object(const struct store *store, const char *key)
-{
-    const struct store_object *object =
-        store->quarantined_count > 0 ? store_raw_object(store, key) : NULL;
-    return object != NULL && store_is_quarantined(store, &object->version) ? object : NULL;
-}
-
 uint64_t store_hidden_count(const struct store *store)
 {
     return store->reads->hidden_count;
@@ -62,23 +55,4 @@ bool store_holds_version(const struct store *store, const char *key,
             if (compare_versions(&held->view.version, version) == 0)
                 return true;
     return false;
-}
-
-void store_enter(const struct store *store, const char *key)
-{
-    const struct store_object *object = store_raw_object(store, key);
-    if (object != NULL)
-        trail_enter(&store->reads->trail, key, object->version.hlc, object->version.node);
-    else
-        trail_enter(&store->reads->trail, NULL, 0, 0);
-}
-
-void store_leave(const struct store *store)
-{
-    trail_leave(&store->reads->trail);
-}
-
-struct trail *store_trail(const struct store *store)
-{
-    return &store->reads->trail;
 }

@@ -3,8 +3,6 @@
  * million deleted Jobs can fit in a single range. See docs/adr/0066. */
 #include "serials.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/hash.h"
 #include "entries.h"

@@ -81,9 +81,14 @@ void set_aside_fini(struct store *store)
     mem_free(store->set_aside.objects);
 }
 
-bool set_aside_has(const struct store *store, const char *key)
+static bool set_aside_has(const struct store *store, const char *key)
 {
     return store_set_aside_find(store, key) != NULL;
+}
+
+bool store_name_known(const struct store *store, const char *key)
+{
+    return entry_first(store, key) != INDEX_NONE || set_aside_has(store, key);
 }
 
 size_t store_set_aside_count(const struct store *store)

@@ -1,6 +1,6 @@
 /* The states of a tracked volume (replication.h). states.c has the legal transitions. */
-#ifndef SHOAL_CONTROLLERS_VOLUMES_STATES_H
-#define SHOAL_CONTROLLERS_VOLUMES_STATES_H
+#ifndef SHOAL_CONTROLLERS_STATE_VOLUME_STATES_H
+#define SHOAL_CONTROLLERS_STATE_VOLUME_STATES_H
 
 #include <stdbool.h>
 #include <stdint.h>
