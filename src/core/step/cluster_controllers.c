@@ -46,16 +46,15 @@ void cluster_controllers_run(struct core *core)
     if (cluster_controllers_deadline(core) > now_boot_ms)
         return;
     struct control_view view = control_view_of(core);
-    const struct control_output output = control_output_of(core);
     view.coordinator = find_coordinator;
     view.services = refreshed_services;
     if (acme_deadline(core->certificates) <= now_boot_ms)
-        acme_run(core->certificates, &view, &output);
+        acme_run(core->certificates, &view, &core->control_output);
     if (alerts_deadline(core->alerts) <= now_boot_ms)
-        alerts_run(core->alerts, &view, &output,
+        alerts_run(core->alerts, &view, &core->control_output,
                    core_alerts_sender(core) == core->node && core_has_synchronized(core));
     if (core->reallocate_boot_ms <= now_boot_ms)
-        floating_reallocate(core, &output);
+        floating_reallocate(core);
 }
 
 void core_each_certificate(const struct core *core, const char *ingress,

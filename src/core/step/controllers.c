@@ -235,7 +235,6 @@ struct control_output control_output_of(struct core *core)
 {
     return (struct control_output){
         .context = core,
-        .effects = core->effects,
         .publish_assignment = publish_assignment,
         .persist_history = persist_history,
         .write_object = write_object,

@@ -231,6 +231,7 @@ struct core {
     struct batches *batches;
     struct store *store;
     struct control *control;
+    struct control_output control_output; /* Only for use during a step. */
     struct alerts *alerts;
     struct certificates *certificates;
     struct submissions submissions;
@@ -373,7 +374,7 @@ void relay_take_hint(struct core *core, uint64_t node, const struct wire_batch_h
 void relay_take_query(struct core *core, uint64_t node, const struct wire_batch_query *query);
 
 /* ---- cluster/floating.c */
-void floating_reallocate(struct core *core, const struct control_output *output);
+void floating_reallocate(struct core *core);
 void floating_take_report(struct core *core, const struct floating_report *report);
 
 /* ---- cluster/evictions.c */

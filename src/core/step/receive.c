@@ -19,15 +19,14 @@ static void take_offer(struct core *core, const struct wire_offer *offer)
     if (!core->adoption_done || core->bootstrap.pending || core->clock.unverified)
         return; /* Ignore the offer until this node is ready; the peer will try another node. */
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_offered(core->control, &view, offer, &output);
+    control_offered(core->control, &view, offer, &core->control_output);
 }
 
 static void take_evict(struct core *core, const struct wire_evict *evict)
 {
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    (void)control_evict(core->control, &view, evict->pod_uid, evict->grace_ms, &output);
+    (void)control_evict(core->control, &view, evict->pod_uid, evict->grace_ms,
+                        &core->control_output);
 }
 
 /* Returns true if another peer is already sending a bulk transfer. Receiving the same megabytes

@@ -76,6 +76,7 @@ struct core *core_new(const struct core_config *config, struct instant now)
     core->batches = batches_new(config->shared);
     core->store = new_store(config);
     core->control = new_control(config);
+    core->control_output = control_output_of(core);
     core->registers = strong_new(config);
     core->services = services_new(config->service_range.last != 0 ? config->service_range
                                                                   : MODEL_SERVICE_RANGE_DEFAULT);
@@ -246,14 +247,13 @@ static void adopt(struct core *core, const struct event *event)
         pods_update_tag(&assignment, &last);
     struct wire_assignment status = assignment_of_pod(&event->pod);
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_adopt(core->control, &view, &assignment, known ? &last : NULL, &status, &output);
+    control_adopt(core->control, &view, &assignment, known ? &last : NULL, &status,
+                  &core->control_output);
 }
 
 static void finish_adoption(struct core *core)
 {
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
     uint64_t wait_ms = core->alone_at_start ? 0 : RESUME_WAIT_MS;
     core->adoption_done = true;
     for (size_t i = 0; i < core->resumables_count; i++) {
@@ -263,9 +263,9 @@ static void finish_adoption(struct core *core)
         wire_arena_reset(&core->arena);
         bool known = wire_assignment_decode(encoded, &core->arena, &assignment) == WIRE_OK;
         if (known && assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED)
-            control_restore_history(core->control, &view, &assignment, &output);
+            control_restore_history(core->control, &view, &assignment, &core->control_output);
         else if (known && !resumable->adopted)
-            control_resume(core->control, &view, &assignment, wait_ms, &output);
+            control_resume(core->control, &view, &assignment, wait_ms, &core->control_output);
         buf_fini(&resumable->encoded);
     }
     core->resumables_count = 0;
@@ -277,41 +277,22 @@ static void pod_status(struct core *core, const struct event *event)
 {
     struct wire_assignment status = assignment_of_pod(&event->pod);
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_pod_status(core->control, &view, &status, event->pod.refused, &output);
+    control_pod_status(core->control, &view, &status, event->pod.refused, &core->control_output);
 }
 
-static void metered(struct core *core, const struct event *event)
+/* Passes an event to the controller that it concerns. */
+static void report_to_controllers(struct core *core, const struct event *event)
 {
-    struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_report_usage(core->control, &view, event->usage, &output);
-}
-
-static void admitted(struct core *core, const struct event *event)
-{
-    struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_on_admit_response(core->control, &view, event->admitted, &output);
-}
-
-static void volume_changed(struct core *core, const struct event *event)
-{
-    struct control_view view = control_view_of(core);
-    control_volume_event(core->control, &view, event->volume);
-}
-
-static void acme_called(struct core *core, const struct event *event)
-{
-    struct control_output output = control_output_of(core);
-    acme_take_event(core->certificates, core->now, event->acme, &output);
-}
-
-static void canary_failed(struct core *core, const struct event *event)
-{
-    struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_report_canary(&view, event->canary, &output);
+    const struct control_view view = control_view_of(core);
+    const struct control_output *output = &core->control_output;
+    if (event->kind == EVENT_USAGE)
+        control_report_usage(core->control, &view, event->usage, output);
+    else if (event->kind == EVENT_ADMIT_RESPONSE)
+        control_on_admit_response(core->control, &view, event->admitted, output);
+    else if (event->kind == EVENT_VOLUME)
+        control_volume_event(core->control, &view, event->volume);
+    else
+        control_report_canary(&view, event->canary, output);
 }
 
 static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
@@ -422,13 +403,13 @@ static void dispatch(struct core *core, const struct event *event)
         records_publish_status(core);
         return;
     case EVENT_USAGE:
-        metered(core, event);
+    case EVENT_ADMIT_RESPONSE:
+    case EVENT_VOLUME:
+    case EVENT_CANARY:
+        report_to_controllers(core, event);
         return;
     case EVENT_METRIC:
         control_report_metric(core->control, core->store, event->metric, core->now.boot_ms);
-        return;
-    case EVENT_ADMIT_RESPONSE:
-        admitted(core, event);
         return;
     case EVENT_PROBLEM:
         (void)problems_set(core, event->problem->reason, event->problem->level,
@@ -436,9 +417,6 @@ static void dispatch(struct core *core, const struct event *event)
         return;
     case EVENT_FLOATING:
         floating_take_report(core, event->floating);
-        return;
-    case EVENT_VOLUME:
-        volume_changed(core, event);
         return;
     case EVENT_SHUTDOWN:
         shutdown_begin(core);
@@ -450,10 +428,7 @@ static void dispatch(struct core *core, const struct event *event)
         alerts_take_event(core->alerts, core->now, event->alerts, core->effects);
         return;
     case EVENT_ACME:
-        acme_called(core, event);
-        return;
-    case EVENT_CANARY:
-        canary_failed(core, event);
+        acme_take_event(core->certificates, core->now, event->acme, &core->control_output);
         return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
@@ -524,8 +499,7 @@ static void settle(struct core *core, bool pauses_control)
     volume_requests_settle(core);
     if (!pauses_control && may_decide(core) && control_has_work(core->control, core->now.boot_ms)) {
         struct control_view view = control_view_of(core);
-        struct control_output output = control_output_of(core);
-        control_run(core->control, &view, &output);
+        control_run(core->control, &view, &core->control_output);
         store_tick(core->store, core->now); /* Expire retracted declines immediately. */
     }
     if (core->leave.step != LEAVE_NONE)
@@ -549,7 +523,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
 {
     ASSERT(now.boot_ms >= core->now.boot_ms);
     core->now = now;
-    core->effects = effects;
+    core->effects = core->control_output.effects = effects;
     if (core->persisted_sequence == core->persist_sequence)
         core->disk_moved_boot_ms = now.boot_ms;
     if (event->traces_messages)
@@ -566,7 +540,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     submissions_settle(core, first);
     if (event->traces_messages)
         protocol_trace_effects(core, first);
-    core->effects = NULL;
+    core->effects = core->control_output.effects = NULL;
 }
 
 static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)

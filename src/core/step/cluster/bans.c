@@ -19,8 +19,7 @@ static void check_self(struct core *core)
     effects_warn(core->effects, "this node has been banned from the cluster and is stopping its "
                                 "pods; run `shoal node unban` on another node to readmit it");
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_stop_all(core->control, &view, &output);
+    control_stop_all(core->control, &view, &core->control_output);
 }
 
 /* Discards the records that a banned node published earlier. A node that joins or restarts after

@@ -330,7 +330,7 @@ static bool find_duplicate(void *context, const struct service *service)
     return ip == 0 || !load_with_address(reallocation, ip);
 }
 
-void floating_reallocate(struct core *core, const struct control_output *output)
+void floating_reallocate(struct core *core)
 {
     struct reallocation reallocation = {.core = core};
     const struct model_object *object = &reallocation.object;
@@ -346,8 +346,8 @@ void floating_reallocate(struct core *core, const struct control_output *output)
     effects_warn(core->effects,
                  "%s: an older Service has the same floating address; allocating another",
                  reallocation.key);
-    (void)output->write_object(
-        output->context,
+    (void)core->control_output.write_object(
+        core,
         &(struct control_write){.key = reallocation.key,
                                 .body = {(const uint8_t *)object->canonical, object->size_bytes}});
     model_object_fini(&reallocation.object);

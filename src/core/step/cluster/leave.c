@@ -152,12 +152,11 @@ void leaving_begin(struct core *core, const struct core_request *request)
 static void stop_rest(struct core *core)
 {
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
     size_t count = control_running(core->control);
     if (count > 0)
         effects_trace(core->effects, "leaving: stopping %zu pods that could not be moved", count);
     core->leaving = view.leaving = true;
-    control_stop_all(core->control, &view, &output);
+    control_stop_all(core->control, &view, &core->control_output);
     core->leave.step = LEAVE_STOPPING;
     core->leave.until_boot_ms = core->now.boot_ms + STOP_MS;
 }

@@ -98,8 +98,7 @@ static void set_stale(struct core *core, uint64_t node, uint64_t generation)
     records_mark_node(core, node);
     if (control_may_await(core->control)) {
         struct control_view view = control_view_of(core);
-        struct control_output output = control_output_of(core);
-        control_node_lost(core->control, &view, node, &output);
+        control_node_lost(core->control, &view, node, &core->control_output);
     }
     notify_assignments_of(core, node, UINT64_MAX, false);
 }

@@ -39,8 +39,8 @@ void shutdown_tick(struct core *core)
         return;
     cordon_self(core);
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    const struct control_stopping stopping = control_stop_unfinished(core->control, &view, &output);
+    const struct control_stopping stopping =
+        control_stop_unfinished(core->control, &view, &core->control_output);
     if (shutdown->step == SHUTDOWN_REQUESTED) {
         shutdown->step = SHUTDOWN_STOPPING;
         shutdown->until_boot_ms = core->now.boot_ms + stopping.grace_ms_max + SHUTDOWN_EXTRA_MS;

@@ -105,8 +105,7 @@ static void stop_pod(struct core *core, const struct pod_search *pod, uint32_t g
     memcpy(evict.pod_uid, pod->pod_uid, sizeof(evict.pod_uid));
     if (pod->node == core->node) {
         struct control_view view = control_view_of(core);
-        struct control_output output = control_output_of(core);
-        (void)control_evict(core->control, &view, evict.pod_uid, grace_ms, &output);
+        (void)control_evict(core->control, &view, evict.pod_uid, grace_ms, &core->control_output);
     } else if (swim_address(core, pod->node, &address)) {
         struct buf payload = BUF_INIT;
         buf_append(&payload, record.data, record.size_bytes);
@@ -120,8 +119,8 @@ static void stop_pod(struct core *core, const struct pod_search *pod, uint32_t g
 static bool evict_awaited(struct core *core, const struct pod_search *pod)
 {
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    return control_evict_awaited(core->control, &view, pod->node, pod->pod_uid, &output);
+    return control_evict_awaited(core->control, &view, pod->node, pod->pod_uid,
+                                 &core->control_output);
 }
 
 bool request_evict_pod(struct core *core, const struct core_request *request)
@@ -181,8 +180,7 @@ bool request_queue_is_full(const struct core *core, const struct core_request *r
 static void disown(struct core *core, const char *key, const uint8_t uid[static 16])
 {
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_disown(core->control, &view, key, uid, &output);
+    control_disown(core->control, &view, key, uid, &core->control_output);
 }
 
 bool request_has_old_companion(const struct core *core, const struct core_request *request)

@@ -32,6 +32,5 @@ void volume_requests_settle(struct core *core)
     if (control_bindings_deadline(core->control) > core->now.boot_ms)
         return;
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
-    control_change_bindings(core->control, &view, &output, acknowledge_binding);
+    control_change_bindings(core->control, &view, &core->control_output, acknowledge_binding);
 }

@@ -37,13 +37,12 @@ bool pods_delete_waiting(struct core *core, const struct core_request *request)
     if (!core_find_waiting_pod(core, request->key, &waiting))
         return false;
     struct control_view view = control_view_of(core);
-    struct control_output output = control_output_of(core);
     if (request->precondition_uid != NULL &&
         memcmp(request->precondition_uid, waiting.pod_uid, sizeof(waiting.pod_uid)) != 0)
         effects_reply(core->effects, request->id, ERROR_CONFLICT, nothing, "%s",
                       "the pod with that name has a different UID");
-    else if (!request->dry_run &&
-             !control_delete_waiting_pod(core->control, &view, request->key, &waiting, &output))
+    else if (!request->dry_run && !control_delete_waiting_pod(core->control, &view, request->key,
+                                                              &waiting, &core->control_output))
         effects_reply(
             core->effects, request->id, ERROR_UNAVAILABLE, nothing, "%s",
             "the deletion of the pending pod cannot be recorded; scale its workload down");
