@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "store/count.h"
 
 #define TICK_MS 1000
 /* A new sender waits for the last journal of its predecessor to arrive. */
@@ -338,18 +339,10 @@ static void clean_up(struct alerts *alerts, const struct control_view *view,
                                                                   .user = alerts});
 }
 
-static bool note_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
-
 void alerts_run(struct alerts *alerts, const struct control_view *view,
                 const struct control_output *output, bool is_elected)
 {
-    bool has_objects = false;
-    store_each_object(view->store, ALERTS_PREFIX, note_object, &has_objects);
+    const bool has_objects = store_count_objects(view->store, ALERTS_PREFIX, 1) > 0;
     alerts->due_boot_ms = has_objects ? view->now.boot_ms + TICK_MS : BOOT_MS_NEVER;
     follow(alerts, view->store, is_elected && view->is_synced, view->now.boot_ms);
     for (size_t i = 0; i < ALERTS_RECEIVERS_MAX; i++) {

@@ -8,6 +8,7 @@
 #include "model/admission/quota.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "store/count.h"
 
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */
 #define RETRY_MS           1000
@@ -191,13 +192,6 @@ static bool check_quota(void *context, const struct store_object *stored)
 
 /* ---- Pods that need no check */
 
-static bool note_quota(void *context, const struct store_object *stored)
-{
-    (void)stored;
-    *(bool *)context = true;
-    return false;
-}
-
 static bool note_uncounted(void *context, const struct wire_assignment *assignment)
 {
     struct start_check *check = context;
@@ -271,9 +265,8 @@ bool quota_allows_start(const struct reconcile_context *ctx, struct control_pod 
                                 .message = BUF_INIT};
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const char *quotas = model_key_prefix(&model_kind_resourcequota, check.namespace_name, text);
-    bool has_quota = false;
-    store_each_object(store, quotas, note_quota, &has_quota);
-    if (!has_quota || own_assignment(&check) == NULL || replaces_lost_pod(&check))
+    if (store_count_objects(store, quotas, 1) == 0 || own_assignment(&check) == NULL ||
+        replaces_lost_pod(&check))
         return true;
     size_t run_bytes = ctx->control->run_bytes;
     store_each_assignment_by_name(store, check.namespace_name, NULL, note_uncounted, &check);

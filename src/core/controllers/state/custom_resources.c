@@ -2,6 +2,7 @@
 #include "base/ascii.h"
 #include "control_internal.h"
 #include "model/custom/definition.h"
+#include "store/count.h"
 
 bool custom_objects_prefix(const struct store_object *definition, const char *namespace_name,
                            char ret_text[static MODEL_KEY_TEXT_BYTES_MAX])
@@ -15,24 +16,16 @@ bool custom_objects_prefix(const struct store_object *definition, const char *na
     return true;
 }
 
-static bool count_object(void *context, const struct store_object *object)
-{
-    (void)object;
-    ++*(size_t *)context;
-    return true;
-}
-
 size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
                             const char *added_key)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    size_t count = 0;
     if (!model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name) ||
         !custom_objects_prefix(store_object(store, model_key_format(&key, text)), namespace_name,
                                prefix))
         return 0;
-    store_each_object(store, prefix, count_object, &count);
+    const size_t count = store_count_objects(store, prefix, SIZE_MAX);
     return count + (added_key != NULL && string_has_prefix(added_key, prefix) &&
                     store_object(store, added_key) == NULL);
 }

@@ -13,6 +13,7 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "model/pod/mirror.h"
+#include "store/count.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000
@@ -332,19 +333,12 @@ static bool add_size(void *context, const struct store_object *stored)
     return true;
 }
 
-static bool count_object(void *context, const struct store_object *stored)
-{
-    (void)stored;
-    ++*(size_t *)context;
-    return true;
-}
-
 size_t control_quota_cost_bytes(const struct store *store, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    size_t size_bytes = 0, quotas_count = 0;
-    store_each_object(store, model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
-                      count_object, &quotas_count);
+    size_t size_bytes = 0;
+    const size_t quotas_count = store_count_objects(
+        store, model_key_prefix(&model_kind_resourcequota, namespace_name, prefix), SIZE_MAX);
     for (int kind = 0; kind < MODEL_KINDS_COUNT && quotas_count > 0; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_quota_reads(info) || info->autoscales)

@@ -5,23 +5,15 @@
 #include "model/kind.h"
 #include "shoal/coordinator.h"
 #include "shoal/quotas.h"
-
-static bool note_quota(void *context, const struct store_object *object)
-{
-    (void)object;
-    *(bool *)context = true;
-    return false;
-}
+#include "store/count.h"
 
 bool core_has_quota(const struct core *core, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    bool has_quota = false;
-    if (namespace_name[0] != '\0' && strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX)
-        store_each_object(core->store,
-                          model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
-                          note_quota, &has_quota);
-    return has_quota;
+    return namespace_name[0] != '\0' && strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX &&
+           store_count_objects(core->store,
+                               model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
+                               1) > 0;
 }
 
 uint64_t core_quota_coordinator(const struct core *core, const char *namespace_name)

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "records/records.h"
+#include "store/count.h"
 #include "store/deleted_version.h"
 #include "store/quarantine.h"
 #include "store/revision.h"
@@ -96,6 +97,19 @@ void store_each_raw_object_after(const struct store *store, const char *prefix, 
                                  store_object_visit visit, void *context)
 {
     each_object(store, prefix, after, true, visit, context);
+}
+
+static bool count_down(void *context, const struct store_object *object)
+{
+    (void)object;
+    return --*(size_t *)context > 0;
+}
+
+size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max)
+{
+    size_t left_count = count_max;
+    store_each_object(store, prefix, count_down, &left_count);
+    return count_max - left_count;
 }
 
 const char *store_key_of_uid(const struct store *store, const char *prefix,

@@ -1,0 +1,10 @@
+#ifndef SHOAL_STORE_COUNT_H
+#define SHOAL_STORE_COUNT_H
+
+#include "store/objects.h"
+
+/* Counts the objects that `store_each_object` would visit, but stops at `count_max`, which must not
+ * be 0. O(log n + the result). */
+size_t store_count_objects(const struct store *store, const char *prefix, size_t count_max);
+
+#endif
