@@ -15,10 +15,14 @@
 
 void request_send(struct sim *sim, struct sim_node *node, struct core_request request)
 {
+    /* A reply within the step may free the caller's key. */
+    char *key = request.key != NULL ? mem_strdup(request.key) : NULL;
+    request.key = key;
     request.id = ++sim->requests;
     users_submitting(sim, node, &request);
     node_step(sim, node, &(struct event){.kind = EVENT_REQUEST, .request = request});
     users_submitted(sim, node, &request);
+    mem_free(key);
 }
 
 void request_check_reply(struct sim *sim, const struct sim_node *node, uint64_t request)
