@@ -66,8 +66,8 @@ extern const struct implicit implicit_extension_authentication, implicit_extensi
 /* ---- metric_polls.c */
 struct metric_polls *metric_polls_new(struct api *api);
 void metric_polls_free(struct metric_polls *polls);
-boot_ms_t metric_polls_deadline(const struct metric_polls *polls);
-void metric_polls_tick(struct metric_polls *polls);
+boot_ms_t metric_polls_deadline(const struct api *api);
+void metric_polls_tick(struct api *api);
 /* Starts polling if it has stopped. Call it when an extension becomes available. */
 void metric_polls_resume(struct metric_polls *polls);
 

@@ -259,17 +259,18 @@ void metric_polls_resume(struct metric_polls *polls)
         polls->round_boot_ms = 0;
 }
 
-boot_ms_t metric_polls_deadline(const struct metric_polls *polls)
+boot_ms_t metric_polls_deadline(const struct api *api)
 {
+    const struct metric_polls *polls = api->metric_polls;
     return polls->open_count < POLLS_MAX ? polls->round_boot_ms : BOOT_MS_NEVER;
 }
 
-void metric_polls_tick(struct metric_polls *polls)
+void metric_polls_tick(struct api *api)
 {
-    struct api *api = polls->api;
+    struct metric_polls *polls = api->metric_polls;
     const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    if (now_boot_ms < metric_polls_deadline(polls))
+    if (now_boot_ms < metric_polls_deadline(api))
         return;
     const bool has_adapter =
         find_adapter(api, CUSTOM_GROUP) != NULL || find_adapter(api, EXTERNAL_GROUP) != NULL;

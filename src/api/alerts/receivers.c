@@ -188,12 +188,10 @@ void receivers_delete(struct api_request *request)
 
 static void on_tested(void *user, const struct error *error)
 {
-    struct api_request **slot = user, *request = *slot;
-    mem_free(slot);
+    struct api_request *request = request_resume(user);
     if (request == NULL)
         return;
     const char *node = request->api->host.node_name;
-    request->pending = (struct pending){.state = NULL};
     if (error != NULL)
         respond_failure(request, 502, "BadGateway", NULL, "node %s cannot send the alert: %s", node,
                         error->message);
@@ -214,7 +212,5 @@ void receivers_test(struct api_request *request)
         relay(request, sender, "the node that sends alerts");
         return;
     }
-    struct api_request **slot = MEM_NEW(struct api_request *);
-    pending_wait(request, slot, true);
-    alerter_test(api->alerter, &receiver, on_tested, slot);
+    alerter_test(api->alerter, &receiver, on_tested, request_await(request, true));
 }

@@ -79,7 +79,7 @@ json_t *backend_stored(struct api *api, const char *key);
 void backend_list_fields(struct api *api, const struct model_kind_info *kind, struct buf *text);
 
 /* ---- requests.c */
-/* Brings what the request reads into the cache. Then resumes its write, or runs its handler. */
+/* Brings what the request reads into the cache. Then sets `is_cached`, and restarts it. */
 void backend_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- submit.c: these take the place of the core for a write that has passed admission */

@@ -1,56 +1,31 @@
-/* Holds a request until the cache has what it needs, and then runs its ordinary handler. */
+/* Holds a request until the cache has what it needs, and then restarts it. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory.h"
 #include "cache.h"
-#include "request/pending.h"
 
 struct waiter {
     TAILQ_ENTRY(waiter) link;
-    struct work work; /* Continues the request. */
     struct cache *cache;
     struct api_request *request;
     const struct scope *scope; /* The scope whose fetch it awaits; NULL once it can continue. */
     uint64_t since_clock;      /* Only a fetch that begins later is recent enough. */
-    struct error error;
 };
 
-static void waiter_free(void *state)
+static void waiter_fini(void *state)
 {
     struct waiter *waiter = state;
     TAILQ_REMOVE(&waiter->cache->waiters, waiter, link);
-    work_cancel(waiter->cache->api, &waiter->work);
-    mem_free(waiter);
 }
 
-static void waiter_run(void *state)
+static void resume(struct api_request *request, enum error_code code, const char *message)
 {
-    struct waiter *waiter = state;
-    struct api_request *request = waiter->request;
-    const struct resource_path path = request->subject;
-    const struct error error = waiter->error;
-    waiter_free(waiter);
-    request->pending = (struct pending){.state = NULL};
-
-    if (error.code != ERROR_NONE)
-        respond_error(request, error.code, error.message);
-    else if (request->write != NULL)
-        request_restart(request);
+    request->is_cached = true;
+    if (code != ERROR_NONE)
+        respond_error(request, code, message);
     else
-        objects_serve(request, &path);
-}
-
-static struct waiter *waiter_new(struct cache *cache, struct api_request *request)
-{
-    struct waiter *waiter = MEM_NEW(struct waiter);
-    waiter->work = (struct work){.run = waiter_run, .state = waiter};
-    waiter->cache = cache;
-    waiter->request = request;
-    TAILQ_INSERT_TAIL(&cache->waiters, waiter, link);
-    request->pending = (struct pending){.state = waiter, .cancel = waiter_free, .times_out = true};
-    return waiter;
+        request_restart(request);
 }
 
 void waiters_resume(struct cache *cache, const struct backend_listing *listing)
@@ -60,9 +35,7 @@ void waiters_resume(struct cache *cache, const struct backend_listing *listing)
         if (waiter->scope != cache->fetching || waiter->since_clock >= cache->fetch_clock)
             continue;
         waiter->scope = NULL;
-        if (listing->code != ERROR_NONE)
-            (void)error_set(&waiter->error, listing->code, "%s", listing->message);
-        work_later(cache->api, &waiter->work);
+        resume(waiter->request, listing->code, listing->message);
     }
 }
 
@@ -138,16 +111,17 @@ static void await_collection(struct cache *cache, struct api_request *request)
         scope->report_after = version;
     scope->wanted = true;
     scope->watched = scope->watched || request_flag(request, "watch");
-    struct waiter *waiter = waiter_new(cache, request);
-    waiter->scope = scope;
-    waiter->since_clock = cache->clock;
+    struct waiter *waiter = request_suspend(
+        request, sizeof(*waiter), (struct pending){.release = waiter_fini, .times_out = true});
+    *waiter = (struct waiter){
+        .cache = cache, .request = request, .scope = scope, .since_clock = cache->clock};
+    TAILQ_INSERT_TAIL(&cache->waiters, waiter, link);
     cache->api->host.wake(cache->api->host.context);
 }
 
 /* ---- Single objects */
 
 struct reading {
-    struct api_request *request; /* NULL if the client has disconnected. */
     struct cache *cache;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint64_t began;
@@ -155,27 +129,24 @@ struct reading {
 
 static void on_read(void *user, const struct backend_reply *reply)
 {
-    struct reading *reading = user;
-    if (reading->request != NULL) {
-        struct waiter *waiter = waiter_new(reading->cache, reading->request);
-        if (reply->code == ERROR_NONE)
-            cache_observe(reading->cache, reading->key, reply->object, reading->began, false);
-        else
-            (void)error_set(&waiter->error, reply->code, "%s", reply->message);
-        work_later(reading->cache->api, &waiter->work);
-    }
-    mem_free(reading);
+    struct api_request *request = request_resume(user);
+    if (request == NULL)
+        return;
+    const struct reading *reading = request->pending.state;
+    if (reply->code == ERROR_NONE)
+        cache_observe(reading->cache, reading->key, reply->object, reading->began, false);
+    resume(request, reply->code, reply->message);
 }
 
 static void await_object(struct cache *cache, struct api_request *request,
                          const struct model_key *key)
 {
-    struct reading *reading = MEM_NEW(struct reading);
+    struct reading *reading =
+        request_suspend(request, sizeof(*reading), (struct pending){.state = NULL});
     reading->cache = cache;
     reading->began = cache_begin_read(cache);
     (void)model_key_format(key, reading->key);
-    pending_wait(request, &reading->request, true);
-    cache->backend->get(cache->api, reading->key, on_read, reading);
+    cache->backend->get(cache->api, reading->key, on_read, request_await(request, true));
 }
 
 void backend_handle(struct api_request *request, const struct resource_path *path)
@@ -193,5 +164,5 @@ void backend_handle(struct api_request *request, const struct resource_path *pat
              model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
         await_object(cache, request, &key);
     else
-        objects_serve(request, path);
+        resume(request, ERROR_NONE, "");
 }

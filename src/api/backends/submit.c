@@ -13,7 +13,6 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
-#include "request/pending.h"
 #include "watch/changes.h"
 #include "write/delete.h"
 
@@ -126,7 +125,7 @@ static int plan(struct cache *cache, const struct core_request *request,
 
 struct submission {
     struct cache *cache;
-    struct api_request *request; /* NULL if there is none, or it has disconnected. */
+    struct api_request *request; /* Awaited; NULL for `backend_delete`. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     enum core_verb verb;
     bool existed, dry_run;
@@ -194,11 +193,10 @@ static void respond_object(struct api_request *request, const struct submission 
     respond_json(request, 200, delete_status(json));
 }
 
-static void respond_reply(const struct submission *submission, const struct backend_reply *reply)
+static void respond_reply(struct api_request *request, const struct submission *submission,
+                          const struct backend_reply *reply)
 {
-    struct api_request *request = submission->request;
     char holds[24];
-    request->pending = (struct pending){.state = NULL};
     if (reply->holds_ms > 0) {
         (void)snprintf(holds, sizeof(holds), "%" PRIu64, reply->holds_ms);
         respond_header(request, "Shoal-Lease-Holds-Ms", holds);
@@ -218,8 +216,9 @@ static void on_written(void *user, const struct backend_reply *reply)
 {
     struct submission *submission = user;
     observe_reply(submission, reply);
-    if (submission->request != NULL)
-        respond_reply(submission, reply);
+    struct api_request *request = request_resume(submission->request);
+    if (request != NULL)
+        respond_reply(request, submission, reply);
     mem_free(submission);
 }
 
@@ -257,7 +256,7 @@ static void commit(struct api_request *request, struct cache *cache,
         mem_free(submission);
         return;
     }
-    pending_wait(request, &submission->request, true);
+    submission->request = request_await(request, true);
     cache->backend->put(cache->api, write, on_written, submission);
 }
 

@@ -127,14 +127,12 @@ static void response_cancel(void *state)
 {
     struct response *response = state;
     conversion_cancel(response->conversion);
-    mem_free(response);
 }
 
 static void on_converted(void *user, json_t *objects, const char *failure)
 {
     const struct response response = *(struct response *)user;
-    mem_free(user);
-    response.request->pending = (struct pending){.state = NULL};
+    ((struct response *)user)->conversion = NULL;
     if (objects != NULL)
         response.send(response.request, response.status, json_incref(json_array_get(objects, 0)));
     else
@@ -149,12 +147,12 @@ void conversion_respond(struct api_request *request, const struct model_kind_inf
         send(request, status, object);
         return;
     }
-    struct response *response = MEM_NEW(struct response);
+    struct response *response =
+        request_suspend(request, sizeof(*response), (struct pending){.release = response_cancel});
     json_t *objects = json_pack("[o]", object);
     *response = (struct response){request,
                                   conversion_start(request->api, access_tenant(request), kind,
                                                    objects, on_converted, response),
                                   status, send};
-    request->pending = (struct pending){.state = response, .cancel = response_cancel};
     json_decref(objects);
 }

@@ -203,15 +203,17 @@ void rescaler_note_decision(struct api *api, const char *key)
     api->host.wake(api->host.context);
 }
 
-boot_ms_t rescaler_deadline(const struct rescaler *rescaler)
+boot_ms_t rescaler_deadline(const struct api *api)
 {
+    const struct rescaler *rescaler = api->rescaler;
 
     return rescaler->writes_count < WRITES_MAX ? rescaler->round_boot_ms : BOOT_MS_NEVER;
 }
 
-void rescaler_tick(struct rescaler *rescaler)
+void rescaler_tick(struct api *api)
 {
-    const boot_ms_t now_boot_ms = rescaler->api->host.now(rescaler->api->host.context).boot_ms;
-    if (now_boot_ms >= rescaler_deadline(rescaler))
+    struct rescaler *rescaler = api->rescaler;
+    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    if (now_boot_ms >= rescaler_deadline(api))
         run_round(rescaler, now_boot_ms);
 }

@@ -15,7 +15,7 @@ struct rescaler *rescaler_new(struct api *api);
 void rescaler_free(struct rescaler *rescaler);
 /* The `record_change` hook of ScaleDecisions. */
 void rescaler_note_decision(struct api *api, const char *key);
-boot_ms_t rescaler_deadline(const struct rescaler *rescaler);
-void rescaler_tick(struct rescaler *rescaler);
+boot_ms_t rescaler_deadline(const struct api *api);
+void rescaler_tick(struct api *api);
 
 #endif

@@ -126,7 +126,7 @@ void objects_handle(struct api_request *request, const struct resource_path *pat
     if (!media_types_allow(request))
         return;
     /* The write of a single object asks for its copy itself. */
-    if (path->kind->unreplicated &&
+    if (path->kind->unreplicated && !request->is_cached &&
         (path->name == NULL || request->method == HTTP1_GET || request->method == HTTP1_HEAD))
         backend_handle(request, path);
     else

@@ -56,8 +56,6 @@ void request_restart(struct api_request *request)
 {
     if (!request_is_running(request))
         return;
-    if (!request->pending.owns_state)
-        request->pending = (struct pending){.state = NULL};
     if (request->write == NULL)
         buf_clear(&request->response.headers);
     request_enter(request, REQUEST_QUEUED);
@@ -92,12 +90,9 @@ void request_drop_pending(struct api_request *request)
     request->pending = (struct pending){.state = NULL};
     request->has_more = request->pauses_source = false;
     work_cancel(request->api, &request->work);
-    if (pending.cancel != NULL)
-        pending.cancel(pending.state);
     if (pending.release != NULL)
         pending.release(pending.state);
-    if (pending.owns_state)
-        mem_free(pending.state);
+    mem_free(pending.state);
 }
 
 void *request_suspend(struct api_request *request, size_t state_bytes, struct pending pending)
@@ -106,7 +101,6 @@ void *request_suspend(struct api_request *request, size_t state_bytes, struct pe
     request_drop_pending(request);
     request->pending = pending;
     request->pending.state = mem_alloc(1, state_bytes);
-    request->pending.owns_state = true;
     return request->pending.state;
 }
 

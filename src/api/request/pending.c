@@ -7,18 +7,6 @@ struct submission {
     json_t *response;
 };
 
-static void clear_slot(void *slot)
-{
-    *(struct api_request **)slot = NULL;
-}
-
-void pending_wait(struct api_request *request, struct api_request **slot, bool times_out)
-{
-    *slot = request;
-    request->pending =
-        (struct pending){.state = slot, .cancel = clear_slot, .times_out = times_out};
-}
-
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct api_request *request = request_resume(user);

@@ -4,9 +4,6 @@
 
 #include "request.h"
 
-/* Stores `request` in `*slot`, and resets `*slot` to NULL if the request is canceled. `slot`
- * must stay valid until `request->pending` is cleared or replaced. */
-void pending_wait(struct api_request *request, struct api_request **slot, bool times_out);
 /* Submits a write and responds with its error, or calls `done` to respond on success. */
 void pending_submit(struct api_request *request, const struct core_request *core_request,
                     void (*done)(struct api_request *request));

@@ -64,13 +64,10 @@ struct api_response {
 /* How the server continues a request whose handler has returned without a complete response. Each
  * function may be NULL. None is called once the response is complete, except for `release`. */
 struct pending {
-    void *state;
-    bool owns_state; /* See `request_suspend`. */
+    void *state; /* See `request_suspend`. */
     /* Frees what `state` holds and stops what it started. Called when the request ends for any
      * reason, or restarts. */
     void (*release)(void *state);
-    /* Without `request_suspend`: called if the request ends before its response is complete. */
-    void (*cancel)(void *state);
     /* A stream that is generated: appends a piece to the response. Returns true if it has more, and
      * false if it is complete or waits for something, which then calls `request_produce`. The
      * server calls it in time slices, and only while the client keeps up. */
@@ -161,7 +158,8 @@ struct api_request {
     bool too_large;
     const char *malformed; /* Why the URL is invalid, or NULL. */
     bool keep_alive;
-    bool fetched; /* The object was missing, and its coordinator has been asked for it. */
+    bool fetched;   /* The object was missing, and its coordinator has been asked for it. */
+    bool is_cached; /* The cache of an unreplicated kind has what the request reads. */
     bool fetched_definition;   /* Likewise, for the definition of a custom resource. */
     struct write *write;       /* See write/stages.h; NULL if it is not writing. */
     size_t held_bytes;         /* An estimate of the objects that it holds while it waits. */

@@ -47,13 +47,6 @@ void respond_header(struct api_request *request, const char *name, const char *v
     buf_append_text(headers, "\r\n");
 }
 
-static void complete(struct api_request *request)
-{
-    if (!request->pending.owns_state)
-        request->pending = (struct pending){.state = NULL};
-    request_enter(request, REQUEST_RESPONDED);
-}
-
 /* Takes the contents of `body`. */
 static void respond_buf(struct api_request *request, int status, const char *content_type,
                         struct buf *body)
@@ -67,7 +60,7 @@ static void respond_buf(struct api_request *request, int status, const char *con
     response->content_type = content_type;
     buf_fini(&response->body);
     response->body = *body;
-    complete(request);
+    request_enter(request, REQUEST_RESPONDED);
 }
 
 void respond(struct api_request *request, int status, const char *content_type, struct bytes body)
@@ -151,7 +144,7 @@ void respond_end(struct api_request *request)
     if (!is_open(request))
         return;
     ASSERT(request->response.is_chunked);
-    complete(request);
+    request_enter(request, REQUEST_RESPONDED);
 }
 
 void respond_raw(struct api_request *request, struct bytes data)
@@ -168,7 +161,7 @@ void respond_raw_end(struct api_request *request)
         return;
     request->keep_alive = false;
     request->response.is_truncated = true;
-    complete(request);
+    request_enter(request, REQUEST_RESPONDED);
 }
 
 void respond_abort(struct api_request *request)

@@ -83,28 +83,6 @@ void api_free(struct api *api)
     mem_free(api);
 }
 
-boot_ms_t api_deadline(const struct api *api)
-{
-    const boot_ms_t deadlines[] = {driver_deadline(api),
-                                   connections_deadline(api),
-                                   watches_deadline(api),
-                                   events_deadline(api),
-                                   backends_deadline(api),
-                                   calls_deadline(api),
-                                   definitions_deadline(api),
-                                   webhooks_deadline(api),
-                                   extensions_deadline(api),
-                                   metric_polls_deadline(api->metric_polls),
-                                   rescaler_deadline(api->rescaler),
-                                   recorder_deadline(api),
-                                   early_pods_deadline(api)};
-    boot_ms_t deadline_boot_ms = TAILQ_EMPTY(&api->work) ? UINT64_MAX : 0;
-    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
-        if (deadlines[i] < deadline_boot_ms)
-            deadline_boot_ms = deadlines[i];
-    return deadline_boot_ms;
-}
-
 /* Work can start reviews, which hold memory although their clients have sent nothing new. */
 static void run_work(struct api *api)
 {
@@ -116,23 +94,51 @@ static void run_work(struct api *api)
         largest->transport.abort(largest->transport.context);
 }
 
+static boot_ms_t work_deadline(const struct api *api)
+{
+    return TAILQ_EMPTY(&api->work) ? BOOT_MS_NEVER : 0;
+}
+
+/* Every tick runs all tasks, in this order. Watches come last, to report what the others changed.
+ */
+static const struct {
+    void (*tick)(struct api *api);
+    boot_ms_t (*deadline)(const struct api *api); /* NULL if the task never causes a tick. */
+} tasks[] = {
+    {driver_tick, driver_deadline},
+    {connections_tick, connections_deadline},
+    {events_tick, events_deadline},
+    {backends_tick, backends_deadline},
+    {calls_tick, calls_deadline},
+    {run_work, work_deadline},
+    {recorder_tick, recorder_deadline},
+    {deleted_pods_tick, NULL},
+    {early_pods_release, early_pods_deadline},
+    {extensions_tick, extensions_deadline},
+    {metric_polls_tick, metric_polls_deadline},
+    {rescaler_tick, rescaler_deadline},
+    {definitions_tick, definitions_deadline},
+    {webhooks_tick, webhooks_deadline},
+    {watches_tick, watches_deadline},
+};
+
+boot_ms_t api_deadline(const struct api *api)
+{
+    boot_ms_t deadline_boot_ms = BOOT_MS_NEVER;
+    for (size_t i = 0; i < sizeof(tasks) / sizeof(tasks[0]); i++) {
+        const boot_ms_t due_boot_ms =
+            tasks[i].deadline != NULL ? tasks[i].deadline(api) : BOOT_MS_NEVER;
+        if (due_boot_ms < deadline_boot_ms)
+            deadline_boot_ms = due_boot_ms;
+    }
+    return deadline_boot_ms;
+}
+
 void api_tick(struct api *api)
 {
     api_flush(api);
-    driver_tick(api);
-    connections_tick(api);
-    events_tick(api);
-    backends_tick(api);
-    calls_tick(api);
-    run_work(api);
-    recorder_tick(api);
-    deleted_pods_tick(api);
-    early_pods_release(api);
-    extensions_tick(api);
-    metric_polls_tick(api->metric_polls);
-    rescaler_tick(api->rescaler);
-    definitions_tick(api);
-    webhooks_tick(api);
-    watches_tick(api);
-    api_flush(api);
+    for (size_t i = 0; i < sizeof(tasks) / sizeof(tasks[0]); i++) {
+        tasks[i].tick(api);
+        api_flush(api);
+    }
 }

@@ -11,29 +11,26 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "pods/pod_defaults.h"
-#include "request/pending.h"
 #include "streams.h"
 #include "upgrade.h"
 #include "write/write.h"
 
 struct addition {
-    struct api_request *request; /* NULL if the client has disconnected. */
-    json_t *pod;                 /* The pod to return, with the new container. */
+    json_t *pod; /* The pod to return, with the new container. */
 };
+
+static void addition_fini(void *state)
+{
+    json_decref(((struct addition *)state)->pod);
+}
 
 static void on_added(void *user, const struct error *error)
 {
-    struct addition *addition = user;
-    struct api_request *request = addition->request;
-    if (request != NULL) {
-        request->pending = (struct pending){.state = NULL};
-        if (error != NULL)
-            respond_error(request, error->code, error->message);
-        else
-            respond_json(request, 200, json_incref(addition->pod));
-    }
-    json_decref(addition->pod);
-    mem_free(addition);
+    struct api_request *request = request_resume(user);
+    if (request != NULL && error != NULL)
+        respond_error(request, error->code, error->message);
+    else if (request != NULL)
+        respond_json(request, 200, json_incref(((struct addition *)request->pending.state)->pod));
 }
 
 /* Returns the container that the request adds to the pod. Sends an error response and returns NULL
@@ -121,15 +118,15 @@ static void start(struct api_request *request, const struct wire_assignment *ass
         respond_json(request, 200, json_incref(pod));
         return;
     }
-    struct addition *addition = MEM_NEW(struct addition);
-    addition->request = request;
+    struct addition *addition =
+        request_suspend(request, sizeof(*addition), (struct pending){.release = addition_fini});
     addition->pod = json_incref(pod);
-    pending_wait(request, &addition->request, false);
     (void)snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
     host->exec->add_container(
         host->context, assignment->pod_uid, key,
         (struct bytes){(const uint8_t *)object->canonical, object->size_bytes},
-        field_text(container, "targetContainerName"), text, on_added, addition);
+        field_text(container, "targetContainerName"), text, on_added,
+        request_await(request, false));
 }
 
 static void add(struct api_request *request, const struct wire_assignment *assignment, json_t *pod,

@@ -29,12 +29,10 @@ struct item {
 };
 
 struct collection {
-    struct work work; /* Collects the next batch. */
     struct api *api;
-    struct api_request *request; /* NULL if the client has disconnected. */
+    struct api_request *request;
     struct delete_options options;
     struct resource_path path;
-    char *namespace_name; /* Owned; `path` points to it. */
     struct view view;
     struct list_cursor cursor;
     struct conversion_queue *queue;
@@ -111,37 +109,17 @@ static bool choose(void *context, json_t *item)
     return true;
 }
 
-static void finish(struct collection *collection);
+static void proceed(void *state);
 
-static void collection_cancel(void *state)
+/* Deletions that have been submitted continue. */
+static void collection_fini(void *state)
 {
     struct collection *collection = state;
-    collection->request = NULL;
-    collection->listed = true;
     for (size_t i = 0; i < BATCH_COUNT; i++)
         if (collection->items[i].chain != NULL) {
             admission_cancel(collection->items[i].chain);
             mem_free(collection->items[i].key);
-            collection->in_flight--;
         }
-    if (collection->in_flight == 0)
-        finish(collection);
-}
-
-/* Sends the response and frees the collection. */
-static void finish(struct collection *collection)
-{
-    struct api_request *request = collection->request;
-    if (request != NULL) {
-        request->pending = (struct pending){.state = NULL};
-        if (collection->denial != NULL)
-            (void)admit_accepts(request, collection->denial, NULL);
-        else if (collection->error.code != ERROR_NONE)
-            respond_error(request, collection->error.code, collection->error.message);
-        else
-            respond_list(collection);
-    }
-    work_cancel(collection->api, &collection->work);
     conversion_queue_free(collection->queue);
     for (size_t i = 0; i < collection->items_count; i++) {
         mem_free(collection->items[i].key);
@@ -150,22 +128,36 @@ static void finish(struct collection *collection)
     view_fini(&collection->view);
     json_decref(collection->denial);
     buf_fini(&collection->response);
-    mem_free(collection->namespace_name);
-    mem_free(collection);
+}
+
+/* Responds with the first failure, or with the deleted objects. */
+static void finish(struct collection *collection)
+{
+    if (collection->denial != NULL)
+        (void)admit_accepts(collection->request, collection->denial, NULL);
+    else if (collection->error.code != ERROR_NONE)
+        respond_error(collection->request, collection->error.code, collection->error.message);
+    else
+        respond_list(collection);
+}
+
+static void end_item(struct collection *collection)
+{
+    if (--collection->in_flight == 0)
+        request_yield(collection->request, proceed);
 }
 
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct collection *collection = user;
+    const struct api_request *request = request_resume(user);
     (void)object;
-    collection->in_flight--;
+    if (request == NULL)
+        return;
+    struct collection *collection = request->pending.state;
     /* Another client may have deleted the object. */
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
         (void)error_set(&collection->error, code, "%s", message);
-    if (collection->in_flight == 0 && collection->request == NULL)
-        finish(collection);
-    else if (collection->in_flight == 0)
-        work_later(collection->api, &collection->work);
+    end_item(collection);
 }
 
 static void delete_item(const struct item *item)
@@ -183,10 +175,11 @@ static void delete_item(const struct item *item)
         .foreground = collection->options.foreground,
         .dry_run = collection->options.dry_run,
     };
+    void *user = request_await(collection->request, false);
     if (collection->path.kind->unreplicated)
-        backend_delete(collection->api, &request, on_reply, collection);
+        backend_delete(collection->api, &request, on_reply, user);
     else
-        host->submit(host->context, &request, on_reply, collection);
+        host->submit(host->context, &request, on_reply, user);
     mem_free(key);
 }
 
@@ -204,14 +197,12 @@ static void on_admitted(void *user, const struct admission_result *result)
         collection->denial = json_incref(result->failure);
     collection->listed = true;
     mem_free(item->key);
-    on_reply(collection, ERROR_NONE, "", (struct bytes){.data = NULL});
+    end_item(collection);
 }
 
 static void time_out(void *state)
 {
     struct api_request *request = ((struct collection *)state)->request;
-    request->pending = (struct pending){.state = NULL};
-    collection_cancel(state);
     respond_failure(request, 504, "Timeout", NULL,
                     "Timeout: request did not complete within requested timeout; some objects may "
                     "have been deleted");
@@ -251,7 +242,7 @@ static void proceed(void *state)
             list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
     if (!conversion_queue_is_empty(collection->queue) && !collection->listed &&
         !is_batch_full(collection)) {
-        work_later(collection->api, &collection->work);
+        request_yield(collection->request, proceed);
         return;
     }
     if (!conversion_queue_flush(collection->queue)) {
@@ -263,14 +254,14 @@ static void proceed(void *state)
     else if (collection->listed)
         finish(collection);
     else
-        work_later(collection->api, &collection->work);
+        request_yield(collection->request, proceed);
 }
 
 static void on_converted(void *state, const char *failure)
 {
     struct collection *collection = state;
     if (failure == NULL) {
-        work_later(collection->api, &collection->work);
+        request_yield(collection->request, proceed);
         return;
     }
     collection->denial = conversion_failure_status(failure);
@@ -290,14 +281,15 @@ void delete_collection(struct api_request *request, const struct resource_path *
         !delete_options_parse(request, path->kind, &options) ||
         !view_parse(request, path->kind, &view))
         return;
-    struct collection *collection = MEM_NEW(struct collection);
-    collection->work = (struct work){.run = proceed, .state = collection};
+    struct collection *collection = request_suspend(
+        request, sizeof(*collection),
+        (struct pending){.release = collection_fini,
+                         .due_boot_ms = request->began_boot_ms + WEBHOOKS_TIMEOUT_MS});
     collection->api = request->api;
     collection->request = request;
     collection->options = options;
     collection->options.dry_run = options.dry_run || core_request.dry_run;
     collection->path = *path;
-    collection->path.namespace_name = collection->namespace_name = mem_strdup(path->namespace_name);
     collection->view = view;
     collection->queue =
         conversion_queue_new(request, &collection->view,
@@ -306,9 +298,5 @@ void delete_collection(struct api_request *request, const struct resource_path *
     view_list_head(&view, request->api, &collection->response);
     if (!collection->options.dry_run)
         access_log(request, "DELETE", path->kind->plural);
-    request->pending =
-        (struct pending){.state = collection,
-                         .cancel = collection_cancel,
-                         .due_boot_ms = request->began_boot_ms + WEBHOOKS_TIMEOUT_MS};
     proceed(collection);
 }
