@@ -7,9 +7,9 @@
 
 #include "api/api.h"
 #include "auth/roles.h"
+#include "changes/keyset.h"
 #include "model/kind.h"
 #include "model/object/owner.h"
-#include "read/keyset.h"
 
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);
@@ -39,6 +39,7 @@ struct credentials {
 
 struct api {
     struct api_host host;
+    const struct route_tables *routes;
     LIST_HEAD(, api_connection) connections;
     size_t connections_count;
     LIST_HEAD(, api_request) requests;
@@ -55,9 +56,10 @@ struct api {
     struct alerter *alerter;
     struct definitions *definitions;
     struct extensions *extensions;
+    bool has_new_extension; /* One has become available, and may serve metrics. */
     struct metric_polls *metric_polls;
     struct rescaler *rescaler;
-    json_t *local_apiservices; /* See aggregation/api_services.c; NULL until needed. */
+    json_t *local_apiservices; /* See kinds/api_services.c; NULL until needed. */
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     struct webhooks *webhooks;
@@ -84,7 +86,7 @@ struct api {
     struct works work;
     /* The current loop iteration, and when its first task began. */
     uint64_t iteration, iteration_began_us;
-    json_t *rights;          /* Parsed ClusterRoles (auth/cluster_roles.c); NULL until needed. */
+    json_t *rights;          /* Parsed ClusterRoles (kinds/cluster_roles.c); NULL until needed. */
     struct rbac_index *rbac; /* See auth/rbac_index.h. */
     struct deleted_pod *deleted_pods; /* See pods/deleted_pods.h. */
     struct early_pod *early_pods;     /* See pods/early_pods.h. */

@@ -7,7 +7,7 @@
 #include "base/prng.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
-#include "read/read.h"
+#include "resource/resource.h"
 
 #define CONFIGS "/api/v1/namespaces/default/configmaps"
 #define MERGE   "application/merge-patch+json"

@@ -13,6 +13,16 @@
 #include "client.h"
 #include "server/route.h"
 
+static const struct route *route_at(size_t index)
+{
+    return index < route_tables.routes_count ? &route_tables.routes[index] : NULL;
+}
+
+static const struct subresource *subresource_at(size_t index)
+{
+    return index < route_tables.subresources_count ? &route_tables.subresources[index] : NULL;
+}
+
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define RBAC         "/apis/rbac.authorization.k8s.io/v1"
 /* The value of the Secret "vault" in the namespace "other". */

@@ -9,9 +9,9 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "changes/change_log.h"
 #include "events/event_ring.h"
 #include "events/event_store.h"
-#include "watch/change_log.h"
 #include "watcher.h"
 
 #define MINUTE_MS  UINT64_C(60000)

@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
 #include "model/encoding/json_field.h"
-#include "watch/change_log.h"
-#include "watch/changes.h"
+#include "watch/flush.h"
 #include "watcher.h"
 
 #define CONFIGS "/api/v1/namespaces/lab/configmaps"

@@ -9,8 +9,8 @@
 
 #include "api_internal.h"
 #include "base/prng.h"
+#include "changes/change_log.h"
 #include "model/encoding/json_field.h"
-#include "watch/change_log.h"
 #include "watcher.h"
 
 #define CONFIGS     "/api/v1/namespaces/default/configmaps"

@@ -15,6 +15,16 @@
 #include "server/route.h"
 #include "shoal/quarantine.h"
 
+static const struct route *route_at(size_t index)
+{
+    return index < route_tables.routes_count ? &route_tables.routes[index] : NULL;
+}
+
+static const struct subresource *subresource_at(size_t index)
+{
+    return index < route_tables.subresources_count ? &route_tables.subresources[index] : NULL;
+}
+
 #define MERGE          "application/merge-patch+json"
 #define APPLY          "application/apply-patch+yaml"
 #define CONFIGURATIONS "/apis/admissionregistration.k8s.io/v1/"

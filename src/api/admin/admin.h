@@ -53,4 +53,22 @@ enum reseal_step {
 };
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);
 
+/* ---- credentials.c */
+/* Returns the latest expiration time of a stored credential's tokens. */
+wall_ms_t credentials_expiry(const json_t *credential);
+/* Returns true if the user may manage the credentials of this namespace ("" for the cluster). */
+bool credentials_may_manage(const struct access_user *user, const char *namespace_name);
+void credentials_list(struct api_request *request);
+void credentials_create(struct api_request *request);
+void credentials_add_token(struct api_request *request);
+void credentials_delete(struct api_request *request);
+void servers_handle(struct api_request *request);
+
+/* ---- reviews.c */
+void access_review_handle(struct api_request *request);
+void subject_review_handle(struct api_request *request);
+void rules_review_handle(struct api_request *request);
+void self_review_handle(struct api_request *request);
+void token_review_handle(struct api_request *request);
+
 #endif

@@ -5,7 +5,8 @@
 #include "admin.h"
 #include "api/host/images.h"
 #include "kinds/kinds.h"
-#include "kinds/namespace_lifecycle.h"
+#include "lookup/lookup.h"
+#include "strategies/namespace_lifecycle.h"
 
 const char *images_namespace(const struct api_request *request)
 {

@@ -2,6 +2,7 @@
 #include "admin.h"
 #include "api/host/node.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 
 static void on_done(void *user, json_t *probes)
 {

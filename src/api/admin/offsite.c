@@ -7,7 +7,7 @@
 #include "api/host/backup.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "request/outflow.h"
@@ -93,15 +93,6 @@ void offsite_status(struct api_request *request)
                            field_text(settings, "schedule"), "keep",
                            (json_int_t)listing.plan.keep_count, "items", listing.items));
     json_decref(settings);
-}
-
-void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status)
-{
-    struct core_object settings;
-    struct core_backup backup;
-    if (core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &settings) &&
-        core_backup_of_volume(api->host.core, pvc, &backup))
-        field_set_time(status, "lastBackupTime", backup.record.data_wall_ms);
 }
 
 bool offsite_find_claim(struct api *api, const char *key,

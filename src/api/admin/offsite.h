@@ -17,8 +17,6 @@ void offsite_check_placement(struct api_request *request);
 
 /* Returns a new reference to the state of the backup of objects, or NULL if none is configured. */
 json_t *offsite_summary(struct api *api);
-/* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
-void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status);
 /* Returns true if `key` is the record of a volume's backups, and then gets the key of its PVC. */
 bool offsite_find_claim(struct api *api, const char *key,
                         char ret_claim[static MODEL_KEY_TEXT_BYTES_MAX]);

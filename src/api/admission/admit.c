@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "autoscaling/rescaler.h"
 #include "base/json_text.h"
-#include "custom/rescaler.h"
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "server/route.h"
+#include "request/routes.h"
 #include "shoal/quarantine.h"
 #include "write/delete.h"
 
@@ -33,7 +33,7 @@ static void attributes_init(struct attributes *attributes, const struct api_requ
     /* A build runs a program in the pod, so whatever restricts exec applies to it. */
     const char *name =
         strcmp(request->url.subresource, "build") == 0 ? "exec" : request->url.subresource;
-    const struct subresource *subresource = subresource_find(kind, name);
+    const struct subresource *subresource = subresource_find(request->api, kind, name);
     attributes->request = (struct model_admission_request){
         .operation = operation,
         .api_version = api_version,

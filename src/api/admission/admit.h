@@ -34,12 +34,8 @@ json_t *admit_write_options(struct api_request *request, const char *operation);
 json_t *admit_connect_options(const struct api_request *request, const char *kind);
 
 /* ---- writes.c: stages */
-/* Builds the objects that mutating webhooks see, if any applies. */
-bool admit_show_document(struct write *write);
-/* Runs the mutating phase on them, and may replace the document. */
-bool admit_mutate_document(struct write *write);
-/* Admits a write that is ready for the core, unless it is admitted already. Runs the validating
- * phase on the object that would result, or both phases on a deletion. */
-bool admit_submission(struct write *write);
+/* Returns the grace period of a pod's deletion. `given_s` is the client's, or -1. A pod gets none
+ * unless it may have running containers. */
+int64_t delete_grace_s(const json_t *pod, int64_t given_s);
 
 #endif

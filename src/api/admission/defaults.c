@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "custom/definitions.h"
+#include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
+#include "plugins.h"
 #include "pods/pod_defaults.h"
-#include "write/runtime_classes.h"
+#include "runtime_classes.h"
 #include "write/write.h"
 
 json_t *admission_decode(struct api *api, const struct model_kind_info *kind, json_t *json,

@@ -4,9 +4,7 @@
 
 #include "admit.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "base/percent.h"
-#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
 static void add_text(const struct api_request *request, const char *name, json_t *options)
@@ -90,4 +88,13 @@ json_t *admit_connect_options(const struct api_request *request, const char *kin
         add_list(request, "command", false, options);
     add_list(request, "ports", true, options);
     return options;
+}
+
+int64_t delete_grace_s(const json_t *pod, int64_t given_s)
+{
+    const char *phase = field_text(pod, "status.phase");
+    if (field_at(pod, "spec.nodeName") == NULL || strcmp(phase, "Succeeded") == 0 ||
+        strcmp(phase, "Failed") == 0)
+        return 0;
+    return given_s >= 0 ? given_s : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
 }

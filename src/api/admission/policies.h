@@ -18,6 +18,5 @@ const struct model_kind_info *policies_param_kind(struct api *api, const json_t 
  * them must be allowed to read them. */
 bool policy_admit(struct api_request *request, const struct model_object *object);
 bool policy_binding_admit(struct api_request *request, const struct model_object *object);
-json_t *policy_status(struct api *api, const struct core_object *object);
 
 #endif

@@ -3,11 +3,10 @@
 
 #include "auth/authorize.h"
 #include "base/hash.h"
-#include "kinds/kinds.h"
+#include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "policies.h"
-#include "request/failures.h"
 
 /* ---- Reading */
 
@@ -73,14 +72,6 @@ const struct model_kind_info *policies_param_kind(struct api *api, const json_t 
             strcmp(kind->api_version, field_text(param_kind, "apiVersion")) == 0)
             break;
     return kind;
-}
-
-/* Each node reads a policy from its own store for every request, so it is always up to date. */
-json_t *policy_status(struct api *api, const struct core_object *object)
-{
-    (void)api;
-    return json_pack("{s:I, s:{}}", "observedGeneration", (json_int_t)object->generation,
-                     "typeChecking");
 }
 
 /* ---- Writing */

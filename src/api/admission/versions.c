@@ -5,7 +5,7 @@
 
 #include "custom/custom.h"
 #include "model/encoding/json_field.h"
-#include "read/read.h"
+#include "resource/resource.h"
 
 const struct model_kind_info *versions_find_kind(struct api *api, const char *api_version,
                                                  const char *resource)

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "defaults.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/admission/defaults.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"

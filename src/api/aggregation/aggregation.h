@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_AGGREGATION_AGGREGATION_H
 #define SHOAL_API_AGGREGATION_AGGREGATION_H
 
-#include "read/read.h"
+#include "resource/resource.h"
 
 /* The identity of Shoal's own requests. Extension servers allow this group everything. */
 #define AGGREGATION_MASTERS "system:masters"
@@ -45,30 +45,7 @@ const struct extension *extensions_find(struct api *api, const char *group, cons
  * priority come first, and within a group, the preferred version. */
 const struct extension *extensions_next(struct api *api, const struct extension *after);
 
-/* ---- forward.c */
-/* Returns the extension that serves the request's path, or NULL. */
-const struct extension *extension_of_request(struct api_request *request);
-/* Forwards an authorized request and streams the response. Serves discovery from the last check. */
-void extension_serve(struct api_request *request, const struct extension *extension);
-
-/* ---- api_services.c: hooks for `struct api_kind` */
-bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
-                      list_item add, void *context);
-json_t *apiservices_find(struct api *api, const char *namespace_name, const char *name);
-bool apiservices_is_builtin(const char *name);
-json_t *apiservice_status(struct api *api, const struct core_object *object);
-/* Reports the local APIServices that came and went with custom resources to watches. */
-void apiservices_note_definitions(struct api *api);
-
 /* ---- authentication.c */
 extern const struct implicit implicit_extension_authentication, implicit_extension_reader;
-
-/* ---- metric_polls.c */
-struct metric_polls *metric_polls_new(struct api *api);
-void metric_polls_free(struct metric_polls *polls);
-boot_ms_t metric_polls_deadline(const struct api *api);
-void metric_polls_tick(struct api *api);
-/* Starts polling if it has stopped. Call it when an extension becomes available. */
-void metric_polls_resume(struct metric_polls *polls);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "calls/destination.h"
+#include "changes/changes.h"
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -225,7 +226,7 @@ static void conclude(struct extension *extension, const char *reason, const char
     buf_append_text(&extension->message, message);
     change_note(api, extension->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
     if (passed)
-        metric_polls_resume(api->metric_polls);
+        api->has_new_extension = true;
 }
 
 static struct call *get(struct extension *extension, const char *path, call_done done)

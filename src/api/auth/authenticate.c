@@ -16,13 +16,13 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/validation/name.h"
 #include "rbac.h"
+#include "request/routes.h"
 #include "seal/digest.h"
-#include "server/route.h"
 #include "sessions.h"
 #include "shoal/quarantine.h"
 
@@ -284,12 +284,6 @@ static bool parse_user(const char *text, struct access_user *user)
     if (strcmp(namespace_name, "*") != 0)
         memcpy(user->namespace_name, namespace_name, strlen(namespace_name) + 1);
     return true;
-}
-
-void access_format(const struct access_user *user, struct buf *text)
-{
-    buf_printf(text, "%s %s %s", access_role_name(user->role),
-               user->namespace_name[0] != '\0' ? user->namespace_name : "*", user->name);
 }
 
 bool access_find_token(struct api *api, const char *token, struct access_user *user)

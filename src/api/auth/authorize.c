@@ -3,10 +3,6 @@
 
 #include <string.h>
 
-#include "api/token.h"
-#include "base/ascii.h"
-#include "base/bytes.h"
-#include "base/hash.h"
 #include "rbac.h"
 
 static const char *verb_of(const struct api_request *request, bool one)
@@ -165,25 +161,4 @@ void access_log(struct api_request *request, const char *verb, const char *what)
                request->impersonating ? " (impersonated)" : "");
     host->log(host->context, buf_text(&text));
     buf_fini(&text);
-}
-
-/* Returns the tenant that a user's requests count against: the credential's namespace, or else the
- * user's name. Limits are not per credential, because a tenant can create any number of
- * credentials. */
-static struct bytes tenant_of(const struct access_user *user)
-{
-    const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
-    if (!string_has_prefix(name, TOKEN_ACCOUNT))
-        return bytes_of_string(name);
-    name += strlen(TOKEN_ACCOUNT);
-    return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
-}
-
-uint64_t access_tenant(const struct api_request *request)
-{
-    const struct access_user *user = &request->user;
-    if (request->client.local || user->role == ACCESS_NOBODY || access_is_owner(user))
-        return 0;
-    const struct bytes name = tenant_of(user);
-    return hash64(name.data, name.size_bytes, 0) | 1;
 }

@@ -40,15 +40,10 @@ bool access_requires(struct api_request *request, const struct access_attrs *att
 bool access_is_allowed(struct api_request *request);
 /* Like `access_is_allowed`, but also sends the error response on denial. */
 bool access_allows(struct api_request *request);
-/* Returns the nonzero ID of the tenant that a request counts against, or 0 for a cluster
- * administrator. */
-uint64_t access_tenant(const struct api_request *request);
 /* Writes an audit line to the agent's log. */
 void access_log(struct api_request *request, const char *verb, const char *what);
-/* Appends the user's identity in the form that a request forwarded to a peer carries. */
-void access_format(const struct access_user *user, struct buf *text);
 
-/* ---- escalation.c, delegation.c: privilege escalation checks. A failed check sends the error
+/* ---- escalation.c: privilege escalation checks. A failed check sends the error
  * response. */
 /* Marks an object that a user other than a cluster administrator has written, so that later writers
  * and controllers do not act on it with their own rights. */
@@ -78,32 +73,14 @@ bool escalation_allows_metadata(struct api_request *request, const struct model_
  * pod's service account is checked only if `sees_files` is set. */
 bool escalation_allows_entering(struct api_request *request,
                                 const struct wire_assignment *assignment, bool sees_files);
-/* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a
- * ReplicaSet's pinned images. */
-bool escalation_allows_role(struct api_request *request, const struct model_object *object);
-bool escalation_allows_binding(struct api_request *request, const struct model_object *object);
 bool escalation_allows_pinned_images(struct api_request *request,
                                      const struct model_object *object);
 
-/* ---- credentials.c, reviews.c */
+/* ---- access_review.c */
 /* Returns a UserInfo as a new reference. */
 json_t *access_present_user(const struct access_user *user);
 /* Decides the spec of a SubjectAccessReview. */
 bool access_review_allows(struct api *api, const json_t *spec);
-/* Returns true if the user may manage the credentials of this namespace ("" for the cluster). */
-bool credentials_may_manage(const struct access_user *user, const char *namespace_name);
-/* Returns the latest expiration time of a stored credential's tokens. */
-wall_ms_t credentials_expiry(const json_t *credential);
-void credentials_list(struct api_request *request);
-void credentials_create(struct api_request *request);
-void credentials_add_token(struct api_request *request);
-void credentials_delete(struct api_request *request);
-void servers_handle(struct api_request *request);
-void access_review_handle(struct api_request *request);
-void rules_review_handle(struct api_request *request);
-void self_review_handle(struct api_request *request);
-void subject_review_handle(struct api_request *request);
-void token_review_handle(struct api_request *request);
 
 /* ---- authenticate.c */
 /* Signals that the object or pod with this key has changed. */
@@ -121,5 +98,13 @@ uint64_t access_begin_recheck(struct api *api);
 void access_end_recheck(struct api *api, uint64_t began_work_count);
 /* Returns true if the request's credential was revoked or has expired. */
 bool access_lost(struct api_request *request);
+bool access_review_permits(struct api *api, const struct access_user *user, const json_t *spec);
+/* The `extra` field of a UserInfo that names the only namespace in which a token is valid. */
+#define EXTRA_CONFINED "shoal.dev/confined-to"
+
+/* Finds the user that a TokenReview has reported. */
+void access_review_subject(struct api *api, const json_t *spec, struct access_user *ret_user);
+/* Adds a value to the `extra` of a UserInfo. */
+void access_add_extra(json_t *info, const char *name, const char *value);
 
 #endif

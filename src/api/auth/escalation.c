@@ -21,6 +21,7 @@
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/user.h"
+#include "pods/pod_status.h"
 #include "rbac.h"
 #include "streams/streams.h"
 

@@ -7,7 +7,7 @@
 #ifndef SHOAL_API_AUTH_RBAC_INDEX_H
 #define SHOAL_API_AUTH_RBAC_INDEX_H
 
-#include "cluster_roles.h"
+#include "kinds/cluster_roles.h"
 #include "rule_set.h"
 
 void rbac_index_open(struct api *api);

@@ -1,5 +1,6 @@
 #include "roles.h"
 #include "model/kind.h"
+#include "request/routes.h"
 
 #include <string.h>
 
@@ -172,4 +173,10 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
     if (!reading && attrs->namespace_name[0] == '\0')
         needed = LEVEL_OWNER;
     return has_level(user, needed);
+}
+
+void access_format(const struct access_user *user, struct buf *text)
+{
+    buf_printf(text, "%s %s %s", access_role_name(user->role),
+               user->namespace_name[0] != '\0' ? user->namespace_name : "*", user->name);
 }

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/time.h"
 #include "model/kind.h"
 
@@ -82,5 +83,7 @@ bool access_writes_status(const struct access_attrs *attrs);
 bool access_rule_is_bindable(enum access_rule rule);
 /* Returns true for a cluster administrator, who has full access, including to the nodes. */
 bool access_is_owner(const struct access_user *user);
+/* Appends the user's identity in the form that a request forwarded to a peer carries. */
+void access_format(const struct access_user *user, struct buf *text);
 
 #endif

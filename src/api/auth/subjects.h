@@ -17,10 +17,7 @@ bool subject_is_foreign(const char *user_name, const char *namespace_name);
 /* Returns true if the binding protects the accounts of other namespaces that it names. */
 bool subjects_are_protected(const json_t *binding);
 
-/* The `choose` hook of RoleBindings. Marks one through which a tenant names an account of another
- * namespace, so that it does not protect that account. */
-bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* Warns the writer of a binding if the users of another namespace can gain its permissions. */
-void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name);
+/* It is part of the object, so it survives a restore and other writes by an administrator. */
+#define SUBJECTS_BY_TENANT "shoal.dev/granted-by-tenant"
 
 #endif

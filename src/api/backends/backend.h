@@ -4,8 +4,8 @@
 #ifndef SHOAL_API_BACKENDS_BACKEND_H
 #define SHOAL_API_BACKENDS_BACKEND_H
 
-#include "read/read.h"
-#include "text_table.h"
+#include "lookup/text_table.h"
+#include "resource/resource.h"
 
 /* ---- The interface of a backend. Each call leads to exactly one callback, possibly before it
  * returns. Arguments are borrowed for the duration of a call or callback. */
@@ -63,7 +63,7 @@ uint64_t backend_stamp(struct api *api, json_t *object, uint64_t above);
 /* Serializes an object for a `struct text_object`. The caller frees the result. */
 char *backend_dump(const json_t *object);
 
-/* ---- cache.c */
+/* ---- cache.c, and lookup/cache.c for reading */
 struct backend_caches *backend_caches_new(struct api *api);
 void backend_caches_free(struct backend_caches *caches);
 void backends_tick(struct api *api);

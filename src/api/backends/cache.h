@@ -44,6 +44,12 @@ struct cache {
     boot_ms_t fetch_boot_ms, swept_boot_ms;
 };
 
+struct backend_caches {
+    struct cache *caches;
+    size_t count;
+    uint64_t last_version;
+};
+
 /* ---- cache.c */
 struct cache *cache_of(struct api *api, const struct model_kind_info *kind);
 /* Returns the cached object, or NULL if there is none or it is deleted. */

@@ -6,7 +6,8 @@
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "cache.h"
-#include "watch/change_log.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
 
 #define SCOPES_MAX 1024
 /* The pause between two polls of a scope is POLL_MS plus POLL_FACTOR times the duration of the

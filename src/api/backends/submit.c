@@ -9,11 +9,13 @@
 #include "base/conflict.h"
 #include "base/memory.h"
 #include "cache.h"
+#include "changes/changes.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
-#include "watch/changes.h"
+#include "request/failures.h"
+#include "watch/flush.h"
 #include "write/delete.h"
 
 /* How often the deletion of one item of a collection is tried while the item keeps changing. */

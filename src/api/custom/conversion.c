@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "calls/call.h"
 #include "definitions.h"
+#include "lookup/lookup.h"
 #include "model/custom/object.h"
 #include "model/custom/review.h"
 #include "model/encoding/json_field.h"

@@ -16,18 +16,6 @@ void custom_present(struct api *api, const struct core_object *object,
 /* Returns true if the definition has the versions in which the object and its status are stored. */
 bool custom_is_stored_in(struct api *api, const struct core_object *object,
                          const struct model_definition *definition);
-/* The `choose` hook of custom objects. */
-bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* Like `model_load_json_as`. `custom_choose` must have succeeded. */
-int custom_load(struct api_request *request, const struct resource_path *path, json_t *json,
-                enum model_unknown unknown, struct model_object *ret_object,
-                struct model_issues *ret_issues);
-/* These two return like `conversion_require`, and do nothing for a built-in kind. The first gives
- * `*stored`, a result of `object_stored`, the form in which field managers compare it. The second
- * turns a result of `custom_load` into the body to store. */
-bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored);
-bool custom_store(struct api_request *request, const struct resource_path *path,
-                  struct model_object *object);
 
 /* ---- definition_status.c: hooks for `struct api_kind` and `struct status_rules` */
 json_t *definition_status(struct api *api, const struct core_object *object);
@@ -38,5 +26,12 @@ bool definition_complete_status(struct api_request *request, const struct resour
                                 const json_t *object, json_t *status);
 void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
                             json_t *kept);
+struct stored_status {
+    uint64_t hlc; /* 0 if there is none. */
+    bool counts;  /* The body of the object has not superseded it. */
+    char api_version[MODEL_KEY_TEXT_BYTES_MAX];
+};
+void custom_set_or_remove(json_t *object, const char *name, json_t *value);
+struct stored_status custom_status_of(struct api *api, const struct core_object *object);
 
 #endif

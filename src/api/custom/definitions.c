@@ -4,14 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "aggregation/aggregation.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
+#include "changes/changes.h"
+#include "local_groups.h"
 #include "model/encoding/json_slice.h"
-#include "read/read.h"
 #include "request/pending.h"
 #include "shoal/coordinator.h"
 #include "shoal/quarantine.h"
@@ -419,4 +418,11 @@ void definitions_tick(struct api *api)
 boot_ms_t definitions_deadline(const struct api *api)
 {
     return api->definitions->due_boot_ms;
+}
+
+const struct model_kind_info *kinds_served(struct api *api, size_t index)
+{
+    return index < MODEL_NAMED_KINDS_COUNT
+               ? model_kind_info((enum model_kind)index)
+               : definitions_served(api, index - MODEL_NAMED_KINDS_COUNT);
 }

@@ -58,5 +58,8 @@ const struct model_custom_version *definitions_load(struct api *api,
                                                     const struct model_kind_info *kind);
 /* Returns the text of the version's schema, with its descriptions. Empty if it has none. */
 struct bytes definitions_schema_text(struct api *api, const struct model_kind_info *kind);
+/* Enumerates the built-in kinds, and then every served version of a custom resource. Returns NULL
+ * past the end. */
+const struct model_kind_info *kinds_served(struct api *api, size_t index);
 
 #endif

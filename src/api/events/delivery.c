@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "events_internal.h"
+#include "lookup/lookup.h"
 
 /* An entry's mark is one of these, or the identity of the holders that have it. */
 enum { UNDELIVERED, IN_TRANSIT };

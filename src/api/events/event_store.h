@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_EVENTS_EVENT_STORE_H
 #define SHOAL_API_EVENTS_EVENT_STORE_H
 
-#include "backends/text_table.h"
+#include "lookup/text_table.h"
 #include "model/kind.h"
 
 /* An Event expires this long after its last write, as in Kubernetes. */

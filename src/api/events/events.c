@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "event_ring.h"
 #include "events_internal.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 
 /* Limit for a list of all namespaces, which the nodes share equally. */
@@ -384,17 +385,6 @@ static bool admit(struct api_request *request, const json_t *event)
                                   "involvedObject.namespace"),
                         "involvedObject.namespace: does not match event.namespace");
     return fits && is_in_right_namespace(event);
-}
-
-bool events_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
-                 list_item add, void *context)
-{
-    return backend_each(api, &model_kind_event, namespace_name, cursor, add, context);
-}
-
-json_t *events_find(struct api *api, const char *namespace_name, const char *name)
-{
-    return backend_find(api, &model_kind_event, namespace_name, name);
 }
 
 const struct backend events_backend = {

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/tree.h"
 #include "events.h"
+#include "lookup/lookup.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -3,12 +3,13 @@
 
 #include <string.h>
 
+#include "custom/definitions.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_slice.h"
 #include "model/object/scale_decision.h"
-#include "write/write.h"
+#include "scale.h"
 
 const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *reference,
                                                  const char *api_version_default)
@@ -48,98 +49,6 @@ bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *
     return true;
 }
 
-bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_decision_key(target, key) && core_object(api->host.core, key, ret_decision);
-}
-
-void autoscaled_mark_idle(json_t *workload, json_t *count)
-{
-    json_t *metadata = json_object_get(workload, "metadata");
-    const json_t *annotations = json_object_get(metadata, "annotations");
-    if (annotations == NULL || json_is_null(annotations))
-        (void)json_object_set_new(metadata, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(metadata, "annotations"),
-                              MODEL_ANNOTATION_IDLE_REPLICAS, count);
-}
-
-void scaled_enrich(struct api *api, const struct core_object *object, json_t *json)
-{
-    struct core_object decision;
-    json_t *spec = json_object_get(json, "spec");
-    if (!autoscaled_decision(api, object->key, &decision))
-        return;
-    uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
-    uint32_t decided = model_decided_replicas(decision.body, replicas);
-    (void)json_object_set_new(spec, "replicas", json_integer(decided));
-    if (decided == 0 && replicas > 0)
-        autoscaled_mark_idle(json, json_sprintf("%u", replicas));
-}
-
-/* Returns true if the autoscaler, and not a user, has scaled the workload to zero. */
-static bool is_idle(struct api *api, const char *key)
-{
-    struct core_object target, decision;
-    return core_object(api->host.core, key, &target) &&
-           !model_spec_is_zero(target.body, "replicas") &&
-           autoscaled_decision(api, key, &decision) &&
-           model_spec_is_zero(decision.body, "replicas");
-}
-
-/* Enough for thousands of workloads. */
-#define IDLE_SEARCH_BYTES_MAX ((size_t)16 << 20)
-
-struct idle_search {
-    struct api *api;
-    const struct model_pairs *selector;
-    size_t spent_bytes;
-    bool is_found;
-};
-
-static bool selects_template(const struct model_pairs *selector, struct bytes workload)
-{
-    const struct bytes pod = slice_from_member(slice_from_member(workload, "spec"), "template");
-    json_t *labels = slice_parse(slice_member(slice_from_member(pod, "metadata"), "labels"));
-    bool matches = selector->count > 0;
-    for (size_t i = 0; i < selector->count && matches; i++) {
-        const char *value = json_string_value(json_object_get(labels, selector->items[i].key));
-        matches = value != NULL && strcmp(value, selector->items[i].value) == 0;
-    }
-    json_decref(labels);
-    return matches;
-}
-
-static bool find_idle(void *context, const struct core_object *decision)
-{
-    struct idle_search *search = context;
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object target;
-    search->spent_bytes += decision->body.size_bytes;
-    if (search->spent_bytes > IDLE_SEARCH_BYTES_MAX)
-        return false;
-    if (!model_decision_target(decision->key, key) ||
-        !core_object(search->api->host.core, key, &target))
-        return true;
-    search->spent_bytes += target.body.size_bytes;
-    search->is_found = selects_template(search->selector, target.body) && is_idle(search->api, key);
-    return !search->is_found;
-}
-
-bool autoscaled_service_is_idle(struct api *api, const struct service *service, size_t *spent_bytes)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    struct idle_search search = {api, &service->spec->selector, *spent_bytes, false};
-    for (size_t i = 0; i < service->endpoints_count; i++)
-        if (!service->endpoints[i].terminating)
-            return false;
-    core_each_object(api->host.core,
-                     model_key_prefix(&model_kind_scaledecision, service->namespace_name, prefix),
-                     find_idle, &search);
-    *spent_bytes = search.spent_bytes;
-    return search.is_found && !service->over_budget;
-}
-
 /* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Transition
  * times are not tracked, so the conditions date from the creation of the autoscaler or of its first
  * decision. */
@@ -153,7 +62,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
     (void)json_object_set_new(status, "desiredReplicas", json_integer(wanted));
     (void)present_condition(status, "AbleToScale", true, "SucceededGetScale",
                             "the scale target exists", created_wall_ms);
-    if (wanted == 0 && !is_idle(api, key)) {
+    if (wanted == 0 && !autoscaled_is_idle(api, key)) {
         (void)present_condition(status, "ScalingActive", false, "ScalingDisabled",
                                 "the target is scaled to 0; scale it up to resume autoscaling",
                                 created_wall_ms);

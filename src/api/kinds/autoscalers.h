@@ -14,5 +14,7 @@ void autoscaled_mark_idle(json_t *workload, json_t *count);
  * bytes that it reads to `spent_bytes`, and returns false once they are too many. */
 bool autoscaled_service_is_idle(struct api *api, const struct service *service,
                                 size_t *spent_bytes);
+/* Returns true if the autoscaler, and not a user, has scaled the workload to zero. */
+bool autoscaled_is_idle(struct api *api, const char *key);
 
 #endif

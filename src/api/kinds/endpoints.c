@@ -7,9 +7,11 @@
 
 #include "base/address.h"
 #include "base/hash.h"
+#include "changes/changes.h"
 #include "endpoints.h"
 #include "implicit.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"

@@ -18,5 +18,7 @@ size_t endpoints_slices_count(const struct service *service);
 void endpoints_slice_name(const struct service *service, size_t index, struct buf *name);
 /* Reports a change to the endpoints of the API's Service to watches, if there is one. */
 void endpoints_note_api_service(struct api *api);
+/* Reports the Endpoints and EndpointSlices of the Services that have changed. */
+void endpoints_note_services(struct api *api);
 
 #endif

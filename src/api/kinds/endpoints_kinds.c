@@ -9,6 +9,7 @@
 #include "api/api_service.h"
 #include "base/hash.h"
 #include "base/json_text.h"
+#include "changes/changes.h"
 #include "endpoints.h"
 #include "kinds.h"
 #include "model/decode/address_pool.h"
@@ -352,7 +353,7 @@ void endpoints_note_api_service(struct api *api)
     arena_fini(&arena);
 }
 
-void api_services_changed(struct api *api)
+void endpoints_note_services(struct api *api)
 {
     const struct services *services = core_services(api->host.core);
     if (!services_each_changed(services, api->services_revision, note_service, api))
@@ -361,6 +362,5 @@ void api_services_changed(struct api *api)
     api->services_revision = services_revision(services);
     extensions_note_services(api);
     api->services_known = true;
-    api_stepped(api);
     api->host.wake(api->host.context);
 }

@@ -4,32 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/host/keys.h"
 #include "base/compare.h"
-#include "base/hash.h"
 #include "base/memory.h"
+#include "changes/changes.h"
 #include "kinds.h"
-#include "model/encoding/json_field.h"
+#include "lookup/lookup.h"
 #include "shoal/quarantine.h"
-
-/* Formats the key of the object at `path`. Returns false if the path cannot name an object. */
-static bool key_of(const struct resource_path *path, char text[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    struct model_key key;
-    if (path->name == NULL ||
-        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name))
-        return false;
-    (void)model_key_format(&key, text);
-    return true;
-}
-
-static bool find_stored(struct api *api, const struct resource_path *path,
-                        struct core_object *ret_object)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    return key_of(path, key) && core_raw_object(api->host.core, key, ret_object);
-}
 
 const struct implicit *implicit_next(const struct model_kind_info *kind, const char *namespace_name,
                                      const struct implicit *after)
@@ -57,7 +37,7 @@ bool implicit_exists(struct api *api, const struct resource_path *path)
 {
     const struct implicit *implicit = implicit_at(path);
     struct core_object stored;
-    return implicit != NULL && (implicit->read_only || !find_stored(api, path, &stored)) &&
+    return implicit != NULL && (implicit->read_only || !implicit_find_stored(api, path, &stored)) &&
            namespace_exists(api, path->namespace_name);
 }
 
@@ -66,65 +46,8 @@ bool implicit_is_writable(struct api *api, const struct resource_path *path)
     struct core_object stored;
     if (path->kind->defines_namespace)
         return path->name != NULL && namespace_is_builtin(path->name) &&
-               !find_stored(api, path, &stored);
+               !implicit_find_stored(api, path, &stored);
     return implicit_exists(api, path) && !implicit_at(path)->read_only;
-}
-
-/* Returns the time at which the cluster's CA was created, on which all nodes agree, or 0. */
-static wall_ms_t cluster_created_wall_ms(struct api *api)
-{
-    struct wire_ring_key key;
-    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
-        return 0;
-    wall_ms_t created_wall_ms = key.created_wall_ms;
-    explicit_bzero(&key, sizeof(key));
-    return created_wall_ms;
-}
-
-static json_t *derive_uid(const char *name, const void *seed, size_t seed_bytes)
-{
-    char text[MODEL_UID_TEXT_BYTES];
-    uint8_t uid[16];
-    for (uint64_t i = 0; i < 2; i++) {
-        uint64_t hash = hash64(name, strlen(name), hash64(seed, seed_bytes, i));
-        memcpy(uid + sizeof(hash) * i, &hash, sizeof(hash));
-    }
-    return json_string(model_uid_format(uid, text));
-}
-
-json_t *implicit_cluster_metadata(struct api *api, const char *name)
-{
-    const char *cluster_id = api->host.cluster_id;
-    json_t *metadata =
-        json_pack("{s:s, s:o, s:s}", "name", name, "uid",
-                  derive_uid(name, cluster_id, strlen(cluster_id)), "resourceVersion", "1");
-    field_set_time(metadata, "creationTimestamp", cluster_created_wall_ms(api));
-    return metadata;
-}
-
-json_t *implicit_namespace_metadata(struct api *api, const char *name)
-{
-    json_t *metadata = implicit_cluster_metadata(api, name);
-    (void)json_object_set_new(metadata, "labels",
-                              json_pack("{s:s}", "kubernetes.io/metadata.name", name));
-    return metadata;
-}
-
-json_t *implicit_metadata(struct api *api, const struct resource_path *path)
-{
-    const struct resource_path parent = {.kind = &model_kind_namespace,
-                                         .name = path->namespace_name};
-    struct core_object namespace = {.created_wall_ms = 0};
-    char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
-    /* A built-in namespace is older than its stored object, if it has one. */
-    bool stored = !namespace_is_builtin(parent.name) && find_stored(api, &parent, &namespace);
-    (void)key_of(path, key);
-    json_t *metadata = json_pack(
-        "{s:s, s:s, s:o, s:s}", "name", path->name, "namespace", path->namespace_name, "uid",
-        derive_uid(key, namespace.uid, sizeof(namespace.uid)), "resourceVersion", "1");
-    field_set_time(metadata, "creationTimestamp",
-                   stored ? namespace.created_wall_ms : cluster_created_wall_ms(api));
-    return metadata;
 }
 
 json_t *implicit_present(struct api *api, const struct resource_path *path)
@@ -162,7 +85,7 @@ void implicit_note_namespace(struct api *api, const char *key, enum effect_chang
         struct core_object stored;
         while ((implicit = implicit_next(path.kind, namespace.name, implicit)) != NULL) {
             path.name = implicit->name;
-            if (!find_stored(api, &path, &stored) && key_of(&path, text))
+            if (!implicit_find_stored(api, &path, &stored) && implicit_key_of(&path, text))
                 change_note(api, text, change, (struct bytes){.data = NULL});
         }
     }
@@ -187,7 +110,7 @@ static void collect(struct merge *merge, const char *namespace_name)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     while ((implicit = implicit_next(merge->kind, namespace_name, implicit)) != NULL) {
         const struct resource_path path = {merge->kind, namespace_name, implicit->name, NULL};
-        if (!key_of(&path, key) || strcmp(key, merge->cursor->after) <= 0)
+        if (!implicit_key_of(&path, key) || strcmp(key, merge->cursor->after) <= 0)
             continue;
         MEM_GROW(merge->keys, merge->count, merge->capacity);
         merge->keys[merge->count++] = mem_strdup(key);
@@ -267,4 +190,18 @@ bool implicit_each(struct api *api, const struct resource_path *path, struct lis
         mem_free(merge.keys[i]);
     mem_free(merge.keys);
     return whole;
+}
+
+const struct implicit implicit_default_account = {.name = "default"};
+
+json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name)
+{
+    const struct resource_path path = {&model_kind_serviceaccount, namespace_name, name, NULL};
+    struct core_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name) &&
+        core_object(api->host.core, model_key_format(&key, text), &object))
+        return present_object(api, &object, path.kind);
+    return implicit_exists(api, &path) ? implicit_present(api, &path) : NULL;
 }

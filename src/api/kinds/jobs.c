@@ -1,15 +1,11 @@
 #include "jobs.h"
 
 #include "model/encoding/json_field.h"
-#include "model/object/owner.h"
 #include "model/pod/identity.h"
-#include "shoal/quarantine.h"
-
-#define TEMPLATE_LABELS "spec.template.metadata.labels"
 
 void job_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
-    json_t *labels = field_at(json, TEMPLATE_LABELS);
+    json_t *labels = field_at(json, JOB_TEMPLATE_LABELS);
     (void)api;
     if (!json_is_object(labels) || field_true(json, "spec.manualSelector"))
         return;
@@ -20,35 +16,4 @@ void job_enrich(struct api *api, const struct core_object *object, json_t *json)
     (void)json_object_set_new(json_object_get(json, "spec"), "selector",
                               json_pack("{s:{s:O}}", "matchLabels", MODEL_LABEL_CONTROLLER_UID,
                                         json_object_get(labels, MODEL_LABEL_CONTROLLER_UID)));
-}
-
-/* Undoes `job_enrich` in a Job that a client sends back, because its template is immutable. */
-bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json)
-{
-    static const char *const names[] = {MODEL_LABEL_CONTROLLER_UID,
-                                        MODEL_LABEL_CONTROLLER_UID_LEGACY};
-    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
-    struct model_key key;
-    struct core_object object;
-    if (path->name == NULL || !model_key_of(&key, path->kind, path->namespace_name, path->name) ||
-        !core_raw_object(request->api->host.core, model_key_format(&key, text), &object))
-        return true;
-    json_t *stored = object_stored(request->api, text);
-    json_t *shown = json_string(model_uid_format(object.uid, uid));
-    json_t *labels = field_at(json, TEMPLATE_LABELS);
-    if (field_at(stored, "metadata.labels") == NULL &&
-        json_equal(field_at(json, "metadata.labels"), labels))
-        (void)json_object_del(json_object_get(json, "metadata"), "labels");
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        json_t *before = json_object_get(field_at(stored, TEMPLATE_LABELS), names[i]);
-        if (!json_equal(json_object_get(labels, names[i]), shown))
-            continue;
-        if (before != NULL)
-            (void)json_object_set(labels, names[i], before);
-        else
-            (void)json_object_del(labels, names[i]);
-    }
-    json_decref(shown);
-    json_decref(stored);
-    return true;
 }

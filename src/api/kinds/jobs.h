@@ -3,10 +3,10 @@
 #ifndef SHOAL_API_KINDS_JOBS_H
 #define SHOAL_API_KINDS_JOBS_H
 
-#include "read/read.h"
+#include "resource/resource.h"
 
 /* Hooks for `struct api_kind`. */
 void job_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+#define JOB_TEMPLATE_LABELS "spec.template.metadata.labels"
 
 #endif

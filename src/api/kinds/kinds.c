@@ -1,30 +1,22 @@
-/* The table of per-kind API hooks. A kind without an entry is a plain stored object. */
+/* The table of the hooks that read and present each kind. A kind without an entry is a plain stored
+ * object. */
 #include <stdio.h>
 
-#include "admission/policies.h"
 #include "aggregation/aggregation.h"
-#include "auth/authorize.h"
-#include "auth/cluster_roles.h"
-#include "auth/subjects.h"
-#include "certificate_requests.h"
+#include "cluster_roles.h"
 #include "custom/custom.h"
-#include "custom/rescaler.h"
 #include "events/events.h"
-#include "events/recorder.h"
 #include "floating/floating.h"
 #include "implicit.h"
 #include "jobs.h"
 #include "kinds.h"
 #include "leases/leases.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
-#include "namespace_lifecycle.h"
+#include "pods/mirrors.h"
 #include "pods/pod_defaults.h"
 #include "pods/pod_status.h"
-#include "pods/pod_writes.h"
-#include "write/defaults.h"
-#include "write/later_pods.h"
-#include "write/write.h"
 
 /* Moves the revision number to its annotation. This also ensures that the annotations map exists,
  * which clients need because they roll back by replacing it. */
@@ -80,130 +72,104 @@ static json_t *controller_revision_status(struct api *api, const struct core_obj
     return model_is_revision(object->key, object->body) ? workload_status(api, object) : NULL;
 }
 
+static json_t *pipelinerun_status(struct api *api, const struct core_object *object)
+{
+    return progress_status(api, object, MODEL_KIND_PIPELINERUNPROGRESS);
+}
+
+/* Each node reads a policy from its own store for every request, so it is always up to date. */
+static json_t *policy_status(struct api *api, const struct core_object *object)
+{
+    (void)api;
+    return json_pack("{s:I, s:{}}", "observedGeneration", (json_int_t)object->generation,
+                     "typeChecking");
+}
+
 static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.each = pods_each,
                         .find = pods_find,
                         .unstored = pods_unstored,
                         .initial_status = pending_pod_status,
-                        .write_generated = pods_write,
                         .enrich = pod_enrich,
-                        .choose = pod_choose,
                         .warn = unscheduled_warn},
-    [MODEL_KIND_NODE] = {.each = nodes_each, .find = nodes_find, .write = nodes_write},
+    [MODEL_KIND_NODE] = {.each = nodes_each, .find = nodes_find, .has_own_writes = true},
     [MODEL_KIND_DEPLOYMENT] = {.status = workload_status,
                                .enrich = scaled_enrich,
                                .complete = complete_deployment,
                                .no_surge_setting = "spec.strategy.type to Recreate"},
     [MODEL_KIND_STATEFULSET] = {.status = workload_status, .enrich = scaled_enrich},
-    [MODEL_KIND_DAEMONSET] = {.status = workload_status,
-                              .finish = daemonset_count_templates,
-                              .no_surge_setting = "maxSurge to 0"},
+    [MODEL_KIND_DAEMONSET] = {.status = workload_status, .no_surge_setting = "maxSurge to 0"},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.status = autoscaler_status,
-                                            .initial_status = empty_status,
-                                            .choose = autoscaler_choose},
-    [MODEL_KIND_SCALEDECISION] = {.record_change = rescaler_note_decision},
+                                            .initial_status = empty_status},
     [MODEL_KIND_REPLICASET] = {.status = workload_status,
                                .enrich = scaled_enrich,
-                               .complete = complete_replicaset,
-                               .admit = escalation_allows_pinned_images},
+                               .complete = complete_replicaset},
     [MODEL_KIND_REPLICATIONCONTROLLER] = {.status = workload_status, .enrich = scaled_enrich},
-    [MODEL_KIND_CONTROLLERREVISION] = {.status = controller_revision_status,
-                                       .admit = escalation_allows_pinned_images},
-    [MODEL_KIND_EVENT] = {.each = events_each, .find = events_find, .backend = &events_backend},
-    [MODEL_KIND_LEASE] = {.each = leases_each, .find = leases_find, .backend = &leases_backend},
+    [MODEL_KIND_CONTROLLERREVISION] = {.status = controller_revision_status},
+    [MODEL_KIND_EVENT] = {.each = events_each, .find = events_find},
+    [MODEL_KIND_LEASE] = {.each = leases_each, .find = leases_find},
     [MODEL_KIND_INGRESS] = {.status = ingress_status,
                             .diagnose = ingress_diagnose,
-                            .ports_taken = ingress_describe_ports_taken,
-                            .record_change = record_stopped},
-    [MODEL_KIND_JOB] = {.status = workload_status, .enrich = job_enrich, .choose = job_choose},
+                            .ports_taken = ingress_describe_ports_taken},
+    [MODEL_KIND_JOB] = {.status = workload_status, .enrich = job_enrich},
     [MODEL_KIND_CRONJOB] = {.status = cronjob_status},
-    [MODEL_KIND_PIPELINE] = {.status = cronjob_status, .choose = pipeline_choose},
-    [MODEL_KIND_PIPELINERUN] = {.status = pipelinerun_status, .choose = pipelinerun_choose},
+    [MODEL_KIND_PIPELINE] = {.status = cronjob_status},
+    [MODEL_KIND_PIPELINERUN] = {.status = pipelinerun_status},
     [MODEL_KIND_NAMESPACE] = {.each = namespaces_each,
                               .find = namespaces_find,
                               .status = namespace_status,
                               .enrich = namespace_enrich,
-                              .choose = namespace_choose,
-                              .admit = namespace_admit,
                               .is_permanent = namespace_is_builtin,
                               .restricts_namespace = true},
     [MODEL_KIND_SERVICEACCOUNT] = {.implicit = &implicit_default_account},
     [MODEL_KIND_CONFIGMAP] = {.implicit = &implicit_root_ca,
                               .enrich = root_ca_enrich,
-                              .enriches_only_implicit = true,
-                              .choose = root_ca_choose,
-                              .grant = compose_revision_mark},
+                              .enriches_only_implicit = true},
     [MODEL_KIND_CLUSTERROLE] = {.each = clusterroles_each,
                                 .find = clusterroles_find,
                                 .is_builtin = clusterroles_is_builtin,
-                                .enrich = clusterroles_enrich,
-                                .record_change = clusterroles_note_change,
-                                .admit = escalation_allows_role},
-    [MODEL_KIND_ROLE] = {.implicit = &implicit_extension_reader, .admit = escalation_allows_role},
-    [MODEL_KIND_ROLEBINDING] = {.choose = subjects_choose, .admit = escalation_allows_binding},
-    [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
+                                .enrich = clusterroles_enrich},
+    [MODEL_KIND_ROLE] = {.implicit = &implicit_extension_reader},
     [MODEL_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
                                   .find = priorityclasses_find,
                                   .is_builtin = priorityclasses_is_builtin},
-    [MODEL_KIND_ADDRESSPOOL] = {.status = addresspool_status, .admit = addresspool_admit},
+    [MODEL_KIND_ADDRESSPOOL] = {.status = addresspool_status},
     [MODEL_KIND_APISERVICE] = {.each = apiservices_each,
                                .find = apiservices_find,
                                .is_builtin = apiservices_is_builtin,
                                .status = apiservice_status,
                                .initial_status = empty_status,
-                               .record_change = extensions_note_change,
                                .needs_version = true},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.status = definition_status,
                                              .initial_status = definition_initial_status,
-                                             .finish = definition_finish,
-                                             .admit = definition_admit,
-                                             .record_change = definitions_note_change,
                                              .needs_version = true},
-    [MODEL_KIND_CUSTOM] = {.choose = custom_choose, .needs_version = true},
+    [MODEL_KIND_CUSTOM] = {.needs_version = true},
     [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.status = policy_status,
                                               .initial_status = empty_status,
-                                              .admit = policy_admit,
                                               .needs_version = true},
-    [MODEL_KIND_VALIDATINGADMISSIONPOLICYBINDING] = {.admit = policy_binding_admit,
-                                                     .needs_version = true},
-    [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose},
+    [MODEL_KIND_VALIDATINGADMISSIONPOLICYBINDING] = {.needs_version = true},
     [MODEL_KIND_PODDISRUPTIONBUDGET] = {.status = budget_status, .initial_status = empty_status},
     [MODEL_KIND_RESOURCEQUOTA] = {.status = quota_status,
                                   .initial_status = empty_status,
                                   .restricts_namespace = true},
-    [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose, .restricts_namespace = true},
-    [MODEL_KIND_SECRET] = {.grant = secret_grant},
+    [MODEL_KIND_LIMITRANGE] = {.restricts_namespace = true},
     [MODEL_KIND_SERVICE] = {.status = service_status,
                             .diagnose = service_diagnose,
                             .enrich = service_enrich,
-                            .choose = service_choose,
                             .implicit = &implicit_api_service,
                             .ports_taken = service_describe_ports_taken},
-    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.status = pvc_status,
-                                          .enrich = pvc_enrich,
-                                          .choose = pvc_choose},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.status = pvc_status, .enrich = pvc_enrich},
     [MODEL_KIND_PERSISTENTVOLUME] = {.status = volume_status,
                                      .initial_status = pending_volume_status,
-                                     .enrich = volume_enrich,
-                                     .choose = volume_choose},
+                                     .enrich = volume_enrich},
     [MODEL_KIND_ENDPOINTS] = {.each = endpoints_each,
                               .find = endpoints_find,
-                              .choose = endpoints_choose,
                               .deprecation = "v1 Endpoints is deprecated in v1.33+; use "
                                              "discovery.k8s.io/v1 EndpointSlice"},
-    [MODEL_KIND_ENDPOINTSLICE] = {.each = endpointslices_each,
-                                  .find = endpointslices_find,
-                                  .choose = endpointslices_choose},
+    [MODEL_KIND_ENDPOINTSLICE] = {.each = endpointslices_each, .find = endpointslices_find},
 };
 
 const struct api_kind *api_kind(const struct model_kind_info *info)
 {
     return &kinds[info->kind];
-}
-
-const struct model_kind_info *kinds_served(struct api *api, size_t index)
-{
-    return index < MODEL_NAMED_KINDS_COUNT
-               ? model_kind_info((enum model_kind)index)
-               : definitions_served(api, index - MODEL_NAMED_KINDS_COUNT);
 }

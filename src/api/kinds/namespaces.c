@@ -1,5 +1,4 @@
 /* Serves Namespaces. The four standard Kubernetes namespaces exist implicitly. */
-#include <string.h>
 
 #include "implicit.h"
 #include "kinds.h"
@@ -39,13 +38,4 @@ bool namespaces_each(struct api *api, const char *namespace_name, struct list_cu
             !add(context, present_builtin(api, namespaces_builtin[cursor->part])))
             return false;
     return objects_each(api, &model_kind_namespace, "", cursor, add, context);
-}
-
-bool namespace_exists(struct api *api, const char *name)
-{
-    if (namespace_is_builtin(name))
-        return true;
-    json_t *found = namespaces_find(api, "", name);
-    json_decref(found);
-    return found != NULL;
 }

@@ -10,8 +10,8 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
+#include "shoal/quarantine.h"
 #include "status/status.h"
-#include "write/quarantine.h"
 
 static json_t *resources(const struct wire_resources *amounts)
 {
@@ -261,42 +261,6 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
     (void)namespace_name;
     core_each_member(api->host.core, visit, &listing);
     return listing.found;
-}
-
-struct name_search {
-    const char *name;
-    bool only_alive;
-    uint64_t first;
-    size_t count;
-};
-
-static bool count_named(void *context, const struct core_member *member)
-{
-    struct name_search *search = context;
-    if ((member->status == CORE_MEMBER_ALIVE || (member->listed && !search->only_alive)) &&
-        bytes_equal_string(member->record->name, search->name) &&
-        (search->count++ == 0 || member->listed))
-        search->first = member->node;
-    return true;
-}
-
-size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node)
-{
-    struct name_search search = {.name = name, .only_alive = only_alive};
-    core_each_member(api->host.core, count_named, &search);
-    *ret_node = search.first;
-    return search.count;
-}
-
-const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
-{
-    struct core_member member;
-    if (core_member(api->host.core, node, &member))
-        (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
-                       (const char *)member.record->name.data);
-    else
-        (void)snprintf(text, 256, "%016" PRIx64, node);
-    return text;
 }
 
 /* Serves GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}, which kubectl

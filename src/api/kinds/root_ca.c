@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "implicit.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 
 #define ROOT_CA "kube-root-ca.crt"

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 
 #define WARNINGS_MAX 5

@@ -2,15 +2,14 @@
  * register, compares the object's version, and then replaces that value by compare-and-set. */
 #include "leases.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "request/pending.h"
 
@@ -302,17 +301,6 @@ static void present(json_t *lease, uint64_t age_ms)
 {
     (void)json_object_set_new(json_object_get(lease, "shoal"), "ageMs",
                               json_integer((json_int_t)age_ms));
-}
-
-bool leases_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
-                 list_item add, void *context)
-{
-    return backend_each(api, &model_kind_lease, namespace_name, cursor, add, context);
-}
-
-json_t *leases_find(struct api *api, const char *namespace_name, const char *name)
-{
-    return backend_find(api, &model_kind_lease, namespace_name, name);
 }
 
 const struct backend leases_backend = {.get = get,

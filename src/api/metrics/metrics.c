@@ -2,7 +2,6 @@
  * their total number would grow quadratically with the cluster size. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "admission/webhooks.h"
 #include "api/host/images.h"
@@ -24,21 +23,6 @@ static void single(struct buf *out, const char *name, bool gauge, const char *he
 {
     heading(out, name, gauge, help);
     buf_printf(out, "shoal_%s%s %" PRIu64 "\n", name, gauge ? "" : "_total", value);
-}
-
-/* Appends a quoted label value, escaping backslashes, quotes and line feeds. */
-void metrics_quote(struct buf *out, const char *text)
-{
-    buf_append_byte(out, '"');
-    for (; *text != '\0'; text++) {
-        if (*text == '\n')
-            buf_append_text(out, "\\n");
-        else if (*text == '\\' || *text == '"')
-            buf_printf(out, "\\%c", *text);
-        else
-            buf_append_byte(out, (uint8_t)*text);
-    }
-    buf_append_byte(out, '"');
 }
 
 static void put_build(struct buf *out, const struct api_host *host)

@@ -5,8 +5,6 @@
 
 #include "request/request.h"
 
-/* Appends a label value in quotes. */
-void metrics_quote(struct buf *out, const char *text);
 void metrics_put_backups(const struct api_host *host, struct buf *out);
 void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "shoal/coordinator.h"

@@ -69,7 +69,7 @@ static json_t *paths_of(const struct model_kind_info *kind, bool is_v2)
 {
     json_t *paths = json_object(), *path = json_pack("{s:o}", "get", operation(kind));
     struct buf text = BUF_INIT;
-    if (kind->writable || api_kind(kind)->write != NULL)
+    if (kind->writable || api_kind(kind)->has_own_writes)
         (void)json_object_set_new(path, "patch", patch_operation(kind, is_v2));
     buf_printf(&text, "/%s/%s%s/%s/{name}", kind->group[0] != '\0' ? "apis" : "api",
                kind->api_version, kind->namespaced ? "/namespaces/{namespace}" : "", kind->plural);

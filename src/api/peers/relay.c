@@ -4,7 +4,6 @@
 
 #include "api/host/peers.h"
 #include "peer_request.h"
-#include "request/pending.h"
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
@@ -144,19 +143,4 @@ void relay(struct api_request *request, uint64_t node, const char *who)
 void relay_or_restart(struct api_request *request, uint64_t node, const char *who)
 {
     begin(request, node, who, true);
-}
-
-static bool find_self(void *context, const struct core_member *member)
-{
-    uint64_t *node = context;
-    if (member->self)
-        *node = member->node;
-    return !member->self;
-}
-
-uint64_t relay_self(struct api *api)
-{
-    uint64_t node = 0;
-    core_each_member(api->host.core, find_self, &node);
-    return node;
 }

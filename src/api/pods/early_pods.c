@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "changes/changes.h"
 #include "kinds/kinds.h"
-#include "watch/changes.h"
+#include "lookup/lookup.h"
 
 #define PODS_MAX 256
 /* Enough for anti-entropy to deliver a version that gossip has lost. */

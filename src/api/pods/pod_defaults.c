@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 
@@ -165,13 +166,4 @@ void pod_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
     (void)object;
     pod_defaults_add(api, field_text(json, "metadata.namespace"), json_object_get(json, "spec"));
-}
-
-bool pod_choose(struct api_request *request, const struct resource_path *path, json_t *json)
-{
-    json_t *stored = object_stored_at(request->api, path);
-    pod_defaults_remove(request->api, path->namespace_name, json_object_get(stored, "spec"),
-                        json_object_get(json, "spec"));
-    json_decref(stored);
-    return true;
 }

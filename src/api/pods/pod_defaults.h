@@ -16,6 +16,5 @@ void pod_defaults_reorder(json_t *spec);
 
 /* Hooks for `struct api_kind`. */
 void pod_enrich(struct api *api, const struct core_object *object, json_t *json);
-bool pod_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 
 #endif

@@ -1,8 +1,8 @@
 /* Builds a pod's status from its assignment. */
 #include "pod_status.h"
 
-#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/pod/qos.h"
 #include "model/pod/status.h"
 
@@ -267,4 +268,19 @@ json_t *pod_status(struct api *api, const struct wire_assignment *assignment, co
     if (assignment->message.size_bytes > 0)
         (void)json_object_set_new(json, "message", present_text(assignment->message));
     return json;
+}
+
+void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < assignment->containers_count; i++) {
+        struct bytes text = assignment->containers[i].ephemeral;
+        json_t *container =
+            text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
+        if (container != NULL)
+            (void)json_array_append_new(list, container);
+    }
+    if (json_array_size(list) > 0)
+        (void)json_object_set(spec, "ephemeralContainers", list);
+    json_decref(list);
 }

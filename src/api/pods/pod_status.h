@@ -18,5 +18,7 @@ void pod_status_add_deletion(const struct wire_assignment *assignment, json_t *m
 bool pod_container_is_done(const struct wire_container_status *status, const json_t *spec);
 bool pod_is_initialized(const struct wire_assignment *assignment, const json_t *spec);
 json_t *pod_conditions(const struct wire_assignment *assignment, const json_t *spec);
+/* Adds a running pod's ephemeral containers to its spec. */
+void ephemeral_show(const struct wire_assignment *assignment, json_t *spec);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/units/timestamp.h"

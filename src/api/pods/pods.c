@@ -8,6 +8,7 @@
 #include "deleted_pods.h"
 #include "early_pods.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -20,8 +21,6 @@
 #include "pod_text.h"
 #include "shoal/pod_objects.h"
 #include "status/status.h"
-#include "streams/streams.h"
-#include "watch/changes.h"
 
 /* ---- Building a pod */
 
@@ -45,16 +44,6 @@ struct pod_listing {
     json_t *shared;
     uint64_t shared_hash;
 };
-
-bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (assignment->workload_key.size_bytes >= sizeof(text))
-        return false;
-    memcpy(text, assignment->workload_key.data, assignment->workload_key.size_bytes);
-    text[assignment->workload_key.size_bytes] = '\0';
-    return model_key_parse(text, key);
-}
 
 /* Builds a minimal spec from the assignment, for a pod whose version is no longer stored. */
 static json_t *spec_of_assignment(const struct wire_assignment *assignment)
@@ -234,14 +223,6 @@ static json_t *shared_of(struct pod_listing *listing, const struct wire_assignme
     return listing->shared;
 }
 
-const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
-                     char text[static MODEL_UID_TEXT_BYTES])
-{
-    return model_uid_format(model_kind_info(kind)->standalone ? assignment->slot.workload_uid
-                                                              : assignment->pod_uid,
-                            text);
-}
-
 static json_t *metadata_of(const struct wire_assignment *assignment, const struct model_key *key,
                            json_t *shared)
 {
@@ -398,15 +379,6 @@ static struct core_assignment_cursor decode_cursor(const struct list_cursor *cur
     at.node = parse_hex(&text, 16);
     for (int i = 0; i < 16; i++)
         at.pod_uid[i] = (uint8_t)parse_hex(&text, 2);
-    return at;
-}
-
-struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment)
-{
-    struct core_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
-                                        .node = assignment->node};
-    memcpy(at.workload_uid, assignment->slot.workload_uid, sizeof(at.workload_uid));
-    memcpy(at.pod_uid, assignment->pod_uid, sizeof(at.pod_uid));
     return at;
 }
 
@@ -570,81 +542,6 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
 }
 
 /* ---- Lookup by name */
-
-struct assignment_search {
-    const char *name;
-    bool found;
-    struct wire_assignment *assignment;
-};
-
-static bool match_assignment(void *context, const struct wire_assignment *assignment)
-{
-    struct assignment_search *search = context;
-    if (!bytes_equal_string(assignment->pod_name, search->name))
-        return true;
-    if (!search->found || assignment->ready)
-        *search->assignment = *assignment;
-    search->found = true;
-    return !assignment->ready;
-}
-
-bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
-                  struct wire_assignment *ret_assignment)
-{
-    struct assignment_search search = {.name = name, .assignment = ret_assignment};
-    core_each_assignment_of_slot(api->host.core, slot, match_assignment, &search);
-    return search.found;
-}
-
-bool pods_assignment(struct api *api, const char *namespace_name, const char *name,
-                     struct wire_assignment *ret_assignment)
-{
-    struct assignment_search search = {.name = name, .assignment = ret_assignment};
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!model_key_set(&key, MODEL_KIND_POD, namespace_name, name))
-        return false;
-    struct wire_slot slot;
-    if (changes_pod_slot(api, model_key_format(&key, text), &slot) &&
-        pods_in_slot(api, &slot, name, ret_assignment))
-        return true;
-    core_each_assignment_by_name(api->host.core, namespace_name, name, match_assignment, &search);
-    return search.found;
-}
-
-struct uid_search {
-    const char *name, *uid;
-    bool found;
-};
-
-static bool match_uid(void *context, const struct wire_assignment *assignment)
-{
-    struct uid_search *search = context;
-    char uid[MODEL_UID_TEXT_BYTES];
-    search->found = bytes_equal_string(assignment->pod_name, search->name) &&
-                    (search->uid[0] == '\0' ||
-                     strcmp(model_uid_format(assignment->pod_uid, uid), search->uid) == 0);
-    return !search->found;
-}
-
-bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid)
-{
-    const struct core *core = api->host.core;
-    struct uid_search search = {.name = name, .uid = uid};
-    struct wire_assignment assignment;
-    struct model_key key;
-    struct core_object object;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    /* Two pods share a name while one replaces the other. */
-    if (pods_assignment(api, namespace_name, name, &assignment) && match_uid(&search, &assignment))
-        core_each_assignment_by_name(core, namespace_name, name, match_uid, &search);
-    /* Clients know a standalone Pod by the UID of its object. */
-    return search.found ||
-           (model_key_set(&key, MODEL_KIND_POD, namespace_name, name) &&
-            core_object(core, model_key_format(&key, text), &object) &&
-            !model_pod_is_mirror(object.body) &&
-            (uid[0] == '\0' || strcmp(model_uid_format(object.uid, text), uid) == 0));
-}
 
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
 {

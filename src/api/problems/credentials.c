@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/admin.h"
 #include "auth/authorize.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

@@ -12,6 +12,7 @@
 
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"

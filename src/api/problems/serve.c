@@ -1,6 +1,7 @@
 /* Serves GET /shoal/v1/problems[?namespace=NAME]. */
 #include <stdio.h>
 
+#include "admin/admin.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "model/encoding/json_writer.h"

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"

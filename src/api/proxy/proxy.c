@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"

@@ -27,4 +27,10 @@ struct api_https_target;
 void proxy_exchange_extension(struct api_request *request, const struct api_https_target *target,
                               const struct buf *head);
 
+/* ---- extensions.c */
+/* Returns the extension that serves the request's path, or NULL. */
+const struct extension *extension_of_request(struct api_request *request);
+/* Forwards an authorized request and streams the response. Serves discovery from the last check. */
+void extension_serve(struct api_request *request, const struct extension *extension);
+
 #endif

@@ -6,11 +6,12 @@
 #include "base/architecture.h"
 #include "base/bytes.h"
 #include "custom/definitions.h"
+#include "custom/local_groups.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "model/object/scale_decision.h"
 #include "model/schema/unsupported_kinds.h"
-#include "server/route.h"
+#include "read.h"
+#include "request/routes.h"
 
 void health_handle(struct api_request *request)
 {
@@ -42,7 +43,7 @@ static json_t *resource(const struct model_kind_info *info)
                                                info->defines_namespace ? NULL : "deletecollection",
                                                "get", "list", "patch", "update", "watch")
                                    : json_pack("[s,s,s]", "get", "list", "watch");
-    if (api_kind(info)->write != NULL) {
+    if (api_kind(info)->has_own_writes) {
         (void)json_array_insert_new(verbs, 0, json_string("delete"));
         (void)json_array_append_new(verbs, json_string("patch"));
         (void)json_array_append_new(verbs, json_string("update"));
@@ -90,10 +91,11 @@ static const char *const method_verbs[HTTP1_TRACE + 1] = {[HTTP1_DELETE] = "dele
                                                           [HTTP1_POST] = "create",
                                                           [HTTP1_PUT] = "update"};
 
-static void add_subresources(json_t *list, const struct model_kind_info *info)
+static void add_subresources(const struct api *api, json_t *list,
+                             const struct model_kind_info *info)
 {
-    const struct subresource *part = NULL;
-    for (size_t i = 0; (part = subresource_at(i)) != NULL; i++) {
+    for (size_t i = 0; i < api->routes->subresources_count; i++) {
+        const struct subresource *part = &api->routes->subresources[i];
         if (part->kind == NULL || !subresource_applies(part, info))
             continue;
         struct buf path = BUF_INIT;
@@ -115,10 +117,6 @@ static void add_subresources(json_t *list, const struct model_kind_info *info)
     }
 }
 
-/* Resource metrics (metrics/usage.c). */
-#define METRICS_GROUP   MODEL_RESOURCE_METRICS_GROUP
-#define METRICS_VERSION "v1beta1"
-
 static void add_metered(json_t *list, const char *plural, const char *kind, bool namespaced)
 {
     (void)json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:s, s:[s,s]}", "name", plural,
@@ -126,29 +124,16 @@ static void add_metered(json_t *list, const char *plural, const char *kind, bool
                                                 "kind", kind, "verbs", "get", "list"));
 }
 
-/* The resources that only answer questions (auth/reviews.c). All have the version v1. */
-static const struct {
-    const char *group, *kind, *singular;
-    bool namespaced;
-} reviews[] = {
-    {"authentication.k8s.io", "SelfSubjectReview", "selfsubjectreview", false},
-    {"authentication.k8s.io", "TokenReview", "tokenreview", false},
-    {"authorization.k8s.io", "LocalSubjectAccessReview", "localsubjectaccessreview", true},
-    {"authorization.k8s.io", "SelfSubjectAccessReview", "selfsubjectaccessreview", false},
-    {"authorization.k8s.io", "SelfSubjectRulesReview", "selfsubjectrulesreview", false},
-    {"authorization.k8s.io", "SubjectAccessReview", "subjectaccessreview", false},
-};
-#define REVIEWS_COUNT (sizeof(reviews) / sizeof(reviews[0]))
-
 static void add_reviews(json_t *list, const char *group, const char *version)
 {
     for (size_t i = 0; i < REVIEWS_COUNT; i++)
-        if (strcmp(reviews[i].group, group) == 0 && strcmp(version, "v1") == 0)
-            (void)json_array_append_new(list, json_pack("{s:s+, s:s, s:b, s:s, s:[s]}", "name",
-                                                        reviews[i].singular, "s", "singularName",
-                                                        reviews[i].singular, "namespaced",
-                                                        (int)reviews[i].namespaced, "kind",
-                                                        reviews[i].kind, "verbs", "create"));
+        if (strcmp(review_resources[i].group, group) == 0 && strcmp(version, "v1") == 0)
+            (void)json_array_append_new(list,
+                                        json_pack("{s:s+, s:s, s:b, s:s, s:[s]}", "name",
+                                                  review_resources[i].singular, "s", "singularName",
+                                                  review_resources[i].singular, "namespaced",
+                                                  (int)review_resources[i].namespaced, "kind",
+                                                  review_resources[i].kind, "verbs", "create"));
 }
 
 static json_t *resources_of(struct api *api, const char *group, const char *version)
@@ -159,7 +144,7 @@ static json_t *resources_of(struct api *api, const char *group, const char *vers
         if (!model_kind_has_version(info, group, version))
             continue;
         (void)json_array_append_new(list, resource(info));
-        add_subresources(list, info);
+        add_subresources(api, list, info);
     }
     if (strcmp(group, METRICS_GROUP) == 0 && strcmp(version, METRICS_VERSION) == 0) {
         add_metered(list, "nodes", "NodeMetrics", false);
@@ -208,59 +193,13 @@ void core_versions_handle(struct api_request *request)
                            address));
 }
 
-/* Adds the version to its group in `groups`, a map from name to APIGroup. The first version added
- * to a group is the preferred one. */
-static void add_version(json_t *groups, const char *name, const char *version)
-{
-    struct buf group_version = BUF_INIT;
-    buf_printf(&group_version, "%s/%s", name, version);
-    json_t *item =
-        json_pack("{s:s, s:s}", "groupVersion", buf_text(&group_version), "version", version);
-    json_t *group = json_object_get(groups, name);
-    if (group == NULL) {
-        group = json_pack("{s:s, s:[], s:O}", "name", name, "versions", "preferredVersion", item);
-        (void)json_object_set_new(groups, name, group);
-    }
-    json_t *versions = json_object_get(group, "versions");
-    bool known = false;
-    for (size_t i = 0; i < json_array_size(versions); i++)
-        known = known || json_equal(json_array_get(versions, i), item);
-    if (!known)
-        (void)json_array_append(versions, item);
-    json_decref(item);
-    buf_fini(&group_version);
-}
-
-json_t *discovery_local_groups(struct api *api)
-{
-    json_t *groups = json_object();
-    const struct model_kind_info *info = NULL;
-    for (size_t i = 0; (info = kinds_served(api, i)) != NULL; i++) {
-        if (info->group[0] != '\0')
-            add_version(groups, info->group, info->version);
-        if (info->legacy_version != NULL)
-            add_version(groups,
-                        info->legacy_version->group != NULL ? info->legacy_version->group
-                                                            : info->group,
-                        info->legacy_version->version);
-    }
-    for (size_t i = 0; i < REVIEWS_COUNT; i++)
-        add_version(groups, reviews[i].group, "v1");
-    add_version(groups, METRICS_GROUP, METRICS_VERSION);
-    const struct model_unsupported *absent = NULL;
-    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
-        if (absent->group[0] != '\0')
-            add_version(groups, absent->group, absent->version);
-    return groups;
-}
-
 /* Extensions follow the local groups, whatever their priority, so they cannot take over a short
  * name. */
 static json_t *groups_by_name(struct api *api)
 {
     json_t *groups = discovery_local_groups(api);
     for (const struct extension *at = NULL; (at = extensions_next(api, at)) != NULL;)
-        add_version(groups, at->group, at->version);
+        discovery_add_version(groups, at->group, at->version);
     return groups;
 }
 

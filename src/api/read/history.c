@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
+#include "read.h"
 
 struct history {
     struct api *api;

@@ -3,89 +3,22 @@
  * watch from there reports every concurrent change. With `limit`, the `continue` token lets any
  * node serve the next page. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
 #include "custom/conversion.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
-#include "watch/change_log.h"
-#include "watch/changes.h"
-#include "write/quarantine.h"
+#include "read.h"
+#include "shoal/quarantine.h"
+#include "watch/flush.h"
+#include "watch/watches.h"
 
 /* The response is flushed when this much is buffered. */
 #define CHUNK_BYTES ((size_t)64 << 10)
-
-/* ---- Iterating over items */
-
-bool list_takes_text(const struct api *api, const struct list_cursor *cursor,
-                     const struct model_kind_info *kind, const char *key)
-{
-    return cursor->takes_text && changes_latest_after(api, kind, key, cursor->position) == NULL;
-}
-
-json_t *list_present(struct api *api, const struct list_cursor *cursor,
-                     const struct core_object *object, const struct model_kind_info *kind)
-{
-    /* The hook of a kind may examine the items that it passes on. */
-    bool takes_text =
-        api_kind(kind)->each == NULL && list_takes_text(api, cursor, kind, object->key);
-    json_t *text = takes_text ? present_spliced(api, object, kind) : NULL;
-    return text != NULL ? text : present_object(api, object, kind);
-}
-
-struct listing {
-    struct api *api;
-    const struct model_kind_info *kind;
-    struct list_cursor *cursor;
-    list_item add;
-    void *context;
-    bool stopped;
-};
-
-static bool add_object(void *context, const struct core_object *object)
-{
-    struct listing *listing = context;
-    if (!listing->add(listing->context,
-                      list_present(listing->api, listing->cursor, object, listing->kind))) {
-        listing->stopped = true;
-        return false;
-    }
-    (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", object->key);
-    return true;
-}
-
-bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
-                  struct list_cursor *cursor, list_item add, void *context)
-{
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    struct listing listing = {
-        .api = api, .kind = kind, .cursor = cursor, .add = add, .context = context};
-    memcpy(after, cursor->after, sizeof(after));
-    (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-    core_each_raw_object_after(api->host.core, prefix, after, add_object, &listing);
-    return !listing.stopped;
-}
-
-bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
-               list_item add, void *context)
-{
-    const struct api_kind *kind = api_kind(path->kind);
-    if (path->name != NULL) {
-        json_t *item = cursor->part == 0 ? object_find(api, path) : NULL;
-        if (item != NULL && !add(context, item))
-            return false;
-        cursor->part = 1;
-        return true;
-    }
-    if (kind->implicit != NULL)
-        return implicit_each(api, path, cursor, add, context);
-    if (kind->each != NULL)
-        return kind->each(api, path->namespace_name, cursor, add, context);
-    return objects_each(api, path->kind, path->namespace_name, cursor, add, context);
-}
 
 /* ---- The response */
 

@@ -1,6 +1,8 @@
 /* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
  * pods. */
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
+#include "read.h"
 #include "shoal/pod_objects.h"
 
 static void respond_placement(struct api_request *request, const uint8_t workload_uid[static 16],

@@ -10,7 +10,7 @@
 #include "model/encoding/yaml_reader.h"
 #include "model/object/harm.h"
 #include "model/schema/limits.h"
-#include "read/read.h"
+#include "resource/resource.h"
 
 /* ---- Errors and warnings */
 

@@ -1,11 +1,12 @@
 /* Writes errors as Kubernetes Status objects. */
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "failures.h"
-#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
 
 void respond_status(struct api_request *request, int status, const char *reason, json_t *details,
                     const char *message)
@@ -180,4 +181,24 @@ void respond_error(struct api_request *request, enum error_code code, const char
             return;
         }
     respond_failure(request, 500, "InternalError", NULL, "%s", message);
+}
+
+json_t *delete_status(json_t *object)
+{
+    return delete_status_of(model_kind_find(field_text(object, "kind")), object);
+}
+
+json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
+{
+    char group[MODEL_NAME_CHARS_MAX + 1];
+    const char *version = field_text(object, "apiVersion"), *slash = strchr(version, '/');
+    if (kind == NULL || json_array_size(field_at(object, "metadata.finalizers")) > 0)
+        return object;
+    (void)snprintf(group, sizeof(group), "%.*s", slash != NULL ? (int)(slash - version) : 0,
+                   version);
+    json_t *details = status_details(group, kind->plural, field_text(object, "metadata.name"));
+    (void)json_object_set(details, "uid", field_at(object, "metadata.uid"));
+    json_decref(object);
+    return json_pack("{s:s, s:s, s:{}, s:s, s:o}", "kind", "Status", "apiVersion", "v1", "metadata",
+                     "status", "Success", "details", details);
 }

@@ -17,5 +17,10 @@ void respond_bad_option(struct api_request *request, const char *name, const cha
 /* Responds with 422 for one field, where Kubernetes does not name the request's kind but `kind`. */
 void respond_invalid_field(struct api_request *request, const char *kind, const char *name,
                            const char *field, const char *problem);
+/* Returns the response to a deletion: a Status that identifies the object, or the object itself if
+ * it waits for finalizers. Takes ownership of `object`. */
+json_t *delete_status(json_t *object);
+/* Like `delete_status`, for a kind that the object's fields do not identify. */
+json_t *delete_status_of(const struct model_kind_info *kind, json_t *object);
 
 #endif

@@ -2,7 +2,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "api/token.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/percent.h"
 #include "request.h"
@@ -165,4 +168,41 @@ size_t request_json_bytes(json_t *value)
     for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at))
         size_bytes += request_json_bytes(json_object_iter_value(at));
     return size_bytes;
+}
+
+const struct model_legacy_version *view_old_version(const struct api_request *request,
+                                                    const struct model_kind_info *kind)
+{
+    const struct resource_url *url = &request->url;
+    return url->resource != NULL ? model_kind_legacy_version(kind, url->group, url->version) : NULL;
+}
+
+enum upgrade_kind upgrade_kind(const struct api_request *request)
+{
+    const char *upgrade = buf_text(&request->upgrade);
+    if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP1_GET &&
+        request->websocket_key.size_bytes > 0)
+        return UPGRADE_WEBSOCKET;
+    return strcasecmp(upgrade, "SPDY/3.1") == 0 ? UPGRADE_SPDY : UPGRADE_NONE;
+}
+
+/* Returns the tenant that a user's requests count against: the credential's namespace, or else the
+ * user's name. Limits are not per credential, because a tenant can create any number of
+ * credentials. */
+static struct bytes tenant_of(const struct access_user *user)
+{
+    const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
+    if (!string_has_prefix(name, TOKEN_ACCOUNT))
+        return bytes_of_string(name);
+    name += strlen(TOKEN_ACCOUNT);
+    return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
+}
+
+uint64_t access_tenant(const struct api_request *request)
+{
+    const struct access_user *user = &request->user;
+    if (request->client.local || user->role == ACCESS_NOBODY || access_is_owner(user))
+        return 0;
+    const struct bytes name = tenant_of(user);
+    return hash64(name.data, name.size_bytes, 0) | 1;
 }

@@ -10,6 +10,7 @@
 #include "http1/framing.h"
 #include "http1/names.h"
 #include "model/load.h"
+#include "values.h"
 
 #define PATH_PARTS_MAX 12
 /* A streaming response pauses when this much output is queued for a slow client. */
@@ -225,6 +226,15 @@ const char *request_query(const struct api_request *request, const char *name);
 /* Accepts true, True and 1. */
 bool request_flag(const struct api_request *request, const char *name);
 
+enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
+enum upgrade_kind upgrade_kind(const struct api_request *request);
+/* Returns the older API version in the URL, or NULL if the URL uses the current one. */
+const struct model_legacy_version *view_old_version(const struct api_request *request,
+                                                    const struct model_kind_info *kind);
+/* Returns the nonzero ID of the tenant that a request counts against, or 0 for a cluster
+ * administrator. */
+uint64_t access_tenant(const struct api_request *request);
+
 /* ---- respond.c. Once the response is complete, these functions have no effect. `content_type`
  * must be static. */
 void respond(struct api_request *request, int status, const char *content_type, struct bytes body);
@@ -297,6 +307,5 @@ void relay(struct api_request *request, uint64_t node, const char *who);
 /* Like `relay`, for a request that may be repeated. If the node sends no response, this node calls
  * `request_restart`. */
 void relay_or_restart(struct api_request *request, uint64_t node, const char *who);
-uint64_t relay_self(struct api *api);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "admin/admin.h"
 #include "base/ascii.h"
-#include "route.h"
+#include "request/routes.h"
 
 /* Returns true for routes about this node or the membership, which are served before
  * synchronization. */

@@ -4,6 +4,7 @@
 
 #include "dashboard/files.h"
 #include "read/read.h"
+#include "resource/resource.h"
 
 static const struct {
     const char *name, *value;

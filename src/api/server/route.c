@@ -15,29 +15,29 @@
 #include "events/events.h"
 #include "floating/floating.h"
 #include "kinds/kinds.h"
-#include "kinds/namespace_lifecycle.h"
 #include "leases/leases.h"
 #include "metrics/metrics.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
 #include "openapi/openapi.h"
-#include "pods/pod_writes.h"
 #include "problems/problems.h"
 #include "proxy/proxy.h"
+#include "read/read.h"
 #include "request/failures.h"
+#include "resources.h"
 #include "route.h"
 #include "status/status.h"
 #include "streams/streams.h"
+#include "subresources/subresources.h"
 #include "volumes/adopt.h"
 #include "volumes/data.h"
 #include "volumes/disk_usage.h"
 #include "volumes/move.h"
 #include "volumes/replicas.h"
 #include "volumes/snapshots.h"
-#include "watch/changes.h"
-#include "write/delete.h"
+#include "watch/flush.h"
+#include "write/pod_writes.h"
 #include "write/quarantine.h"
-#include "write/write.h"
 #include "writes.h"
 
 #define IN_NAMESPACE "/apis/shoal.dev/v1/namespaces/{namespace}"
@@ -149,12 +149,6 @@ static const struct route routes[] = {
      RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/ended", logs_terminated_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
 };
-#define ROUTES_COUNT (sizeof(routes) / sizeof(routes[0]))
-
-const struct route *route_at(size_t index)
-{
-    return index < ROUTES_COUNT ? &routes[index] : NULL;
-}
 
 /* ---- Subresources */
 
@@ -336,25 +330,9 @@ static const struct subresource subresources[] = {
     {"why", NULL, model_kind_is_workload, why_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
     {"history", NULL, is_stored, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
 };
-#define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
 
-const struct subresource *subresource_at(size_t index)
-{
-    return index < SUBRESOURCES_COUNT ? &subresources[index] : NULL;
-}
-
-bool subresource_applies(const struct subresource *subresource, const struct model_kind_info *kind)
-{
-    return subresource->parent != NULL ? kind == subresource->parent : subresource->supported(kind);
-}
-
-const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name)
-{
-    for (size_t i = 0; i < SUBRESOURCES_COUNT; i++)
-        if (strcmp(subresources[i].name, name) == 0 && subresource_applies(&subresources[i], kind))
-            return &subresources[i];
-    return NULL;
-}
+const struct route_tables route_tables = {routes, sizeof(routes) / sizeof(routes[0]), subresources,
+                                          sizeof(subresources) / sizeof(subresources[0])};
 
 /* Returns true for the requests whose operation in admission is CONNECT. */
 static bool is_connection(const struct subresource *subresource)
@@ -366,7 +344,7 @@ static bool open_connection(struct write *write)
 {
     if (!admit_connection(write))
         return false;
-    subresource_find(write->path.kind, write->path.subresource)
+    subresource_find(write->api, write->path.kind, write->path.subresource)
         ->handle(write->request, &write->request->subject);
     return true;
 }
@@ -379,7 +357,7 @@ static const struct write_stage connection_stages[] = {
 
 static void serve_subresource(struct api_request *request, const struct resource_path *path)
 {
-    const struct subresource *found = subresource_find(path->kind, path->subresource);
+    const struct subresource *found = subresource_find(request->api, path->kind, path->subresource);
     if (found == NULL && path->kind->is_custom) {
         respond_not_found(request, path->kind, path->name);
         return;
@@ -404,52 +382,6 @@ static void serve_subresource(struct api_request *request, const struct resource
 }
 
 /* ---- Resources: /api/v1/... and /apis/GROUP/VERSION/... */
-
-static bool is(const struct api_request *request, size_t index, const char *text)
-{
-    return index < request->parts_count && strcmp(request->parts[index], text) == 0;
-}
-
-static const char *part_at(const struct api_request *request, size_t index)
-{
-    return index < request->parts_count ? request->parts[index] : "";
-}
-
-/* Parses [namespaces/{namespace}/]{resource}[/{name}[/{subresource}]] below the version. */
-static void parse_url(struct api_request *request)
-{
-    bool core = is(request, 0, "api");
-    size_t at = core ? 2 : 3;
-    if ((!core && !is(request, 0, "apis")) || request->parts_count <= at)
-        return;
-    struct resource_url url = {.group = core ? "" : request->parts[1],
-                               .version = request->parts[at - 1],
-                               .namespace_name = ""};
-    /* A Namespace has its own subresources, whose names never collide with resource names. */
-    if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
-        subresource_find(&model_kind_namespace, request->parts[at + 2]) == NULL) {
-        url.namespace_name = request->parts[at + 1];
-        at += 2;
-    }
-    url.resource = request->parts[at];
-    url.name = part_at(request, at + 1);
-    url.subresource = part_at(request, at + 2);
-    request->url = url;
-    if (request->parts_count > at + 3)
-        request->malformed = "has extra segments after the subresource";
-    else if (url.namespace_name[0] != '\0' && !model_is_namespace_name(url.namespace_name))
-        request->malformed = "has an invalid namespace name";
-}
-
-/* Returns NULL if the URL does not name a served kind. */
-static const struct model_kind_info *kind_of(const struct resource_url *url)
-{
-    const struct model_kind_info *kind =
-        url->resource != NULL ? model_kind_find_resource(url->group, url->version, url->resource)
-                              : NULL;
-    /* Namespace permissions must not reach cluster-scoped objects. */
-    return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
-}
 
 /* Calls the handler, unless the request has a write to resume. */
 static void serve_subject(struct api_request *request, const struct resource_path *path)
@@ -512,93 +444,9 @@ static void reject_path(struct api_request *request)
 
 /* ---- Fixed paths */
 
-/* Matches a route pattern, and stores the "{name}" segment in `request->name`. */
-static bool matches(struct api_request *request, const char *path)
-{
-    const char *name = NULL;
-    size_t index = 0;
-    for (; *path == '/'; index++) {
-        const char *part = path + 1;
-        size_t length = strcspn(part, "/");
-        path = part + length;
-        if (index >= request->parts_count)
-            return false;
-        if (strcmp(part, "...") == 0)
-            return true;
-        if (strncmp(part, "{name}", length) == 0)
-            name = request->parts[index];
-        else if (part[0] != '{' && (strlen(request->parts[index]) != length ||
-                                    memcmp(request->parts[index], part, length) != 0))
-            return false;
-    }
-    request->name = name;
-    return index == request->parts_count;
-}
-
-static void find_route(struct api_request *request)
-{
-    for (size_t i = 0; i < ROUTES_COUNT && request->route == NULL; i++) {
-        if (!matches(request, routes[i].path))
-            continue;
-        if (routes[i].method == request->method)
-            request->route = &routes[i];
-        else
-            request->other_method = true;
-    }
-}
-
-static enum access_rule rule_of(const struct api_request *request)
-{
-    const struct model_kind_info *kind = kind_of(&request->url);
-    const struct subresource *subresource =
-        kind != NULL ? subresource_find(kind, request->url.subresource) : NULL;
-    if (request->route != NULL)
-        return request->route->rule;
-    if (request->url.resource != NULL)
-        return subresource != NULL ? subresource->rule : RULE_RESOURCE;
-    /* Clients probe for API versions, and expect a 404 for those that do not exist. */
-    bool discovers = request->method == HTTP1_GET &&
-                     (is(request, 0, "api") || is(request, 0, "apis") || is(request, 0, "openapi"));
-    return discovers ? RULE_AUTHENTICATED : RULE_UNSERVED;
-}
-
-/* Sets the request's `url`, `route` and `rule`. A malformed URL has no route and results in a
- * 400. */
-static void resolve(struct api_request *request)
-{
-    if (request->resolved)
-        return;
-    request->resolved = true;
-    if (request->malformed == NULL)
-        parse_url(request);
-    if (request->malformed == NULL)
-        find_route(request);
-    request->rule = request->malformed == NULL ? rule_of(request) : RULE_AUTHENTICATED;
-}
-
-enum access_rule route_rule_of(const char *verb, const char *path)
-{
-    static const struct {
-        const char *verb;
-        enum http1_method method;
-    } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
-                 {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
-    /* Treat unknown verbs as PATCH, which no non-resource route accepts. */
-    struct api_request request = {.method = HTTP1_PATCH};
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
-        if (strcmp(verbs[i].verb, verb) == 0)
-            request.method = verbs[i].method;
-    request_parse_path(&request, path, strlen(path));
-    resolve(&request);
-    bool is_path = request.malformed == NULL && request.url.resource == NULL;
-    enum access_rule rule = is_path ? request.rule : RULE_UNSERVED;
-    request_clear(&request);
-    return rule;
-}
-
 void route_headers(struct api_request *request)
 {
-    resolve(request);
+    route_resolve(request);
     const struct route *found = request->route;
     if (found != NULL && found->begin != NULL && access_is_allowed(request) &&
         !safe_mode_excludes(request) && !bootstrap_excludes(request))
@@ -625,8 +473,8 @@ static bool demands_table(const struct api_request *request)
 
 void route(struct api_request *request)
 {
-    resolve(request);
-    const struct model_kind_info *kind = kind_of(&request->url);
+    route_resolve(request);
+    const struct model_kind_info *kind = route_kind_of(&request->url);
     const struct extension *extension = NULL;
     /* Check this first, because authorization needs the cluster's objects. */
     if (bootstrap_excludes(request)) {

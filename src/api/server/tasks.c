@@ -8,25 +8,30 @@
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/rbac_index.h"
+#include "autoscaling/metric_polls.h"
+#include "autoscaling/rescaler.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "calls/call.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
 #include "connection.h"
 #include "custom/definitions.h"
-#include "custom/rescaler.h"
 #include "events/events.h"
 #include "events/recorder.h"
+#include "notifications.h"
 #include "pods/deleted_pods.h"
 #include "pods/early_pods.h"
-#include "read/read.h"
-#include "watch/change_log.h"
-#include "watch/changes.h"
+#include "resource/resource.h"
+#include "route.h"
+#include "watch/watches.h"
 
 struct api *api_new(const struct api_host *host)
 {
     struct api *api = MEM_NEW(struct api);
     api->host = *host;
+    api->routes = &route_tables;
     api->change_log = change_log_new(host->now(host->context));
     host->random(host->context, api->change_log_key, sizeof(api->change_log_key));
     api->changes = changes_new(host->now(host->context));

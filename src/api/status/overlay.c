@@ -3,15 +3,12 @@
 #include <string.h>
 
 #include "base/conflict.h"
-#include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
-#include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/patch/managed_fields.h"
 #include "model/validation/status.h"
 #include "status.h"
-
-#define REVISION_MS_SHIFT 16
 
 const char *status_key(const json_t *object, char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
@@ -31,10 +28,7 @@ uint64_t status_revision_of(const json_t *object)
     return strtoull(field_text(object, "metadata.resourceVersion"), NULL, 10);
 }
 
-/* Returns the body of the object's stored status, or NULL. `*ret_changed_ms` is the least time part
- * of a resourceVersion that includes this status. It rises even for two writes in one
- * millisecond. */
-static json_t *read_stored(struct api *api, const json_t *object, uint64_t *ret_changed_ms)
+json_t *status_read_stored(struct api *api, const json_t *object, uint64_t *ret_changed_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object stored;
@@ -98,7 +92,7 @@ void status_add_managers(json_t *object, const json_t *body)
 void status_overlay(struct api *api, const struct model_kind_info *kind, json_t *object)
 {
     uint64_t changed_ms = 0;
-    json_t *body = status_may_be_stored(kind) ? read_stored(api, object, &changed_ms) : NULL;
+    json_t *body = status_may_be_stored(kind) ? status_read_stored(api, object, &changed_ms) : NULL;
     if (body == NULL)
         return;
     json_t *metadata = json_object_get(object, "metadata");
@@ -117,7 +111,7 @@ void status_overlay(struct api *api, const struct model_kind_info *kind, json_t 
 json_t *status_as_written(struct api *api, const struct model_kind_info *kind, json_t *object)
 {
     uint64_t changed_ms = 0;
-    json_t *body = status_is_writable(kind) ? read_stored(api, object, &changed_ms) : NULL;
+    json_t *body = status_is_writable(kind) ? status_read_stored(api, object, &changed_ms) : NULL;
     json_t *written = json_object_get(body, "written"), *copy = NULL;
     if (written != NULL && status_revision_of(object) >> REVISION_MS_SHIFT == changed_ms) {
         copy = json_copy(object);
@@ -125,23 +119,6 @@ json_t *status_as_written(struct api *api, const struct model_kind_info *kind, j
     }
     json_decref(body);
     return copy;
-}
-
-bool status_find_object(struct api *api, const char *key,
-                        char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    struct core_object stored, object;
-    uint8_t uid[16];
-    if (!model_status_is_key(key) || !core_object(api->host.core, key, &stored) ||
-        !model_status_subject(stored.body, ret_key))
-        return false;
-    if (!model_uid_parse(model_status_uid(key), uid)) { /* A Node is not a stored object. */
-        json_t *node = nodes_find(api, "", model_status_uid(ret_key));
-        json_decref(node);
-        return node != NULL;
-    }
-    return core_object(api->host.core, ret_key, &object) &&
-           memcmp(object.uid, uid, sizeof(uid)) == 0;
 }
 
 /* ---- Writing */
@@ -192,37 +169,4 @@ void status_respond_conflict(struct api_request *request, const struct resource_
     respond_failure(request, 409, "Conflict", NULL,
                     "Operation cannot be fulfilled on %s%s%s \"%s\": " CONFLICT_MESSAGE,
                     kind->plural, kind->group[0] != '\0' ? "." : "", kind->group, path->name);
-}
-
-/* Returns true if the object at `path` may have a stored status. Does not present the object. */
-static bool may_have_status(struct api *api, const struct resource_path *path)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
-    struct model_key key;
-    struct core_object object;
-    if (!status_may_be_stored(path->kind) || path->name == NULL ||
-        !model_key_of(&key, path->kind, path->namespace_name, path->name))
-        return false;
-    return !core_object(api->host.core, model_key_format(&key, text), &object) ||
-           status_is_stored(api, key.namespace_name, model_uid_format(object.uid, uid));
-}
-
-bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,
-                               uint64_t revision)
-{
-    uint64_t changed_ms = 0;
-    if (revision == 0 || !may_have_status(request->api, path))
-        return true;
-    json_t *object = object_find(request->api, path);
-    json_decref(read_stored(request->api, object, &changed_ms));
-    json_decref(object);
-    if (revision >> REVISION_MS_SHIFT < changed_ms)
-        status_respond_conflict(request, path);
-    return revision >> REVISION_MS_SHIFT >= changed_ms;
-}
-
-bool status_is_unchanged(struct api_request *request, const struct resource_path *path,
-                         const json_t *document)
-{
-    return status_is_unchanged_since(request, path, status_revision_of(document));
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "custom/custom.h"
-#include "kinds/certificate_requests.h"
 #include "model/encoding/json_field.h"
 #include "status.h"
 
@@ -85,8 +84,7 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_RESOURCEQUOTA] = {.fields = only_conditions},
     [MODEL_KIND_PODDISRUPTIONBUDGET] = {.fields = budget_fields},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions},
-    [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true,
-                                              .check = certificate_request_check_status},
+    [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true},
     [MODEL_KIND_APISERVICE] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions,
                                              .check = definition_complete_status,

@@ -53,21 +53,14 @@ json_t *status_as_written(struct api *api, const struct model_kind_info *kind, j
  * clients read it now, and `stored` is the part of it that is stored. */
 json_t *status_owned_part(const struct model_kind_info *kind, json_t *shown, json_t *stored,
                           json_t *written);
-/* Returns true if `key` is a stored status whose object exists, and sets `ret_key` to that
- * object's key. */
-bool status_find_object(struct api *api, const char *key,
-                        char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Checks that the status of the object at `path` has not changed since the resourceVersion in
- * `document`, if it has one. Responds with 409 and returns false otherwise. */
-bool status_is_unchanged(struct api_request *request, const struct resource_path *path,
-                         const json_t *document);
-bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,
-                               uint64_t revision);
 void status_respond_conflict(struct api_request *request, const struct resource_path *path);
 uint64_t status_revision_of(const json_t *object); /* 0 if it has no resourceVersion. */
 
 /* ---- write.c */
-/* Serves GET, PUT and PATCH. */
-void status_handle(struct api_request *request, const struct resource_path *path);
+#define REVISION_MS_SHIFT 16
+/* Returns the body of the object's stored status, or NULL. `*ret_changed_ms` is the least time part
+ * of a resourceVersion that includes this status. It rises even for two writes in one
+ * millisecond. */
+json_t *status_read_stored(struct api *api, const json_t *object, uint64_t *ret_changed_ms);
 
 #endif

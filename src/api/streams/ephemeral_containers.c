@@ -6,11 +6,11 @@
 
 #include "admission/admit.h"
 #include "api/host/exec.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "model/encoding/json_parser.h"
 #include "pods/pod_defaults.h"
+#include "read/read.h"
+#include "request/media_types.h"
 #include "streams.h"
 #include "upgrade.h"
 #include "write/write.h"
@@ -210,25 +210,10 @@ void ephemeral_handle(struct api_request *request, const struct resource_path *p
 {
     static const struct write_stage stages[] = {{WRITE_VALIDATING, add_ephemeral},
                                                 WRITE_STAGES_END};
-    if (request->method == HTTP1_GET)
-        objects_handle(request, &(struct resource_path){.kind = path->kind,
-                                                        .namespace_name = path->namespace_name,
-                                                        .name = path->name});
-    else
+    if (request->method != HTTP1_GET)
         write_start(request, stages);
-}
-
-void ephemeral_show(const struct wire_assignment *assignment, json_t *spec)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < assignment->containers_count; i++) {
-        struct bytes text = assignment->containers[i].ephemeral;
-        json_t *container =
-            text.size_bytes > 0 ? model_stored_parse(text.data, text.size_bytes) : NULL;
-        if (container != NULL)
-            (void)json_array_append_new(list, container);
-    }
-    if (json_array_size(list) > 0)
-        (void)json_object_set(spec, "ephemeralContainers", list);
-    json_decref(list);
+    else if (media_types_allow(request))
+        get_handle(request, &(struct resource_path){.kind = path->kind,
+                                                    .namespace_name = path->namespace_name,
+                                                    .name = path->name});
 }

@@ -7,6 +7,7 @@
 #include "api/host/logs.h"
 #include "auth/authorize.h"
 #include "log_origin.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/name.h"
 #include "peers/gather.h"

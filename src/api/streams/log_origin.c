@@ -6,6 +6,7 @@
 #include "api/log_origin.h"
 #include "base/json_text.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 
 /* The size of a label in JSON, apart from its key and value, which need no escapes. */

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/units/timestamp.h"
 #include "streams.h"
 #include "upgrade.h"

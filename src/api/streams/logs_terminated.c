@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "log_origin.h"
+#include "lookup/lookup.h"
 #include "peers/gather.h"
 #include "streams.h"
 

@@ -36,8 +36,6 @@ void attach_handle(struct api_request *request, const struct resource_path *path
 void build_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- ephemeral_containers.c */
-/* Adds a running pod's ephemeral containers to its spec. */
-void ephemeral_show(const struct wire_assignment *assignment, json_t *spec);
 void ephemeral_handle(struct api_request *request, const struct resource_path *path);
 
 /* ---- port_forward.c */

@@ -1,21 +1,11 @@
 #include "upgrade.h"
-#include "kinds/kinds.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "auth/authorize.h"
 #include "base/base64.h"
+#include "lookup/lookup.h"
 #include "streams.h"
-
-enum upgrade_kind upgrade_kind(const struct api_request *request)
-{
-    const char *upgrade = buf_text(&request->upgrade);
-    if (strcasecmp(upgrade, "websocket") == 0 && request->method == HTTP1_GET &&
-        request->websocket_key.size_bytes > 0)
-        return UPGRADE_WEBSOCKET;
-    return strcasecmp(upgrade, "SPDY/3.1") == 0 ? UPGRADE_SPDY : UPGRADE_NONE;
-}
 
 static bool is_listed(const char *list, const char *protocol)
 {

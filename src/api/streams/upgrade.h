@@ -5,9 +5,6 @@
 #include "request/request.h"
 #include "websocket/websocket.h"
 
-enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
-
-enum upgrade_kind upgrade_kind(const struct api_request *request);
 /* Returns the first subprotocol in `protocols` that the client offers, or NULL. "" matches a client
  * that offers none. */
 const char *upgrade_choose(const struct api_request *request, const char *const *protocols,

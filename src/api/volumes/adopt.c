@@ -14,6 +14,7 @@
 #include "bindings.h"
 #include "effect/volume_request.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 
 struct adoption {
     struct api *api;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"

@@ -5,6 +5,7 @@
 #include "base/json_text.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/volume_replicas.h"

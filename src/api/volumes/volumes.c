@@ -6,6 +6,7 @@
 #include "base/json_text.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"

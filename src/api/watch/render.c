@@ -1,13 +1,12 @@
 #include "render.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
 #include "base/hash.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
 #include "custom/definitions.h"
-#include "model/encoding/json_field.h"
+#include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "seal/at_rest.h"
@@ -15,12 +14,6 @@
 
 /* Maximum time that a revision takes to propagate: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)
-
-static uint64_t uid_hash_of(const json_t *item)
-{
-    const char *uid = field_text(item, "metadata.uid");
-    return uid[0] != '\0' ? hash64(uid, strlen(uid), 0) : 0;
-}
 
 static void set_revision(json_t *item, uint64_t revision)
 {
@@ -53,30 +46,6 @@ static json_t *unshare(json_t *item)
     return copy;
 }
 
-struct object_state render_state(const struct model_kind_info *kind, const json_t *item,
-                                 struct buf *attributes)
-{
-    uint64_t revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
-    model_attributes_write(kind, item, attributes);
-    return (struct object_state){.revision = revision,
-                                 .own_revision = revision,
-                                 .uid_hash = uid_hash_of(item),
-                                 .attributes = {attributes->data, attributes->size_bytes}};
-}
-
-json_t *render_object(struct api *api, const struct model_kind_info *kind,
-                      const struct change *change)
-{
-    if (!kind->sealed)
-        return model_body_parse(change->text);
-    struct buf text = BUF_INIT;
-    bool opened = seal_text_open(api->change_log_key, change->object->key, change->text, &text);
-    ASSERT(opened);
-    json_t *item = model_body_parse((struct bytes){text.data, text.size_bytes});
-    buf_fini(&text);
-    return item;
-}
-
 json_t *render_unselected(struct api *api, const struct model_kind_info *kind,
                           const struct change *change)
 {
@@ -84,6 +53,49 @@ json_t *render_unselected(struct api *api, const struct model_kind_info *kind,
     restore_labels(item, change->before);
     set_revision(item, change->revision);
     return item;
+}
+
+/* ---- Deleted objects */
+
+static json_t *last_object(struct api *api, const struct resource_path *path, struct bytes encoded)
+{
+    struct wire_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
+        !model_key_of(&key, path->kind, path->namespace_name, path->name))
+        return NULL;
+    struct core_object view = {.key = model_key_format(&key, text),
+                               .version = object.version,
+                               .generation = object.generation,
+                               .created_wall_ms = object.created_wall_ms,
+                               .body = object.body};
+    memcpy(view.uid, object.uid, sizeof(view.uid));
+    return present_object(api, &view, path->kind);
+}
+
+/* Returns the final state from the `last` of `change_note`. Never returns NULL. */
+static json_t *change_last_state(struct api *api, const struct resource_path *path,
+                                 struct bytes encoded)
+{
+    struct wire_assignment assignment;
+    json_t *json = NULL;
+    wire_arena_reset(&api->arena);
+    if (path->kind->standalone && encoded.size_bytes > 0 &&
+        wire_assignment_decode(encoded, &api->arena, &assignment) == WIRE_OK)
+        json = pods_present(api, &assignment);
+    if (path->kind->unreplicated)
+        json = model_body_parse(encoded);
+    else if (json == NULL)
+        json = last_object(api, path, encoded);
+    if (json == NULL)
+        json = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", path->kind->api_version, "kind",
+                         path->kind->name, "metadata", "name", path->name, "resourceVersion",
+                         revision_json(api->host.now(api->host.context).wall_ms << 16));
+    json_t *metadata = json_object_get(json, "metadata");
+    if (path->namespace_name[0] != '\0')
+        (void)json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
+    return json;
 }
 
 /* ---- Appending to the log */
@@ -181,10 +193,10 @@ static bool is_replaced(const struct rendering *rendering, const json_t *item)
     uint64_t before = known != NULL ? known->uid_hash : 0;
     if (known == NULL && rendering->report->vanished) {
         json_t *last = last_state(rendering);
-        before = uid_hash_of(last);
+        before = render_uid_hash(last);
         json_decref(last);
     }
-    return before != 0 && before != uid_hash_of(item);
+    return before != 0 && before != render_uid_hash(item);
 }
 
 static void append_last_state(const struct rendering *rendering, enum change_type type)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "changes/changes.h"
 #include "model/encoding/json_field.h"
 #include "watch.h"
 

@@ -9,9 +9,11 @@
 #include "auth/authorize.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "changes.h"
+#include "changes/changes.h"
 #include "custom/definitions.h"
+#include "flush.h"
 #include "model/encoding/json_field.h"
+#include "watches.h"
 
 /* Time for sending events in one event loop iteration. */
 #define BUDGET_US 2000

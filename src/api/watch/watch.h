@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WATCH_WATCH_H
 #define SHOAL_API_WATCH_WATCH_H
 
-#include "change_log.h"
+#include "changes/change_log.h"
 #include "custom/conversion.h"
 
 /* What a watch does with the existing objects before it follows the log. */

@@ -3,6 +3,9 @@
  * rejects the Deployment itself, so that the user sees the error. */
 #include <string.h>
 
+#include "admission/plugins.h"
+#include "admission/port_conflicts.h"
+#include "admission/runtime_classes.h"
 #include "auth/authorize.h"
 #include "base/ascii.h"
 #include "kinds/kinds.h"
@@ -16,9 +19,8 @@
 #include "model/pod/admitted.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/user.h"
-#include "port_conflicts.h"
-#include "runtime_classes.h"
 #include "shared_volume_warning.h"
+#include "strategies/strategies.h"
 #include "write.h"
 
 /* How many existing workloads are checked, and how many are named in warnings, when a namespace's
@@ -322,7 +324,7 @@ bool admission_allows(struct api_request *request, const char *key,
     struct api *api = request->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (api_kind(info)->admit != NULL && !api_kind(info)->admit(request, object))
+    if (strategy_of(info)->admit != NULL && !strategy_of(info)->admit(request, object))
         return false;
     const struct bytes before = object_body(api, key);
     if (info->pod_keys != NULL && before.size_bytes == 0)

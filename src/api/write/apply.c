@@ -8,7 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 #include "model/patch/patch.h"
-#include "read/read.h"
+#include "resource/resource.h"
 #include "status/status.h"
 #include "write.h"
 

@@ -3,15 +3,14 @@
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "admission/admit.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
-#include "quarantine.h"
 #include "request/failures.h"
-#include "status/status.h"
+#include "shoal/quarantine.h"
 #include "write.h"
 
 /* ---- DeleteOptions */
@@ -160,15 +159,6 @@ static bool returns_object(const struct model_kind_info *kind)
     return kinds[kind->kind];
 }
 
-int64_t delete_grace_s(const json_t *pod, int64_t given_s)
-{
-    const char *phase = field_text(pod, "status.phase");
-    if (field_at(pod, "spec.nodeName") == NULL || strcmp(phase, "Succeeded") == 0 ||
-        strcmp(phase, "Failed") == 0)
-        return 0;
-    return given_s >= 0 ? given_s : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
-}
-
 void delete_show_started(struct api *api, const struct model_kind_info *kind, uint32_t grace_ms,
                          json_t *object)
 {
@@ -190,26 +180,6 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
         (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(grace_s));
     if (generation > 0)
         (void)json_object_set_new(metadata, "generation", json_integer(generation + 1));
-}
-
-json_t *delete_status(json_t *object)
-{
-    return delete_status_of(model_kind_find(field_text(object, "kind")), object);
-}
-
-json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
-{
-    char group[MODEL_NAME_CHARS_MAX + 1];
-    const char *version = field_text(object, "apiVersion"), *slash = strchr(version, '/');
-    if (kind == NULL || json_array_size(field_at(object, "metadata.finalizers")) > 0)
-        return object;
-    (void)snprintf(group, sizeof(group), "%.*s", slash != NULL ? (int)(slash - version) : 0,
-                   version);
-    json_t *details = status_details(group, kind->plural, field_text(object, "metadata.name"));
-    (void)json_object_set(details, "uid", field_at(object, "metadata.uid"));
-    json_decref(object);
-    return json_pack("{s:s, s:s, s:{}, s:s, s:o}", "kind", "Status", "apiVersion", "v1", "metadata",
-                     "status", "Success", "details", details);
 }
 
 static bool read_deletion(struct write *write)

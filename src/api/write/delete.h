@@ -23,9 +23,6 @@ bool delete_options_read(struct api_request *request, const struct model_kind_in
 /* Ends a stage: selects the stages that delete the object. */
 bool delete_submit(struct write *write, const struct delete_options *options);
 
-/* Returns the grace period of a pod's deletion. `given_s` is the client's, or -1. A pod gets none
- * unless it may have running containers. */
-int64_t delete_grace_s(const json_t *pod, int64_t given_s);
 /* Marks `object`, the result of a deletion, as terminating if Kubernetes would: it is a Pod or a
  * Namespace, or has finalizers. `grace_ms` is as in `delete_options`. */
 void delete_show_started(struct api *api, const struct model_kind_info *kind, uint32_t grace_ms,
@@ -33,12 +30,4 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
 
 /* ---- delete_collection.c */
 void delete_collection(struct api_request *request, const struct resource_path *path);
-/* ---- evict.c */
-void evict_handle(struct api_request *request, const struct resource_path *path);
-/* Returns the response to a deletion: a Status that identifies the object, or the object itself if
- * it waits for finalizers. Takes ownership of `object`. */
-json_t *delete_status(json_t *object);
-/* Like `delete_status`, for a kind that the object's fields do not identify. */
-json_t *delete_status_of(const struct model_kind_info *kind, json_t *object);
-
 #endif

@@ -6,10 +6,11 @@
 #include "backends/backend.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "changes/changes.h"
 #include "custom/conversion.h"
 #include "delete.h"
 #include "model/encoding/json_field.h"
-#include "read/read.h"
+#include "resource/resource.h"
 #include "write.h"
 
 #define BATCH_COUNT 16 /* Concurrent deletions. */

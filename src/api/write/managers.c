@@ -13,6 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "request/failures.h"
+#include "write.h"
 
 void author_init(struct api_request *request, const struct resource_path *path,
                  struct author *author)

@@ -6,6 +6,7 @@
 #include "custom/custom.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/object/finalizers.h"
@@ -13,6 +14,7 @@
 #include "model/object/revision.h"
 #include "model/validation/canonical.h"
 #include "quarantine.h"
+#include "strategies/strategies.h"
 #include "write.h"
 
 /* Completes the deletion if the write removes the object's last finalizer. The rest of the write is
@@ -42,8 +44,8 @@ static bool complete_deletion(struct write *write)
 
 static bool grant_credentials(struct write *write)
 {
-    const struct api_kind *kind = api_kind(write->path.kind);
-    return kind->grant == NULL || kind->grant(write->request, &write->path, &write->object);
+    const struct strategy *strategy = strategy_of(write->path.kind);
+    return strategy->grant == NULL || strategy->grant(write->request, &write->path, &write->object);
 }
 
 static bool record_object_managers(struct write *write)
@@ -57,9 +59,9 @@ static bool record_object_managers(struct write *write)
 
 static bool finish_object(struct write *write)
 {
-    const struct api_kind *kind = api_kind(write->path.kind);
-    if (kind->finish != NULL)
-        kind->finish(write->api, &write->object);
+    const struct strategy *strategy = strategy_of(write->path.kind);
+    if (strategy->finish != NULL)
+        strategy->finish(write->api, &write->object);
     return true;
 }
 
@@ -90,8 +92,8 @@ static bool protect_builtin(struct write *write)
 
 static bool divert_generated(struct write *write)
 {
-    const struct api_kind *kind = api_kind(write->path.kind);
-    return kind->write_generated == NULL || kind->write_generated(write);
+    const struct strategy *strategy = strategy_of(write->path.kind);
+    return strategy->write_generated == NULL || strategy->write_generated(write);
 }
 
 /* As in Kubernetes, a write that creates the object needs "create", whatever its method. */

@@ -7,35 +7,9 @@
 #include "auth/authorize.h"
 #include "base/ascii.h"
 #include "kinds/kinds.h"
-#include "model/encoding/json_field.h"
+#include "lookup/lookup.h"
 #include "request/pending.h"
-#include "server/route.h"
-
-/* ---- Objects */
-
-bool quarantine_shows_raw(struct api *api, const struct core_object *object)
-{
-    return core_is_in_safe_mode(api->host.core) ||
-           core_version_is_quarantined(api->host.core, &object->version);
-}
-
-void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
-{
-    if (core_version_is_quarantined(api->host.core, &object->version))
-        (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
-}
-
-bool quarantine_is_marked(const json_t *json)
-{
-    return field_true(json, "shoal.quarantined");
-}
-
-void quarantine_warn(struct api_request *request, const json_t *json)
-{
-    if (quarantine_is_marked(json))
-        respond_warning(request, "this object is quarantined because it crashed an agent: it "
-                                 "has no effect until you edit or delete it");
-}
+#include "request/routes.h"
 
 /* ---- Admission */
 

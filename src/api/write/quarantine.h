@@ -10,15 +10,6 @@
 void quarantines_list(struct api_request *request);
 void quarantines_release(struct api_request *request);
 
-/* Returns true if the object must be shown as stored, without computed fields. This is the case if
- * it is quarantined or the agent is in safe mode. */
-bool quarantine_shows_raw(struct api *api, const struct core_object *object);
-/* Marks the presented object if it is quarantined. `quarantine_is_marked` reads the mark. */
-void quarantine_mark(struct api *api, const struct core_object *object, json_t *json);
-bool quarantine_is_marked(const json_t *json);
-/* Adds a warning to the response if `json` is marked as quarantined. */
-void quarantine_warn(struct api_request *request, const json_t *json);
-
 /* Calls `handle`. If the request is a write, any crash is blamed on the request. Responds with 403
  * instead if it writes to a blocked namespace. */
 void quarantine_guard(struct api_request *request, const struct resource_path *path,

@@ -2,6 +2,7 @@
  * their turn there (shoal/quotas.h). */
 #include "quota_coordinator.h"
 
+#include "lookup/lookup.h"
 #include "shoal/quotas.h"
 
 /* Returns false if this node decides the write. A node decides whatever a peer has forwarded to it,

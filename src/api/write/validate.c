@@ -1,16 +1,18 @@
 /* Fills in the fields that the URL implies, applies defaults, and validates the result. */
 #include <string.h>
 
+#include "admission/default_forms.h"
+#include "admission/plugins.h"
+#include "admission/runtime_classes.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "custom/custom.h"
-#include "defaults.h"
 #include "field_validation.h"
 #include "kinds/kinds.h"
-#include "kinds/namespace_lifecycle.h"
 #include "model/encoding/json_field.h"
-#include "runtime_classes.h"
+#include "strategies/namespace_lifecycle.h"
+#include "strategies/strategies.h"
 #include "write.h"
 
 /* The suffix of generated names, as in Kubernetes. The alphabet has no vowels, to avoid words. */
@@ -133,7 +135,8 @@ bool write_validate(struct write *write)
     if (!field_validation_parse(write, &unknown) || !write_matches_url(write, json))
         return false;
     defaults_match(write->api, path, json);
-    if (api_kind(path->kind)->choose != NULL && !api_kind(path->kind)->choose(request, path, json))
+    if (strategy_of(path->kind)->choose != NULL &&
+        !strategy_of(path->kind)->choose(request, path, json))
         return false;
     limitranges_complete(write->api, path, json);
     runtime_class_complete(write->api, path, json);

@@ -7,6 +7,7 @@
 #include "kinds/autoscalers.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "managers.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"

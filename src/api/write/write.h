@@ -11,27 +11,6 @@
  * response and returns false if they are invalid. */
 bool ack_parse(struct api_request *request, enum core_ack *ret_ack, uint32_t *ret_timeout_ms);
 
-/* ---- limit_ranges.c */
-/* Gives a LimitRange without a name a random one, as Kubernetes does. */
-bool limitrange_choose(struct api_request *request, const struct resource_path *path, json_t *json);
-/* Applies the defaults of the namespace's LimitRanges to a document before validation. */
-void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
-/* Adds an error to `issues` for each violation of a LimitRange. */
-void limitranges_check(struct api *api, const struct model_object *object,
-                       struct model_issues *issues);
-/* Checks the object against the LimitRanges. Sends an error response and returns false if it
- * fails. */
-bool limitranges_allow(struct api_request *request, const struct model_object *object);
-
-/* ---- quotas.c */
-/* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
- * returns false if it does not fit. */
-bool quotas_allow(struct api_request *request, const char *key, const struct model_object *object);
-json_t *quota_status(struct api *api, const struct core_object *object);
-
-/* ---- disruption_budgets.c */
-json_t *budget_status(struct api *api, const struct core_object *object);
-
 /* ---- admission.c */
 /* Runs the admission checks. Sends an error response and returns false on
  * denial. */
@@ -84,11 +63,6 @@ void patch_object(struct api_request *request);
 /* ---- delete.c */
 void delete_object(struct api_request *request, const struct resource_path *path);
 
-/* ---- scale.c */
-/* Returns the Scale of an object as clients see it. Takes ownership of `object`. */
-json_t *scale_of_object(const struct model_kind_info *kind, json_t *object);
-void scale_handle(struct api_request *request, const struct resource_path *path);
-
 /* ---- apply.c */
 /* Parses the body of a server-side apply, after `write_parse_options` has accepted it. Sends an
  * error response and returns NULL on failure. */
@@ -96,5 +70,41 @@ json_t *apply_read_config(struct api_request *request, const struct model_schema
 /* A stage that merges `config` into the stored object, and continues as `write_document` does. */
 bool apply_merge(struct write *write);
 extern const struct write_stage apply_stages[];
+
+/* ---- admission.c */
+/* Warns about existing workloads that violate the namespace's new Pod Security level. Always
+ * returns true. */
+bool namespace_admit(struct api_request *request, const struct model_object *namespace);
+
+/* ---- custom_objects.c */
+/* These two return like `conversion_require`, and do nothing for a built-in kind. The first gives
+ * `*stored`, a result of `object_stored`, the form in which field managers compare it. The second
+ * turns a result of `custom_load` into the body to store. */
+bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored);
+/* The `choose` hook of custom objects. */
+bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* Like `model_load_json_as`. `custom_choose` must have succeeded. */
+int custom_load(struct api_request *request, const struct resource_path *path, json_t *json,
+                enum model_unknown unknown, struct model_object *ret_object,
+                struct model_issues *ret_issues);
+bool custom_store(struct api_request *request, const struct resource_path *path,
+                  struct model_object *object);
+
+/* ---- preconditions.c */
+bool status_is_unchanged_since(struct api_request *request, const struct resource_path *path,
+                               uint64_t revision);
+/* Checks that the status of the object at `path` has not changed since the resourceVersion in
+ * `document`, if it has one. Responds with 409 and returns false otherwise. */
+bool status_is_unchanged(struct api_request *request, const struct resource_path *path,
+                         const json_t *document);
+
+/* ---- reviewed_objects.c */
+/* Builds the objects that mutating webhooks see, if any applies. */
+bool admit_show_document(struct write *write);
+/* Runs the mutating phase on them, and may replace the document. */
+bool admit_mutate_document(struct write *write);
+/* Admits a write that is ready for the core, unless it is admitted already. Runs the validating
+ * phase on the object that would result, or both phases on a deletion. */
+bool admit_submission(struct write *write);
 
 #endif

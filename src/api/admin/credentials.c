@@ -1,0 +1,353 @@
+/* /shoal/v1/access: lists, creates and revokes credentials. Each token is returned only once. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin.h"
+#include "api/host/node.h"
+#include "auth/authorize.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "floating/floating.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_parser.h"
+#include "model/validation/name.h"
+#include "request/pending.h"
+#include "seal/digest.h"
+
+#define TOKEN_BYTES   32
+#define TTL_S_DEFAULT (30 * 24 * 3600)
+#define TTL_S_MAX     (366 * 24 * 3600)
+/* Maximum tokens per credential. Each file written by `shoal kubeconfig` has its own token. */
+#define TOKENS_MAX 64
+/* When a credential is created, a few credentials that expired more than this long ago are
+ * deleted. */
+#define EXPIRED_MS_MAX   (7 * UINT64_C(86400000))
+#define EXPIRED_AT_ONCE  8
+#define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
+/* The credential that `shoal kubeconfig` uses by default. */
+#define KUBECONFIG_NAME "admin"
+
+static wall_ms_t now_of(const struct api *api)
+{
+    return api->host.now(api->host.context).wall_ms;
+}
+
+static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
+{
+    (void)snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
+}
+
+static json_t *load(const struct core_object *object)
+{
+    return model_stored_parse(object->body.data, object->body.size_bytes);
+}
+
+/* Returns a new reference to the credential, or NULL if it does not exist. */
+static json_t *find(struct api *api, const char *name)
+{
+    char key[ACCESS_KEY_BYTES];
+    struct core_object object;
+    if (strlen(name) > ACCESS_NAME_CHARS_MAX)
+        return NULL;
+    set_key(name, key);
+    return core_object(api->host.core, key, &object) ? load(&object) : NULL;
+}
+
+wall_ms_t credentials_expiry(const json_t *credential)
+{
+    json_int_t last = 0;
+    size_t index = 0;
+    const json_t *token = NULL;
+    json_array_foreach(json_object_get(credential, "tokens"), index, token)
+    {
+        json_int_t ends = json_integer_value(json_object_get(token, "ends"));
+        last = ends > last ? ends : last;
+    }
+    return (wall_ms_t)last;
+}
+
+bool credentials_may_manage(const struct access_user *user, const char *namespace_name)
+{
+    return user->role == ACCESS_ADMIN &&
+           (user->namespace_name[0] == '\0' || strcmp(user->namespace_name, namespace_name) == 0);
+}
+
+static const char *text_of(const json_t *json, const char *name)
+{
+    const char *text = json_string_value(json_object_get(json, name));
+    return text != NULL ? text : "";
+}
+
+/* ---- Reading */
+
+static json_t *present(const struct api *api, const char *name, const json_t *credential)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role",
+                     text_of(credential, "role"), "namespace", text_of(credential, "namespace"),
+                     "by", text_of(credential, "by"), "tokens",
+                     (int)json_array_size(json_object_get(credential, "tokens")), "expires",
+                     present_time(credentials_expiry(credential)), "expired",
+                     (int)(credentials_expiry(credential) <= now_of(api)));
+}
+
+struct listing {
+    const struct api_request *request;
+    json_t *items;
+};
+
+static bool add_item(void *context, const struct core_object *object)
+{
+    struct listing *listing = context;
+    json_t *credential = load(object);
+    if (credential != NULL &&
+        credentials_may_manage(&listing->request->user, text_of(credential, "namespace")))
+        (void)json_array_append_new(
+            listing->items,
+            present(listing->request->api, object->key + strlen(ACCESS_PREFIX), credential));
+    json_decref(credential);
+    return true;
+}
+
+void credentials_list(struct api_request *request)
+{
+    struct api *api = request->api;
+    struct listing listing = {.request = request, .items = json_array()};
+    core_each_object(api->host.core, ACCESS_PREFIX, add_item, &listing);
+    respond_json(request, 200,
+                 json_pack("{s:s, s:o}", "kind", "CredentialList", "items", listing.items));
+}
+
+/* ---- Writing */
+
+/* Writes the credential and responds with `response`, of which it takes ownership. */
+static void submit(struct api_request *request, enum core_verb verb, const char *name,
+                   const json_t *credential, json_t *response)
+{
+    char key[ACCESS_KEY_BYTES];
+    char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    struct core_request core_request = {.verb = verb, .key = key};
+    if (text != NULL)
+        core_request.body = bytes_of_string(text);
+    set_key(name, key);
+    pending_submit_json(request, &core_request, response);
+    free(text);
+}
+
+/* Adds a new token and removes the expired ones. */
+static void add_token(struct api *api, json_t *credential,
+                      char ret_token[static 2 * TOKEN_BYTES + 1])
+{
+    uint8_t secret[TOKEN_BYTES], hash[SEAL_DIGEST_BYTES];
+    char hash_text[2 * SEAL_DIGEST_BYTES + 1];
+    json_t *tokens = json_object_get(credential, "tokens");
+    wall_ms_t now_wall_ms = now_of(api);
+    json_int_t ttl_s = json_integer_value(json_object_get(credential, "ttl"));
+    for (size_t i = json_array_size(tokens); i > 0; i--) {
+        json_int_t ends =
+            json_integer_value(json_object_get(json_array_get(tokens, i - 1), "ends"));
+        if (ends <= (json_int_t)now_wall_ms)
+            (void)json_array_remove(tokens, i - 1);
+    }
+    api->host.random(api->host.context, secret, sizeof(secret));
+    hex_encode(secret, sizeof(secret), ret_token);
+    seal_digest(bytes_of_string(ret_token), hash);
+    hex_encode(hash, sizeof(hash), hash_text);
+    (void)json_array_append_new(
+        tokens,
+        json_pack("{s:I, s:s}", "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
+    explicit_bzero(secret, sizeof(secret));
+}
+
+/* Adds a token to the credential, stores the credential and responds with the token. */
+static void issue_token(struct api_request *request, enum core_verb verb, const char *name,
+                        json_t *credential)
+{
+    char token[2 * TOKEN_BYTES + 1];
+    add_token(request->api, credential, token);
+    json_t *response = present(request->api, name, credential);
+    (void)json_object_set_new(response, "token", json_string(token));
+    submit(request, verb, name, credential, response);
+    explicit_bzero(token, sizeof(token));
+}
+
+/* ---- Removing expired credentials */
+
+struct expired {
+    struct api *api;
+    char keys[EXPIRED_AT_ONCE][ACCESS_KEY_BYTES];
+    size_t count, all_count;
+};
+
+static bool note_expired(void *context, const struct core_object *object)
+{
+    struct expired *expired = context;
+    json_t *credential = load(object);
+    expired->all_count++;
+    if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
+        credentials_expiry(credential) + EXPIRED_MS_MAX < now_of(expired->api))
+        (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
+    json_decref(credential);
+    return true;
+}
+
+/* Deletes a few long-expired credentials. Returns the total number of credentials. */
+static size_t sweep(struct api *api)
+{
+    struct expired expired = {.api = api};
+    core_each_object(api->host.core, ACCESS_PREFIX, note_expired, &expired);
+    for (size_t i = 0; i < expired.count; i++) {
+        const struct core_request request = {.verb = CORE_DELETE, .key = expired.keys[i]};
+        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
+    }
+    return expired.all_count;
+}
+
+/* ---- Handlers */
+
+struct params {
+    const char *name, *role, *namespace_name;
+    json_int_t ttl_s;
+};
+
+/* Returns true if the log uses `name` for clients without a token.
+ * "system:" names need no check, because credential names cannot contain a colon. */
+static bool is_system_name(const char *name)
+{
+    return strcmp(name, "root") == 0 || strcmp(name, "join-token") == 0;
+}
+
+/* Returns a validation error, or NULL if the request is valid. */
+static const char *validate(const struct params *params)
+{
+    enum access_role role = ACCESS_NOBODY;
+    size_t length = strlen(params->name);
+    if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
+        strspn(params->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
+        return "name: must be 1 to 63 characters from a-z, 0-9, '-', '.', '@' and '_'";
+    if (strcmp(params->name, ".") == 0 || strcmp(params->name, "..") == 0 ||
+        is_system_name(params->name))
+        return "name: this name is reserved; choose another one";
+    if (!access_role_find(params->role, &role))
+        return "role: must be admin, edit, view, or none (role bindings only)";
+    if (params->namespace_name[0] != '\0' && !model_is_namespace_name(params->namespace_name))
+        return "namespace: invalid name";
+    if (params->ttl_s < 1 || params->ttl_s > TTL_S_MAX)
+        return "ttlSeconds: must be between 1 second and 366 days";
+    return NULL;
+}
+
+void credentials_create(struct api_request *request)
+{
+    struct params params = {"", "", "", TTL_S_DEFAULT};
+    json_t *json = body_json(request, &ERROR_INIT);
+    bool good =
+        json != NULL &&
+        json_unpack(json, "{s:s, s:s, s?:s, s?:I}", "name", &params.name, "role", &params.role,
+                    "namespace", &params.namespace_name, "ttlSeconds", &params.ttl_s) == 0;
+    const char *problem = good ? validate(&params) : "expected {\"name\": ..., \"role\": ...}";
+    json_t *before = problem == NULL ? find(request->api, params.name) : NULL;
+    if (problem != NULL) {
+        respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
+    } else if (!credentials_may_manage(&request->user, params.namespace_name)) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "%s is an administrator of namespace %s only", request->user.name,
+                        request->user.namespace_name);
+    } else if (!access_is_owner(&request->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "the name %s is reserved for cluster administrators", params.name);
+    } else if (before != NULL && credentials_expiry(before) > now_of(request->api)) {
+        respond_failure(request, 409, "AlreadyExists", NULL,
+                        "credential %s already exists: revoke it first, or create another "
+                        "kubeconfig for it with `shoal kubeconfig --access %s`",
+                        params.name, params.name);
+    } else if (sweep(request->api) >= CREDENTIALS_MAX) {
+        respond_failure(request, 429, "TooManyRequests", NULL,
+                        "the limit of %d credentials is reached: revoke unused ones",
+                        CREDENTIALS_MAX);
+    } else {
+        json_t *credential =
+            json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", request->user.name, "namespace",
+                      params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");
+        issue_token(request, before != NULL ? CORE_APPLY : CORE_CREATE, params.name, credential);
+        json_decref(credential);
+    }
+    json_decref(before);
+    json_decref(json);
+}
+
+/* Returns a new reference to the credential named in the path, or responds with 404 and returns
+ * NULL. */
+static json_t *find_from_path(struct api_request *request)
+{
+    const char *name = request->name;
+    json_t *credential = find(request->api, name);
+    if (credential != NULL &&
+        credentials_may_manage(&request->user, text_of(credential, "namespace")))
+        return credential;
+    json_decref(credential);
+    respond_failure(request, 404, "NotFound", NULL,
+                    "credential %s not found: see `shoal access list`", name);
+    return NULL;
+}
+
+void credentials_add_token(struct api_request *request)
+{
+    json_t *credential = find_from_path(request);
+    if (credential == NULL)
+        return;
+    if (json_array_size(json_object_get(credential, "tokens")) >= TOKENS_MAX)
+        respond_failure(
+            request, 429, "TooManyRequests", NULL,
+            "credential %s has reached the limit of %d tokens: create another credential",
+            request->name, TOKENS_MAX);
+    else
+        issue_token(request, CORE_REPLACE, request->name, credential);
+    json_decref(credential);
+}
+
+void credentials_delete(struct api_request *request)
+{
+    json_t *credential = find_from_path(request);
+    if (credential != NULL)
+        submit(request, CORE_DELETE, request->name, NULL,
+               present(request->api, request->name, credential));
+    json_decref(credential);
+}
+
+/* ---- Server addresses and CA certificate for kubeconfig files */
+
+static bool add_server(void *context, const struct core_member *member)
+{
+    json_t *servers = context;
+    const struct wire_member *record = member->record;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (member->banned || member->status == CORE_MEMBER_LEFT || record->api_port == 0)
+        return true;
+    struct address address = {.port = record->api_port};
+    memcpy(address.ip, record->address.ip, sizeof(address.ip));
+    (void)json_array_append_new(
+        servers, json_pack("{s:o, s:s, s:b}", "name", present_text(record->name), "address",
+                           address_format(&address, text), "self", (int)member->self));
+    return true;
+}
+
+void servers_handle(struct api_request *request)
+{
+    struct api *api = request->api;
+    struct buf authority = BUF_INIT;
+    json_t *servers = json_array();
+    core_each_member(api->host.core, add_server, servers);
+    if (!api->host.node->authority(api->host.context, &authority)) {
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
+                        "this node has no certificate yet: it is waiting for the cluster key");
+        json_decref(servers);
+    } else {
+        respond_json(request, 200,
+                     json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "kind", "ServerList", "clusterId",
+                               api->host.cluster_id, "certificateAuthorityData",
+                               buf_text(&authority), "commonName", API_COMMON_NAME, "items",
+                               servers, "floating", floating_list_api(api)));
+    }
+    buf_fini(&authority);
+}

@@ -1,0 +1,210 @@
+#include "port_conflicts.h"
+
+#include <string.h>
+
+#include "api/ingress.h"
+#include "lookup/lookup.h"
+#include "model/decode/workload.h"
+#include "service/ingress.h"
+#include "write/write.h"
+
+struct write_check {
+    struct api *api;
+    bool is_by_owner;
+    struct core *core;
+    const char *key, *namespace_name, *name;
+    struct bytes body;
+    struct buf reason; /* Empty if the write is allowed. */
+};
+
+static bool is_ingress_port(const struct services *services, enum model_protocol protocol,
+                            uint16_t port)
+{
+    const uint16_t *ports = services_ingress_ports(services);
+    return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+}
+
+static bool is_api_port(struct write_check *check, const struct model_host_port *port)
+{
+    struct core_member self;
+    return port->protocol == MODEL_PROTOCOL_TCP &&
+           core_member(check->core, relay_self(check->api), &self) &&
+           port->port == self.record->api_port;
+}
+
+static void check_ingress(struct write_check *check)
+{
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    if (model_ingress_decode(check->body, &ingress, &error) < 0)
+        return; /* The Ingress is not served, and its status explains why. */
+    if (ingress_is_served(check->core, ingress.class_name))
+        (void)services_ingress_allows(core_services(check->core), check->key, &ingress,
+                                      check->body.size_bytes, &check->reason);
+    model_ingress_fini(&ingress);
+}
+
+/* ---- LoadBalancer Services */
+
+/* Returns true if the Service uses its own ports on the addresses of the nodes. */
+static bool listens_on_nodes(const struct model_service *spec)
+{
+    return spec->type == MODEL_SERVICE_LOAD_BALANCER && spec->floating_ip == 0;
+}
+
+static bool wants_port(const struct service *service, const struct model_service_port *port)
+{
+    if (service == NULL || !listens_on_nodes(service->spec))
+        return false;
+    for (size_t i = 0; i < service->spec->ports_count; i++)
+        if (service->spec->ports[i].port == port->port &&
+            service->spec->ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* Rejects a LoadBalancer port that is already in use. Conflicts go to the oldest Service, so
+ * without this check, editing an old Service could take a newer one's port. A tenant's Service
+ * could also take ports 80 and 443 while the Ingresses are being recreated. */
+static void check_balancer_port(struct write_check *check, const struct service *stored,
+                                const struct model_service_port *port)
+{
+    const struct services *services = core_services(check->core);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (wants_port(stored, port))
+        return;
+    if (holder != NULL && stored != NULL &&
+        strcmp(holder->namespace_name, check->namespace_name) != 0)
+        buf_printf(&check->reason,
+                   "port %u on the nodes is used by Service %s/%s; use another port", port->port,
+                   holder->namespace_name, holder->name);
+    else if (is_ingress_port(services, port->protocol, port->port) &&
+             (stored != NULL || !check->is_by_owner) &&
+             services_others_have_ingresses(services, check->namespace_name))
+        buf_printf(&check->reason,
+                   "port %u on the nodes serves the Ingresses of other namespaces; use an Ingress "
+                   "or another port",
+                   port->port);
+}
+
+static void check_service(struct write_check *check)
+{
+    struct model_service spec;
+    struct error ignored = ERROR_INIT;
+    if (model_service_decode(check->body, &spec, &ignored) < 0)
+        return;
+    const struct service *stored =
+        services_find(core_services(check->core), check->namespace_name, check->name);
+    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
+        if (listens_on_nodes(&spec))
+            check_balancer_port(check, stored, &spec.ports[i]);
+    model_service_fini(&spec);
+}
+
+/* ---- Host ports */
+
+static bool has_host_port(const struct model_workload *workload, const struct model_host_port *port)
+{
+    for (size_t i = 0; i < workload->host_ports_count; i++)
+        if (workload->host_ports[i].port == port->port &&
+            workload->host_ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* Rejects a host port that would take traffic from the ingress proxy or a Service. The whole node
+ * port range is reserved, because node ports are allocated without regard to host ports. The API
+ * does not listen on every address, so a pod could otherwise imitate its login page on another. */
+static void check_host_port(struct write_check *check, const struct model_workload *stored,
+                            const struct model_host_port *port)
+{
+    const struct services *services = core_services(check->core);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (is_ingress_port(services, port->protocol, port->port))
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
+                   "use it; use an Ingress or another port",
+                   port->port);
+    else if (is_api_port(check, port))
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for the API, and only a cluster administrator can use "
+                   "it; use another port",
+                   port->port);
+    else if (port->port >= MODEL_NODE_PORT_MIN && port->port <= MODEL_NODE_PORT_MAX)
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for node ports, and only a cluster administrator can "
+                   "use it; use a NodePort Service or a port outside %d to %d",
+                   port->port, MODEL_NODE_PORT_MIN, MODEL_NODE_PORT_MAX);
+    else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
+             !has_host_port(stored, port))
+        buf_printf(&check->reason, "hostPort %u is used by Service %s/%s; use another port",
+                   port->port, holder->namespace_name, holder->name);
+}
+
+static void check_host_ports(struct write_check *check)
+{
+    struct model_workload workload, stored = {.host_ports_count = 0};
+    struct core_object object;
+    struct error ignored = ERROR_INIT;
+    if (check->is_by_owner || model_workload_decode(check->body, &workload, &ignored) < 0)
+        return;
+    bool is_stored = workload.host_ports_count > 0 &&
+                     core_object(check->core, check->key, &object) &&
+                     model_workload_decode(object.body, &stored, &ignored) == 0;
+    for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
+        check_host_port(check, &stored, &workload.host_ports[i]);
+    if (is_stored)
+        model_workload_fini(&stored);
+    model_workload_fini(&workload);
+}
+
+static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
+    [MODEL_KIND_INGRESS] = check_ingress,
+    [MODEL_KIND_SERVICE] = check_service,
+};
+
+bool exposure_allows(struct api_request *request, const char *key,
+                     const struct model_object *object)
+{
+    const struct model_kind_info *info = model_kind_info(object->key.kind);
+    struct write_check check = {.api = request->api,
+                                .is_by_owner = access_is_owner(&request->user),
+                                .core = request->api->host.core,
+                                .key = key,
+                                .namespace_name = object->key.namespace_name,
+                                .name = object->key.name,
+                                .body = {(const uint8_t *)object->canonical, object->size_bytes}};
+    if (checks[info->kind] != NULL)
+        checks[info->kind](&check);
+    else if (info->pod_keys != NULL)
+        check_host_ports(&check);
+    bool allowed = check.reason.size_bytes == 0;
+    if (!allowed)
+        respond_failure(request, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s", info->plural,
+                        object->key.name, buf_text(&check.reason));
+    buf_fini(&check.reason);
+    return allowed;
+}
+
+bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,
+                        struct buf *reason)
+{
+    struct model_workload was = {.host_ports_count = 0}, is = {.host_ports_count = 0};
+    struct error ignored = ERROR_INIT;
+    struct write_check check = {.api = api, .core = api->host.core};
+    if (model_workload_decode(after, &is, &ignored) < 0)
+        return false;
+    const bool has_before =
+        is.host_ports_count > 0 && model_workload_decode(before, &was, &ignored) == 0;
+    check.namespace_name = is.namespace_name;
+    for (size_t i = 0; i < is.host_ports_count && check.reason.size_bytes == 0; i++)
+        if (!has_host_port(&was, &is.host_ports[i]))
+            check_host_port(&check, &was, &is.host_ports[i]);
+    const bool is_gained = check.reason.size_bytes > 0;
+    buf_append(reason, check.reason.data, check.reason.size_bytes);
+    buf_fini(&check.reason);
+    if (has_before)
+        model_workload_fini(&was);
+    model_workload_fini(&is);
+    return is_gained;
+}

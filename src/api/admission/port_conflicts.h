@@ -1,0 +1,16 @@
+/* Admission checks that keep one namespace from taking the traffic of another (docs/adr/0056). */
+#ifndef SHOAL_API_ADMISSION_PORT_CONFLICTS_H
+#define SHOAL_API_ADMISSION_PORT_CONFLICTS_H
+
+#include "request/request.h"
+
+/* Checks an Ingress's hosts and namespace budget, a LoadBalancer Service's ports, or a workload's
+ * host ports. Sends an error response and returns false on denial. */
+bool exposure_allows(struct api_request *request, const char *key,
+                     const struct model_object *object);
+/* Returns true, and appends why, if the pods of `after` have a host port that tenants may not use,
+ * and that those of `before` lack. */
+bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,
+                        struct buf *reason);
+
+#endif

@@ -1,0 +1,134 @@
+/* The change log that watches read (docs/adr/0080). For each kind, it holds the recent changes in
+ * the order in which this node saw them, each rendered once. It also remembers the objects that
+ * changed or that a selector examined, to compare their next version with. It does no I/O.
+ *
+ * A position is a monotonic clock value, milliseconds << 16 | counter, shared by all kinds.
+ *
+ * Invariants: the changes of a kind ascend by position and are all above its `lost` position. The
+ * changes of one object are linked in the same order. */
+#ifndef SHOAL_API_CHANGES_CHANGE_LOG_H
+#define SHOAL_API_CHANGES_CHANGE_LOG_H
+
+#include <stdbool.h>
+#include <sys/queue.h>
+
+#include "base/buf.h"
+#include "base/time.h"
+#include "base/tree.h"
+#include "model/kind.h"
+
+/* About 3,000 changes of pods. Above this size, the largest kind loses its oldest changes. */
+#define CHANGE_LOG_BYTES_MAX ((size_t)8 << 20)
+/* Changes older than CHANGE_LOG_KEEP_MS are dropped while the log is larger than this. */
+#define CHANGE_LOG_QUIET_BYTES ((size_t)1 << 20)
+/* The interval at which Kubernetes compacts its history. */
+#define CHANGE_LOG_KEEP_MS 300000
+/* About 80,000 pods. Above this size, only objects with a change in the log are remembered. */
+#define CHANGE_LOG_OBJECTS_BYTES_MAX ((size_t)32 << 20)
+
+enum change_type { CHANGE_ADDED, CHANGE_MODIFIED, CHANGE_DELETED };
+
+/* One state of an object, as it is passed to the log. */
+struct object_state {
+    uint64_t revision;       /* The resourceVersion in `text`. */
+    uint64_t own_revision;   /* The resourceVersion that a GET returns; it may be lower. */
+    uint64_t uid_hash;       /* 0 if the object has no UID. */
+    uint64_t digest;         /* A hash of the JSON text with `own_revision`; 0 if unknown. */
+    struct bytes attributes; /* What selectors compare; see `model_attributes_write`. */
+    struct bytes text;
+};
+
+/* The last known state of an object. */
+struct logged_object {
+    RB_ENTRY(logged_object) by_key;
+    struct change *latest; /* NULL if the log has no change of this object. */
+    bool exists;
+    bool is_untracked; /* Its deletion may never be reported. */
+    uint64_t revision, uid_hash, digest;
+    struct bytes attributes; /* Owned. Empty if unknown. */
+    char key[];              /* "pods/default/web-1" */
+};
+
+struct change {
+    TAILQ_ENTRY(change) link;
+    struct logged_object *object;
+    struct change *older, *newer; /* The adjacent changes of the same object, or NULL. */
+    enum change_type type;
+    bool written_here; /* This node answered the write that caused the change. */
+    uint64_t position;
+    uint64_t revision, own_revision;
+    uint64_t receivers; /* A Bloom filter of the clients that received the change from this node. */
+    boot_ms_t boot_ms;
+    struct bytes before; /* The previous attributes. Empty if unknown, and for CHANGE_ADDED. */
+    struct bytes attributes, text; /* For CHANGE_DELETED, those of the last state. */
+};
+
+struct change_log;
+
+struct change_log *change_log_new(struct instant now);
+void change_log_free(struct change_log *log);
+
+/* ---- Writing */
+
+/* Appends a change. It may drop older ones, which invalidates pointers to them and to objects. */
+void change_log_append(struct change_log *log, struct instant now, enum model_kind kind,
+                       const char *key, enum change_type type, const struct object_state *state);
+/* Remembers an existing object, unless it is already known or the size limit is reached. */
+void change_log_remember(struct change_log *log, enum model_kind kind, const char *key,
+                         const struct object_state *state);
+/* Makes the previous attributes of the object's next change unknown. */
+void change_log_forget_attributes(struct change_log *log, struct logged_object *object);
+/* Forgets an object whose deletion may never be reported, as soon as the log has no change of it.
+ * Another change of the object cancels this. */
+void change_log_untrack(struct change_log *log, enum model_kind kind, const char *key);
+/* Frees everything about a kind. No watch can resume from before its newest change. */
+void change_log_clear(struct change_log *log, enum model_kind kind);
+/* Records that a kind had a change that is not logged. Clears the kind. */
+void change_log_skip(struct change_log *log, struct instant now, enum model_kind kind);
+/* Drops old changes. `change_log_deadline` returns when that is due. */
+void change_log_trim(struct change_log *log, struct instant now);
+boot_ms_t change_log_deadline(const struct change_log *log);
+
+/* ---- Reading */
+
+struct logged_object *change_log_object(const struct change_log *log, enum model_kind kind,
+                                        const char *key); /* NULL if unknown. */
+/* Returns the first change after `position`, or NULL. O(changes after it). */
+struct change *change_log_after(const struct change_log *log, enum model_kind kind,
+                                uint64_t position);
+struct change *change_log_next(const struct change *change);
+/* Returns the position of the kind's newest change, whether or not the log still has it. */
+uint64_t change_log_newest(const struct change_log *log, enum model_kind kind);
+/* Returns the position after which the log has every change of the kind. */
+uint64_t change_log_lost(const struct change_log *log, enum model_kind kind);
+size_t change_log_bytes(const struct change_log *log); /* Of changes and objects together. */
+
+/* ---- Revisions. The resourceVersion of a list or bookmark names a position in one node's log. The
+ * top bit of its counter is set, and the other counter bits identify the node. */
+
+/* Returns a revision that is after all changes so far and before all future ones. `peer` is any
+ * number that is unique to this agent process. */
+uint64_t change_log_revision(struct change_log *log, struct instant now, uint64_t peer);
+/* Returns the position that `revision` names, or 0 if this process did not issue it. */
+uint64_t change_log_position(const struct change_log *log, uint64_t revision, uint64_t peer);
+
+/* Records that the client with this `tag` had all objects at `position`. The log keeps the last few
+ * of these marks. `change_log_marked` returns the earliest usable position for a tag, or 0. */
+void change_log_mark(struct change_log *log, uint64_t tag, uint64_t position);
+uint64_t change_log_marked(const struct change_log *log, enum model_kind kind, uint64_t tag);
+
+/* Versions reach each node in a different order, so a revision from another node does not show what
+ * the client has seen. Its watch starts this much earlier. */
+#define CHANGE_LOG_OVERLAP_MS 60000
+/* Returns the position at which the overlap for `revision` starts, or 0 if the log may lack changes
+ * that the client has not seen. */
+uint64_t change_log_overlap(const struct change_log *log, struct instant now, enum model_kind kind,
+                            uint64_t revision);
+/* Records that a node has returned from a partition. Its changes may be older than revisions that
+ * other nodes have already issued. */
+void change_log_rejoined(struct change_log *log, struct instant now);
+
+/* Asserts the invariants. O(n log n). */
+void change_log_validate(const struct change_log *log);
+
+#endif

@@ -1,0 +1,241 @@
+/* Queues the reports of changed objects, one per object, and decides when they are rendered.
+ * Normally that is at the end of the step that caused them, so that every change is logged. Only
+ * when rendering exceeds its time budget do reports wait, and later ones merge into them. */
+#include "changes.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "change_log.h"
+#include "model/encoding/json_field.h"
+#include "notes.h"
+#include "resource/resource.h"
+
+/* About 70,000 reports. A kind that exceeds this limit is cleared, so its watches expire. */
+#define NOTES_BYTES_MAX ((size_t)16 << 20)
+
+static int compare(const struct note *a, const struct note *b)
+{
+    return strcmp(a->key, b->key);
+}
+
+TREE_GENERATE(notes, note, by_key, compare)
+
+static struct instant now_of(const struct api *api)
+{
+    return api->host.now(api->host.context);
+}
+
+/* ---- Notes */
+
+static size_t note_bytes(const struct note *note)
+{
+    return sizeof(*note) + strlen(note->key) + 1 + note->report.last.capacity_bytes;
+}
+
+struct note *note_find(const struct changes *changes, const char *key)
+{
+    struct note *note = RB_ROOT(&changes->notes);
+    for (int order = 0; note != NULL && (order = strcmp(key, note->key)) != 0;)
+        note = order < 0 ? RB_LEFT(note, by_key) : RB_RIGHT(note, by_key);
+    return note;
+}
+
+static struct note *note_add(struct changes *changes, const struct model_kind_info *kind,
+                             const char *key, bool existed)
+{
+    size_t key_bytes = strlen(key) + 1;
+    struct note *note = mem_alloc(1, sizeof(*note) + key_bytes);
+    memcpy(note->key, key, key_bytes);
+    note->report = (struct change_report){.kind = kind, .key = note->key, .existed = existed};
+    note->round = changes->round;
+    note->queue = changes->kinds[kind->kind].watches_count > 0 ? QUEUE_WATCHED : QUEUE_UNWATCHED;
+    RB_INSERT(notes, &changes->notes, note);
+    TAILQ_INSERT_TAIL(&changes->queues[note->queue], note, link);
+    changes->notes_bytes += note_bytes(note);
+    return note;
+}
+
+void note_move(struct changes *changes, struct note *note, enum queue queue)
+{
+    TAILQ_REMOVE(&changes->queues[note->queue], note, link);
+    TAILQ_INSERT_TAIL(&changes->queues[queue], note, link);
+    note->queue = queue;
+}
+
+void note_remove(struct changes *changes, struct note *note)
+{
+    changes->notes_bytes -= note_bytes(note);
+    RB_REMOVE(notes, &changes->notes, note);
+    TAILQ_REMOVE(&changes->queues[note->queue], note, link);
+    buf_fini(&note->report.last);
+    mem_free(note);
+}
+
+struct changes *changes_new(struct instant now)
+{
+    struct changes *changes = MEM_NEW(struct changes);
+    for (size_t i = 0; i < QUEUES_COUNT; i++)
+        TAILQ_INIT(&changes->queues[i]);
+    changes->unwatched_us = UNWATCHED_US_MAX;
+    changes->unwatched_boot_ms = now.boot_ms;
+    return changes;
+}
+
+void changes_free(struct changes *changes)
+{
+    while (!RB_EMPTY(&changes->notes))
+        note_remove(changes, RB_ROOT(&changes->notes));
+    mem_free(changes);
+}
+
+void notes_clear_kind(struct api *api, enum model_kind kind)
+{
+    struct changes *changes = api->changes;
+    struct note *note = NULL, *next = NULL;
+    change_log_clear(api->change_log, kind);
+    RB_FOREACH_SAFE (note, notes, &changes->notes, next)
+        if (note->report.kind->kind == kind) {
+            note_remove(changes, note);
+            change_log_skip(api->change_log, now_of(api), kind);
+        }
+}
+
+/* ---- Reporting changes */
+
+bool changes_are_logged(const struct api *api, enum model_kind kind)
+{
+    return api->changes->kinds[kind].until_boot_ms != 0;
+}
+
+/* Returns the note for `key`, or NULL if the change is not logged. */
+static struct note *report(struct api *api, const char *key, enum effect_change change,
+                           struct bytes last, bool assigned)
+{
+    struct changes *changes = api->changes;
+    const struct model_kind_info *kind = model_key_kind(key);
+    if (kind == NULL)
+        return NULL;
+    if (!changes_are_logged(api, kind->kind)) {
+        change_log_skip(api->change_log, now_of(api), kind->kind);
+        return NULL;
+    }
+    struct note *note = note_find(changes, key);
+    if (note == NULL)
+        note = note_add(changes, kind, key, change != EFFECT_APPEARED);
+    /* An earlier report can name a new object, such as the workload of a pod in the same step. */
+    if (change == EFFECT_APPEARED && !note->report.vanished)
+        note->report.existed = false;
+    note->report.delayed = note->report.delayed || note->round != changes->round;
+    note->report.selected = note->examined;
+    if (change == EFFECT_VANISHED && !note->report.vanished) {
+        note->report.vanished = true;
+        note->report.assigned = assigned;
+        buf_append(&note->report.last, last.data, last.size_bytes);
+        changes->notes_bytes += note->report.last.capacity_bytes;
+    }
+    if (changes->notes_bytes <= NOTES_BYTES_MAX)
+        return note;
+    notes_clear_kind(api, kind->kind);
+    return NULL;
+}
+
+void change_note(struct api *api, const char *key, enum effect_change change, struct bytes last)
+{
+    (void)report(api, key, change, last, false);
+}
+
+void change_note_written(struct api *api, const char *key, enum effect_change change,
+                         struct bytes last)
+{
+    struct note *note = report(api, key, change, last, false);
+    if (note == NULL || note->report.written)
+        return;
+    note->report.written = true;
+    note_move(api->changes, note, QUEUE_WRITTEN);
+}
+
+void change_note_pod(struct api *api, const char *key, enum effect_change change, struct bytes last,
+                     const struct wire_slot *slot)
+{
+    struct note *note = report(api, key, change, last, true);
+    if (note == NULL)
+        return;
+    note->has_slot = true;
+    note->slot = *slot;
+}
+
+bool changes_pod_slot(const struct api *api, const char *key, struct wire_slot *ret_slot)
+{
+    const struct note *note = note_find(api->changes, key);
+    if (note == NULL || !note->has_slot)
+        return false;
+    *ret_slot = note->slot;
+    return true;
+}
+
+/* ---- Requests */
+
+const char *note_key_of(const struct model_kind_info *kind, const json_t *item,
+                        char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key key;
+    return model_key_of(&key, kind, field_text(item, "metadata.namespace"),
+                        field_text(item, "metadata.name"))
+               ? model_key_format(&key, text)
+               : "";
+}
+
+void changes_remember(struct api *api, const struct model_kind_info *kind, const json_t *item)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *key = note_key_of(kind, item, text);
+    struct note *note = note_find(api->changes, key);
+    struct buf attributes = BUF_INIT;
+    if (note != NULL)
+        note->examined = true;
+    if (note != NULL || key[0] == '\0' || !changes_are_logged(api, kind->kind))
+        return;
+    const struct object_state state = render_state(kind, item, &attributes);
+    change_log_remember(api->change_log, kind->kind, key, &state);
+    buf_fini(&attributes);
+}
+
+static bool has_changes_after(const struct api *api, enum model_kind kind, uint64_t position)
+{
+    return position >= change_log_lost(api->change_log, kind) &&
+           position < change_log_newest(api->change_log, kind);
+}
+
+const struct change *changes_latest_after(const struct api *api, const struct model_kind_info *kind,
+                                          const char *key, uint64_t position)
+{
+    if (!has_changes_after(api, kind->kind, position))
+        return NULL;
+    const struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
+    const struct change *change = object != NULL ? object->latest : NULL;
+    return change != NULL && change->position > position ? change : NULL;
+}
+
+json_t *changes_rewind(struct api *api, const struct model_kind_info *kind, json_t *item,
+                       uint64_t position)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!has_changes_after(api, kind->kind, position))
+        return item;
+    const struct change *change =
+        changes_latest_after(api, kind, note_key_of(kind, item, text), position);
+    if (change == NULL)
+        return item;
+    while (change->older != NULL && change->position > position)
+        change = change->older;
+    json_decref(item);
+    bool absent = change->type == (change->position > position ? CHANGE_ADDED : CHANGE_DELETED);
+    return absent ? NULL : render_object(api, kind, change);
+}
+
+bool list_takes_text(const struct api *api, const struct list_cursor *cursor,
+                     const struct model_kind_info *kind, const char *key)
+{
+    return cursor->takes_text && changes_latest_after(api, kind, key, cursor->position) == NULL;
+}

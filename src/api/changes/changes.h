@@ -1,0 +1,62 @@
+/* Turns reports of changed objects into entries of the change log. A kind is logged only while it
+ * is watched, and for five minutes after it was listed, watched or written through this node. */
+#ifndef SHOAL_API_CHANGES_CHANGES_H
+#define SHOAL_API_CHANGES_CHANGES_H
+
+#include "change_log.h"
+#include "request/request.h"
+
+struct changes *changes_new(struct instant now);
+void changes_free(struct changes *changes);
+
+/* ---- Reporting changes */
+
+/* Reports a write to the store. It is rendered before changes of computed fields. */
+void change_note_written(struct api *api, const char *key, enum effect_change change,
+                         struct bytes last);
+/* Reports a change of the assignment in `slot`, which runs the pod `key`. */
+void change_note_pod(struct api *api, const char *key, enum effect_change change, struct bytes last,
+                     const struct wire_slot *slot);
+bool changes_are_logged(const struct api *api, enum model_kind kind);
+/* Returns the slot of a pod whose change is not logged yet. This avoids a search by name. */
+bool changes_pod_slot(const struct api *api, const char *key, struct wire_slot *ret_slot);
+
+/* ---- Requests */
+
+/* Remembers what selectors see of `item`, to tell later whether it starts or stops matching. */
+void changes_remember(struct api *api, const struct model_kind_info *kind, const json_t *item);
+/* Returns the object's latest change if it is after `position` and the log reaches back that far.
+ * Otherwise returns NULL. */
+const struct change *changes_latest_after(const struct api *api, const struct model_kind_info *kind,
+                                          const char *key, uint64_t position);
+/* Returns `item` as it was at `position`, or in its oldest logged state after that, so that a watch
+ * from there never goes back in time. Returns NULL if it was created later. Takes ownership of
+ * `item`. */
+json_t *changes_rewind(struct api *api, const struct model_kind_info *kind, json_t *item,
+                       uint64_t position);
+
+/* ---- revisions.c */
+uint64_t revision_peer(struct api *api);
+/* Returns the revision for a list or bookmark created now. */
+uint64_t revision_now(struct api *api);
+/* Returns the place in the change log that a list's revision names, or 0 if it is another node's.
+ */
+uint64_t revision_position(struct api *api, uint64_t revision);
+json_t *revision_of_object(struct api *api, const struct core_object *object);
+/* Reports that the object `key` may have changed. It is rendered with `object_find` in the next
+ * `api_stepped` or `api_tick`, and is logged if it differs from its last rendering. EFFECT_APPEARED
+ * means that clients could not see the object before. For a deletion, `last` is the final state
+ * from EFFECT_NOTIFY, or empty. */
+void change_note(struct api *api, const char *key, enum effect_change change, struct bytes last);
+/* Returns 0 if the object has no UID. */
+uint64_t render_uid_hash(const json_t *item);
+
+/* ---- states.c */
+/* Describes `item` without its text. `attributes` provides the memory of the result. */
+struct object_state render_state(const struct model_kind_info *kind, const json_t *item,
+                                 struct buf *attributes);
+/* Returns the object of a change as a new reference, with the values of a Secret decrypted. */
+json_t *render_object(struct api *api, const struct model_kind_info *kind,
+                      const struct change *change);
+
+#endif

@@ -1,0 +1,68 @@
+/* The queue of reported changes. changes.c fills it, and watch/flush.c renders them. */
+#ifndef SHOAL_API_CHANGES_NOTES_H
+#define SHOAL_API_CHANGES_NOTES_H
+
+#include "changes.h"
+
+/* What was reported about one object since it was last rendered. */
+struct change_report {
+    const struct model_kind_info *kind;
+    const char *key;
+    bool existed;  /* Clients could see the object before the first report. */
+    bool written;  /* Its stored version changed. */
+    bool vanished; /* It was deleted. It may have been created again. */
+    bool assigned; /* `last` is an assignment. */
+    bool delayed;  /* A list may have shown a state that is never logged. */
+    bool selected; /* A selector has examined such a state. */
+    struct buf last;
+};
+
+/* The time that computed changes of kinds without a watch can save up for a burst. */
+#define UNWATCHED_US_MAX 50000
+
+/* In order of priority. */
+enum queue { QUEUE_WRITTEN, QUEUE_WATCHED, QUEUE_UNWATCHED, QUEUES_COUNT };
+
+struct note {
+    RB_ENTRY(note) by_key;
+    TAILQ_ENTRY(note) link;
+    enum queue queue;
+    uint64_t round; /* The value of `changes->round` at the first report. */
+    bool examined;  /* A selector has examined the object since the first report. */
+    bool has_slot;
+    struct wire_slot slot;
+    struct change_report report;
+    char key[];
+};
+
+struct interest {
+    size_t watches_count;
+    boot_ms_t until_boot_ms; /* When logging ends without a watch; 0 if the kind is not logged. */
+};
+
+RB_HEAD(notes, note);
+
+TAILQ_HEAD(note_queue, note);
+
+struct changes {
+    struct interest kinds[MODEL_KINDS_COUNT];
+    struct notes notes;
+    struct note_queue queues[QUEUES_COUNT];
+    size_t notes_bytes;
+    uint64_t round; /* Counts the flushes. */
+    struct budget budget;
+    int64_t unwatched_us;
+    boot_ms_t unwatched_boot_ms;
+};
+
+/* Returns NULL if no change of the object is waiting. */
+struct note *note_find(const struct changes *changes, const char *key);
+void note_move(struct changes *changes, struct note *note, enum queue queue);
+void note_remove(struct changes *changes, struct note *note);
+/* Frees the log of a kind and the reports that wait for it. */
+void notes_clear_kind(struct api *api, enum model_kind kind);
+/* Returns the key of an object, or "" if it has none. */
+const char *note_key_of(const struct model_kind_info *kind, const json_t *item,
+                        char text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+#endif

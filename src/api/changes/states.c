@@ -1,0 +1,41 @@
+/* Converts between objects and their states in the change log. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "changes.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/selectors.h"
+#include "seal/at_rest.h"
+
+uint64_t render_uid_hash(const json_t *item)
+{
+    const char *uid = field_text(item, "metadata.uid");
+    return uid[0] != '\0' ? hash64(uid, strlen(uid), 0) : 0;
+}
+
+struct object_state render_state(const struct model_kind_info *kind, const json_t *item,
+                                 struct buf *attributes)
+{
+    uint64_t revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
+    model_attributes_write(kind, item, attributes);
+    return (struct object_state){.revision = revision,
+                                 .own_revision = revision,
+                                 .uid_hash = render_uid_hash(item),
+                                 .attributes = {attributes->data, attributes->size_bytes}};
+}
+
+json_t *render_object(struct api *api, const struct model_kind_info *kind,
+                      const struct change *change)
+{
+    if (!kind->sealed)
+        return model_body_parse(change->text);
+    struct buf text = BUF_INIT;
+    bool opened = seal_text_open(api->change_log_key, change->object->key, change->text, &text);
+    ASSERT(opened);
+    json_t *item = model_body_parse((struct bytes){text.data, text.size_bytes});
+    buf_fini(&text);
+    return item;
+}

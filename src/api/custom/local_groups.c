@@ -1,0 +1,119 @@
+/* The API groups that this server serves itself, and their APIServices. */
+#include <stdio.h>
+
+#include "changes/changes.h"
+#include "definitions.h"
+#include "local_groups.h"
+#include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
+#include "model/schema/unsupported_kinds.h"
+#include "shoal/quarantine.h"
+
+const struct review_resource review_resources[] = {
+    {"authentication.k8s.io", "SelfSubjectReview", "selfsubjectreview", false},
+    {"authentication.k8s.io", "TokenReview", "tokenreview", false},
+    {"authorization.k8s.io", "LocalSubjectAccessReview", "localsubjectaccessreview", true},
+    {"authorization.k8s.io", "SelfSubjectAccessReview", "selfsubjectaccessreview", false},
+    {"authorization.k8s.io", "SelfSubjectRulesReview", "selfsubjectrulesreview", false},
+    {"authorization.k8s.io", "SubjectAccessReview", "subjectaccessreview", false},
+};
+
+void discovery_add_version(json_t *groups, const char *name, const char *version)
+{
+    struct buf group_version = BUF_INIT;
+    buf_printf(&group_version, "%s/%s", name, version);
+    json_t *item =
+        json_pack("{s:s, s:s}", "groupVersion", buf_text(&group_version), "version", version);
+    json_t *group = json_object_get(groups, name);
+    if (group == NULL) {
+        group = json_pack("{s:s, s:[], s:O}", "name", name, "versions", "preferredVersion", item);
+        (void)json_object_set_new(groups, name, group);
+    }
+    json_t *versions = json_object_get(group, "versions");
+    bool known = false;
+    for (size_t i = 0; i < json_array_size(versions); i++)
+        known = known || json_equal(json_array_get(versions, i), item);
+    if (!known)
+        (void)json_array_append(versions, item);
+    json_decref(item);
+    buf_fini(&group_version);
+}
+
+json_t *discovery_local_groups(struct api *api)
+{
+    json_t *groups = json_object();
+    const struct model_kind_info *info = NULL;
+    for (size_t i = 0; (info = kinds_served(api, i)) != NULL; i++) {
+        if (info->group[0] != '\0')
+            discovery_add_version(groups, info->group, info->version);
+        if (info->legacy_version != NULL)
+            discovery_add_version(groups,
+                                  info->legacy_version->group != NULL ? info->legacy_version->group
+                                                                      : info->group,
+                                  info->legacy_version->version);
+    }
+    for (size_t i = 0; i < REVIEWS_COUNT; i++)
+        discovery_add_version(groups, review_resources[i].group, "v1");
+    discovery_add_version(groups, METRICS_GROUP, METRICS_VERSION);
+    const struct model_unsupported *absent = NULL;
+    for (size_t index = 0; (absent = model_unsupported_next(&index)) != NULL;)
+        if (absent->group[0] != '\0')
+            discovery_add_version(groups, absent->group, absent->version);
+    return groups;
+}
+
+json_t *apiservices_local_names(struct api *api)
+{
+    json_t *groups = discovery_local_groups(api), *group = NULL;
+    json_t *names = json_pack("{s:b}", "v1.", 1);
+    struct buf name = BUF_INIT;
+    const char *group_name = NULL;
+    (void)json_object_del(groups, MODEL_RESOURCE_METRICS_GROUP);
+    json_object_foreach(groups, group_name, group)
+    {
+        const json_t *versions = json_object_get(group, "versions");
+        for (size_t i = 0; i < json_array_size(versions); i++) {
+            buf_clear(&name);
+            buf_printf(&name, "%s.%s", field_text(json_array_get(versions, i), "version"),
+                       group_name);
+            (void)json_object_set_new(names, buf_text(&name), json_true());
+        }
+    }
+    buf_fini(&name);
+    json_decref(groups);
+    return names;
+}
+
+bool apiservices_find_stored(struct api *api, const char *name, struct core_object *ret_object)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_APISERVICE, "", name) &&
+           core_raw_object(api->host.core, model_key_format(&key, text), ret_object);
+}
+
+static void note_missing(struct api *api, json_t *names, const json_t *from,
+                         enum effect_change change)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(names, name, value)
+    {
+        if (json_object_get(from, name) == NULL && !apiservices_find_stored(api, name, &object) &&
+            snprintf(key, sizeof(key), APISERVICES_PREFIX "%s", name) < (int)sizeof(key))
+            change_note(api, key, change, (struct bytes){.data = NULL});
+    }
+}
+
+void apiservices_note_definitions(struct api *api)
+{
+    json_t *before = api->local_apiservices;
+    if (before == NULL) /* No client has seen them. */
+        return;
+    api->local_apiservices = apiservices_local_names(api);
+    note_missing(api, api->local_apiservices, before, EFFECT_APPEARED);
+    note_missing(api, before, api->local_apiservices, EFFECT_VANISHED);
+    json_decref(before);
+}

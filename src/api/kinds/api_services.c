@@ -1,0 +1,119 @@
+/* Serves APIServices: the stored ones, and a local one for every other version that Shoal serves.
+ * metrics.k8s.io has no local one, so that charts can create theirs. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "aggregation/aggregation.h"
+#include "base/bytes.h"
+#include "base/compare.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "custom/local_groups.h"
+#include "implicit.h"
+#include "kinds.h"
+#include "model/object/scale_decision.h"
+#include "shoal/quarantine.h"
+
+static const char *group_of(const char *name)
+{
+    const char *dot = strchr(name, '.');
+    return dot != NULL ? dot + 1 : "";
+}
+
+/* Reserves all versions of the built-in groups. A group without a dot cannot have an extension. */
+bool apiservices_is_builtin(const char *name)
+{
+    const char *group = group_of(name);
+    return strchr(name, '.') != NULL && !model_group_is_custom(group) &&
+           strcmp(group, MODEL_RESOURCE_METRICS_GROUP) != 0;
+}
+
+static json_t *local_status(wall_ms_t since_wall_ms)
+{
+    json_t *status = json_object();
+    (void)present_condition(status, "Available", true, "Local",
+                            "Local APIServices are always available", since_wall_ms);
+    return status;
+}
+
+json_t *apiservice_status(struct api *api, const struct core_object *object)
+{
+    const struct extension *extension = NULL;
+    while ((extension = extensions_next(api, extension)) != NULL)
+        if (strcmp(extension->key, object->key) == 0)
+            break;
+    if (extension == NULL)
+        return local_status(object->created_wall_ms);
+    json_t *status = json_object(), *message = present_text(bytes_of_buf(&extension->message));
+    if (extension->reason != NULL)
+        (void)present_condition(status, "Available", extension->is_available, extension->reason,
+                                json_text(message), extension->since_wall_ms);
+    json_decref(message);
+    return status;
+}
+
+/* ---- Local APIServices */
+
+static const json_t *known_local_names(struct api *api)
+{
+    if (api->local_apiservices == NULL)
+        api->local_apiservices = apiservices_local_names(api);
+    return api->local_apiservices;
+}
+
+static json_t *present_local(struct api *api, const char *name)
+{
+    const bool is_builtin = apiservices_is_builtin(name);
+    const char *group = group_of(name);
+    json_t *metadata = implicit_cluster_metadata(api, name);
+    (void)json_object_set_new(metadata, "labels",
+                              json_pack("{s:s}", "kube-aggregator.kubernetes.io/automanaged",
+                                        is_builtin ? "onstart" : "true"));
+    json_t *status = local_status(0);
+    (void)json_object_set(json_array_get(json_object_get(status, "conditions"), 0),
+                          "lastTransitionTime", json_object_get(metadata, "creationTimestamp"));
+    return json_pack("{s:s, s:s, s:o, s:{s:s*, s:s%, s:i, s:i}, s:o}", "apiVersion",
+                     model_kind_apiservice.api_version, "kind", model_kind_apiservice.name,
+                     "metadata", metadata, "spec", "group", group[0] != '\0' ? group : NULL,
+                     "version", name, strcspn(name, "."), "groupPriorityMinimum",
+                     is_builtin ? 18000 : 1000, "versionPriority", is_builtin ? 15 : 100, "status",
+                     status);
+}
+
+json_t *apiservices_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct core_object object;
+    (void)namespace_name;
+    if (apiservices_find_stored(api, name, &object))
+        return present_object(api, &object, &model_kind_apiservice);
+    return json_object_get(known_local_names(api), name) != NULL ? present_local(api, name) : NULL;
+}
+
+/* ---- Lists */
+
+static bool add_name(void *names, const struct core_object *object)
+{
+    return json_object_set_new(names, object->key + strlen(APISERVICES_PREFIX), json_true()) == 0;
+}
+
+bool apiservices_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                      list_item add, void *context)
+{
+    json_t *names = json_deep_copy(known_local_names(api)), *value = NULL;
+    core_each_raw_object_after(api->host.core, APISERVICES_PREFIX, "", add_name, names);
+    const char **sorted = MEM_NEW_ARRAY(const char *, json_object_size(names)), *name = NULL;
+    size_t count = 0, added_count = 0;
+    json_object_foreach(names, name, value)
+    {
+        if (strcmp(name, cursor->after) > 0)
+            sorted[count++] = name;
+    }
+    qsort(sorted, count, sizeof(*sorted), compare_string_items);
+    while (added_count < count &&
+           add(context, apiservices_find(api, namespace_name, sorted[added_count])))
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", sorted[added_count++]);
+    mem_free(sorted);
+    json_decref(names);
+    return added_count == count;
+}

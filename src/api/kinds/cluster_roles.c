@@ -1,0 +1,376 @@
+#include "cluster_roles.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "changes/changes.h"
+#include "implicit.h"
+#include "kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+
+#define GROUP        "rbac.authorization.k8s.io"
+#define PREFIX       "clusterroles." GROUP "//"
+#define AGGREGATE_TO GROUP "/aggregate-to-"
+/* The key in `api->rights` of the computed rules, by role name. */
+#define COMPUTED "computed"
+
+/* ---- Built-in roles */
+
+static const struct {
+    const char *name;
+    enum access_role level;
+    /* NULL if the role has the rules of its level, and of the roles that are labeled for it. */
+    const char *rules;
+    const char *parent_label; /* Aggregates the role into the next higher one. May be NULL. */
+} builtins[] = {
+    {"cluster-admin", ACCESS_NOBODY,
+     "[{\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],\"resources\":[\"*\"]},"
+     "{\"verbs\":[\"*\"],\"nonResourceURLs\":[\"*\"]}]",
+     NULL},
+    {"admin", ACCESS_ADMIN, NULL, NULL},
+    {"edit", ACCESS_EDIT, NULL, AGGREGATE_TO "admin"},
+    {"view", ACCESS_VIEW, NULL, AGGREGATE_TO "edit"},
+    {"system:auth-delegator", ACCESS_NOBODY,
+     "[{\"verbs\":[\"create\"],\"apiGroups\":[\"authentication.k8s.io\"],"
+     "\"resources\":[\"tokenreviews\"]},"
+     "{\"verbs\":[\"create\"],\"apiGroups\":[\"authorization.k8s.io\"],"
+     "\"resources\":[\"subjectaccessreviews\"]}]",
+     NULL},
+};
+#define BUILTINS_COUNT (sizeof(builtins) / sizeof(builtins[0]))
+
+static size_t builtin_find(const char *name)
+{
+    size_t index = 0;
+    while (index < BUILTINS_COUNT && strcmp(builtins[index].name, name) != 0)
+        index++;
+    return index;
+}
+
+bool clusterroles_is_builtin(const char *name)
+{
+    return builtin_find(name) < BUILTINS_COUNT;
+}
+
+/* Returns the RBAC rules that correspond to the role within a namespace. */
+static json_t *rules_of(enum access_role role)
+{
+    static const char *const verbs[] = {"get",    "list",  "watch",  "create",
+                                        "update", "patch", "delete", "deletecollection"};
+    const struct access_user user = {.role = role, .namespace_name = "x"};
+    json_t *rules = json_array();
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        json_t *permitted = json_array();
+        for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && info->namespaced; i++) {
+            const struct access_attrs attrs = {.verb = verbs[i],
+                                               .group = info->group,
+                                               .resource = info->plural,
+                                               .subresource = "",
+                                               .namespace_name = "x",
+                                               .name = ""};
+            if ((i < 3 || info->writable) && access_permits(&user, &attrs))
+                (void)json_array_append_new(permitted, json_string(verbs[i]));
+        }
+        if (json_array_size(permitted) > 0)
+            (void)json_array_append_new(rules, json_pack("{s:O, s:[s], s:[s]}", "verbs", permitted,
+                                                         "apiGroups", info->group, "resources",
+                                                         info->plural));
+        json_decref(permitted);
+    }
+    return rules;
+}
+
+/* Returns a built-in role without aggregated rules. A role with a level also selects itself, which
+ * gives the level's rules to other roles that select the same label. */
+static json_t *builtin_new(size_t index)
+{
+    const char *name = builtins[index].name;
+    json_t *labels = json_pack("{s:s}", "kubernetes.io/bootstrapping", "rbac-defaults");
+    json_t *role =
+        json_pack("{s:s, s:s, s:{s:s, s:s, s:o}}", "apiVersion", GROUP "/v1", "kind", "ClusterRole",
+                  "metadata", "name", name, "resourceVersion", "1", "labels", labels);
+    char label[64];
+    if (builtins[index].rules != NULL) {
+        (void)json_object_set_new(role, "rules", json_loads(builtins[index].rules, 0, NULL));
+        return role;
+    }
+    (void)snprintf(label, sizeof(label), AGGREGATE_TO "%s", name);
+    (void)json_object_set_new(labels, label, json_string("true"));
+    if (builtins[index].parent_label != NULL)
+        (void)json_object_set_new(labels, builtins[index].parent_label, json_string("true"));
+    (void)json_object_set_new(role, "rules", rules_of(builtins[index].level));
+    (void)json_object_set_new(
+        role, "aggregationRule",
+        json_pack("{s:[{s:{s:s}}]}", "clusterRoleSelectors", "matchLabels", label, "true"));
+    return role;
+}
+
+/* ---- Aggregation */
+
+static json_t *rights_of(struct api *api)
+{
+    if (api->rights == NULL)
+        api->rights = json_object();
+    return api->rights;
+}
+
+/* Returns the cached JSON of a ClusterRole, which is valid until the object changes. */
+static json_t *clusterrole_parsed(struct api *api, const struct core_object *object)
+{
+    if (json_object_get(rights_of(api), object->key) == NULL) {
+        json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+        (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
+    }
+    return json_object_get(api->rights, object->key);
+}
+
+static bool expression_holds(const json_t *expression, const json_t *labels)
+{
+    const char *operator= field_text(expression, "operator");
+    const json_t *values = json_object_get(expression, "values");
+    const json_t *label = json_object_get(labels, field_text(expression, "key"));
+    bool found = label != NULL && json_array_size(values) == 0;
+    for (size_t i = 0; i < json_array_size(values); i++)
+        found = found || json_equal(json_array_get(values, i), label);
+    return found == (strcmp(operator, "In") == 0 || strcmp(operator, "Exists") == 0);
+}
+
+static bool selector_matches(const json_t *selector, const json_t *labels)
+{
+    const json_t *expressions = json_object_get(selector, "matchExpressions");
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(json_object_get(selector, "matchLabels"), key, value)
+    {
+        if (!json_equal(value, json_object_get(labels, key)))
+            return false;
+    }
+    for (size_t i = 0; i < json_array_size(expressions); i++)
+        if (!expression_holds(json_array_get(expressions, i), labels))
+            return false;
+    return true;
+}
+
+static bool selects(const json_t *role, const json_t *other)
+{
+    const json_t *selectors = field_at(role, "aggregationRule.clusterRoleSelectors");
+    for (size_t i = 0; i < json_array_size(selectors); i++)
+        if (selector_matches(json_array_get(selectors, i), field_at(other, "metadata.labels")))
+            return true;
+    return false;
+}
+
+struct collection {
+    struct api *api;
+    json_t *roles;
+};
+
+static bool collect(void *context, const struct core_object *object)
+{
+    const struct collection *collection = context;
+    (void)json_array_append(collection->roles, clusterrole_parsed(collection->api, object));
+    return true;
+}
+
+/* Returns `role`, followed by every role that it selects, directly or through other roles. */
+static json_t *selected_by(struct api *api, json_t *role)
+{
+    struct collection others = {.api = api, .roles = json_array()};
+    json_t *selected = json_pack("[O]", role);
+    for (size_t i = 0; i < BUILTINS_COUNT; i++)
+        (void)json_array_append_new(others.roles, builtin_new(i));
+    core_each_object(api->host.core, PREFIX, collect, &others);
+    for (size_t i = 0; i < json_array_size(selected); i++) {
+        const json_t *selector = json_array_get(selected, i);
+        bool aggregates = json_object_get(selector, "aggregationRule") != NULL;
+        for (size_t j = 0; aggregates && j < json_array_size(others.roles);) {
+            if (!selects(selector, json_array_get(others.roles, j))) {
+                j++;
+                continue;
+            }
+            (void)json_array_append(selected, json_array_get(others.roles, j));
+            (void)json_array_remove(others.roles, j);
+        }
+    }
+    json_decref(others.roles);
+    return selected;
+}
+
+/* Appends the rules that are not yet in `seen`, a set of serialized rules. */
+static void add_new_rules(const json_t *more, json_t *seen, json_t *rules)
+{
+    for (size_t i = 0; i < json_array_size(more); i++) {
+        char *text = json_dumps(json_array_get(more, i), JSON_COMPACT | JSON_SORT_KEYS);
+        if (text != NULL && json_object_get(seen, text) == NULL) {
+            (void)json_object_set_new(seen, text, json_true());
+            (void)json_array_append(rules, json_array_get(more, i));
+        }
+        free(text);
+    }
+}
+
+/* Returns the rules of the roles that `role` selects. The stored rules of an aggregated role do not
+ * count. A built-in role gets no rules from another, because its level already includes them. */
+static json_t *aggregate(struct api *api, json_t *role)
+{
+    json_t *selected = selected_by(api, role), *seen = json_object(), *rules = json_array();
+    bool for_builtin = clusterroles_is_builtin(field_text(role, "metadata.name"));
+    for (size_t i = 1; i < json_array_size(selected); i++) {
+        const json_t *source = json_array_get(selected, i);
+        if (clusterroles_is_builtin(field_text(source, "metadata.name"))
+                ? !for_builtin
+                : json_object_get(source, "aggregationRule") == NULL)
+            add_new_rules(json_object_get(source, "rules"), seen, rules);
+    }
+    json_decref(seen);
+    json_decref(selected);
+    return rules;
+}
+
+/* ---- Permissions */
+
+static json_t *computed_rules(struct api *api)
+{
+    if (json_object_get(rights_of(api), COMPUTED) == NULL)
+        (void)json_object_set_new(api->rights, COMPUTED, json_object());
+    return json_object_get(api->rights, COMPUTED);
+}
+
+void clusterroles_forget(struct api *api, const char *key)
+{
+    (void)json_object_del(api->rights, key);
+    (void)json_object_del(api->rights, COMPUTED);
+}
+
+static bool find_stored(struct api *api, const char *name, struct core_object *ret_object)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_CLUSTERROLE, "", name) &&
+           core_object(api->host.core, model_key_format(&key, text), ret_object);
+}
+
+bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role)
+{
+    size_t builtin = builtin_find(name);
+    struct core_object object;
+    if (builtin == BUILTINS_COUNT && !find_stored(api, name, &object))
+        return false;
+    json_t *computed = computed_rules(api);
+    if (json_object_get(computed, name) == NULL) {
+        json_t *role = builtin < BUILTINS_COUNT ? builtin_new(builtin)
+                                                : json_incref(clusterrole_parsed(api, &object));
+        (void)json_object_set_new(computed, name,
+                                  json_object_get(role, "aggregationRule") != NULL
+                                      ? aggregate(api, role)
+                                      : json_incref(json_object_get(role, "rules")));
+        json_decref(role);
+    }
+    *ret_role =
+        (struct role){.level = builtin < BUILTINS_COUNT ? builtins[builtin].level : ACCESS_NOBODY,
+                      .rules = json_object_get(computed, name)};
+    return true;
+}
+
+bool rbac_role_key(const json_t *binding, const char *namespace_name,
+                   char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const bool is_local = strcmp(field_text(binding, "roleRef.kind"), "ClusterRole") != 0;
+    struct model_key key;
+    if (!model_key_set(&key, is_local ? MODEL_KIND_ROLE : MODEL_KIND_CLUSTERROLE,
+                       is_local ? namespace_name : "", field_text(binding, "roleRef.name")))
+        return false;
+    (void)model_key_format(&key, ret_key);
+    return true;
+}
+
+bool roles_find_computed(struct api *api, const char *key, struct role *ret_role)
+{
+    struct model_key parsed;
+    if (string_has_prefix(key, PREFIX))
+        return clusterroles_resolve(api, key + strlen(PREFIX), ret_role);
+    if (!model_key_parse(key, &parsed))
+        return false;
+    const struct resource_path path = {&model_kind_role, parsed.namespace_name, parsed.name, NULL};
+    if (!implicit_exists(api, &path))
+        return false;
+    if (json_object_get(rights_of(api), key) == NULL)
+        (void)json_object_set_new(api->rights, key, implicit_present(api, &path));
+    *ret_role = (struct role){.rules = json_object_get(json_object_get(api->rights, key), "rules")};
+    return true;
+}
+
+/* ---- Presenting ClusterRoles */
+
+static json_t *aggregated_rules(struct api *api, const json_t *json)
+{
+    struct role role;
+    return clusterroles_resolve(api, field_text(json, "metadata.name"), &role) && role.rules != NULL
+               ? json_deep_copy(role.rules)
+               : json_array();
+}
+
+void clusterroles_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    (void)object;
+    if (json_object_get(json, "aggregationRule") != NULL)
+        (void)json_object_set_new(json, "rules", aggregated_rules(api, json));
+}
+
+static json_t *present_builtin(struct api *api, size_t index)
+{
+    json_t *role = builtin_new(index);
+    json_t *more = builtins[index].rules == NULL ? aggregated_rules(api, role) : NULL;
+    (void)json_array_extend(json_object_get(role, "rules"), more);
+    json_decref(more);
+    return role;
+}
+
+bool clusterroles_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
+                       list_item add, void *context)
+{
+    size_t first = cursor->after[0] != '\0' ? builtin_find(cursor->after) + 1 : 0;
+    for (size_t i = first; cursor->part == 0 && i < BUILTINS_COUNT; i++) {
+        if (!add(context, present_builtin(api, i)))
+            return false;
+        (void)snprintf(cursor->after, sizeof(cursor->after), "%s", builtins[i].name);
+    }
+    if (cursor->part == 0)
+        *cursor = (struct list_cursor){.part = 1};
+    return objects_each(api, &model_kind_clusterrole, namespace_name, cursor, add, context);
+}
+
+json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct core_object object;
+    size_t builtin = builtin_find(name);
+    (void)namespace_name;
+    if (builtin < BUILTINS_COUNT)
+        return present_builtin(api, builtin);
+    return find_stored(api, name, &object) ? present_object(api, &object, &model_kind_clusterrole)
+                                           : NULL;
+}
+
+static bool note_if_aggregated(void *context, const struct core_object *object)
+{
+    if (json_object_get(clusterrole_parsed(context, object), "aggregationRule") != NULL)
+        change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    return true;
+}
+
+/* Any change of a role may change the rules of the aggregated roles. */
+void clusterroles_note_change(struct api *api, const char *key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)key;
+    core_each_object(api->host.core, PREFIX, note_if_aggregated, api);
+    for (size_t i = 0; i < BUILTINS_COUNT; i++) {
+        (void)snprintf(text, sizeof(text), PREFIX "%s", builtins[i].name);
+        if (builtins[i].rules == NULL)
+            change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    }
+}

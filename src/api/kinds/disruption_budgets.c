@@ -1,0 +1,227 @@
+#include "disruption_budgets.h"
+#include "kinds.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/pod/identity.h"
+#include "model/units/timestamp.h"
+#include "shoal/evictions.h"
+#include "shoal/quarantine.h"
+#include "write/write.h"
+
+bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
+{
+    uint8_t uid[16] = {0};
+    (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
+    return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
+           field_at(pod, "metadata.deletionTimestamp") == NULL &&
+           !core_is_evicting(api->host.core, api->host.now(api->host.context).boot_ms, uid);
+}
+
+/* ---- Counting pods */
+
+struct tally {
+    struct api *api;
+    const struct model_budget *budget;
+    struct model_budget_pods pods;
+    json_t *owners;            /* Maps an owner's UID to [reference, pod count]. */
+    json_t *replicas;          /* The replicas of ReplicaSets that have a healthy pod. */
+    wall_ms_t changed_wall_ms; /* When the readiness of a pod last changed. */
+};
+
+/* Returns a new reference to the owner that decides the number of replicas: the pod's own, or the
+ * workload that owns the pod's revision. Returns NULL if the pod has no owner. */
+static json_t *scaled_owner(struct tally *tally, const json_t *pod)
+{
+    json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_owner above[MODEL_OWNERS_MAX];
+    struct model_key key;
+    struct core_object revision;
+    if (kind != NULL && kind->revision_label != NULL &&
+        model_key_of(&key, kind, field_text(pod, "metadata.namespace"),
+                     field_text(owner, "name")) &&
+        core_object(tally->api->host.core, model_key_format(&key, text), &revision) &&
+        model_owners_of(revision.body, above) > 0 && model_key_parse(above[0].key, &key) &&
+        model_kind_info(key.kind)->revisions == kind)
+        return model_owner_reference(&key, above[0].uid);
+    return json_incref(owner);
+}
+
+static void add_owned(struct tally *tally, const json_t *pod)
+{
+    json_t *owner = scaled_owner(tally, pod);
+    const char *uid = field_text(owner, "uid");
+    if (owner == NULL) {
+        tally->pods.wanted++;
+        return;
+    }
+    const json_t *before = json_object_get(tally->owners, uid);
+    json_int_t count = json_integer_value(json_array_get(before, 1)) + 1;
+    (void)json_object_set_new(tally->owners, uid, json_pack("[O, I]", owner, count));
+    json_decref(owner);
+}
+
+static void note_readiness(struct tally *tally, const json_t *pod)
+{
+    const json_t *ready = field_find(field_at(pod, "status.conditions"), "type", "Ready");
+    wall_ms_t wall_ms = 0;
+    if (timestamp_parse(field_text(ready, "lastTransitionTime"), &wall_ms) &&
+        wall_ms > tally->changed_wall_ms)
+        tally->changed_wall_ms = wall_ms;
+}
+
+/* Returns true if a healthy pod of the same replica and template has been counted. A replica has
+ * two pods while it moves to another node, and one of them is about to stop. */
+static bool is_second_pod(struct tally *tally, const json_t *pod)
+{
+    const json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
+    const json_t *annotations = field_at(pod, "metadata.annotations");
+    const char *slot = json_text(json_object_get(annotations, "shoal.dev/slot"));
+    char replica[128];
+    if (slot[0] == '\0' || strcmp(field_text(owner, "kind"), "ReplicaSet") != 0)
+        return false;
+    (void)snprintf(replica, sizeof(replica), "%s/%s/%s", field_text(owner, "uid"),
+                   json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
+    const bool is_second = json_object_get(tally->replicas, replica) != NULL;
+    (void)json_object_set(tally->replicas, replica, json_true());
+    return is_second;
+}
+
+static bool add_pod(void *context, json_t *pod)
+{
+    struct tally *tally = context;
+    if (pod != NULL && model_budget_selects(tally->budget, pod)) {
+        tally->pods.count++;
+        tally->pods.healthy_count +=
+            budget_pod_is_healthy(tally->api, pod) && !is_second_pod(tally, pod);
+        add_owned(tally, pod);
+        note_readiness(tally, pod);
+    }
+    json_decref(pod);
+    return true;
+}
+
+/* Returns the owner's replica count, or its current number of pods if it is not scalable. */
+static uint32_t wanted_of(struct api *api, const char *namespace_name, const json_t *entry)
+{
+    const json_t *owner = json_array_get(entry, 0);
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    json_int_t wanted = json_integer_value(json_array_get(entry, 1));
+    if (kind != NULL && kind->scalable) {
+        json_t *object =
+            object_find(api, &(struct resource_path){.kind = kind,
+                                                     .namespace_name = namespace_name,
+                                                     .name = field_text(owner, "name")});
+        wanted = field_number(object, "spec.replicas", wanted);
+        json_decref(object);
+    }
+    return (uint32_t)wanted;
+}
+
+/* Raises `*changed_wall_ms`, if it is not NULL, to the last change of a selected pod's readiness.
+ */
+static struct model_budget_state state_of(struct api *api, const char *namespace_name,
+                                          const struct model_budget *budget,
+                                          wall_ms_t *changed_wall_ms)
+{
+    struct tally tally = {
+        .api = api, .budget = budget, .owners = json_object(), .replicas = json_object()};
+    struct list_cursor cursor = {.takes_outline = true};
+    const char *uid = NULL;
+    json_t *entry = NULL;
+    (void)pods_each(api, namespace_name, &cursor, add_pod, &tally);
+    json_object_foreach(tally.owners, uid, entry)
+    {
+        tally.pods.wanted += wanted_of(api, namespace_name, entry);
+    }
+    json_decref(tally.owners);
+    json_decref(tally.replicas);
+    if (changed_wall_ms != NULL && tally.changed_wall_ms > *changed_wall_ms)
+        *changed_wall_ms = tally.changed_wall_ms;
+    return model_budget_count(budget, &tally.pods);
+}
+
+/* ---- Finding a pod's budget */
+
+struct search {
+    const json_t *pod;
+    struct match *match;
+};
+
+static bool match_budget(void *context, const struct core_object *object)
+{
+    struct search *search = context;
+    struct match *match = search->match;
+    struct model_budget budget;
+    struct model_key key;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+        if (!model_budget_selects(&budget, search->pod)) {
+            model_budget_fini(&budget);
+        } else if (match->count++ > 0) {
+            model_budget_fini(&budget);
+        } else {
+            match->budget = budget;
+            memcpy(match->uid, object->uid, sizeof(match->uid));
+            memcpy(match->name, key.name, sizeof(match->name));
+        }
+    }
+    json_decref(json);
+    return true;
+}
+
+void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *namespace_name = field_text(pod, "metadata.namespace");
+    struct search search = {.pod = pod, .match = ret_match};
+    *ret_match = (struct match){.count = 0};
+    struct core *core = api->host.core;
+    uint64_t hidden_count = core_hidden_count(core);
+    core_each_object(core,
+                     model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix),
+                     match_budget, &search);
+    ret_match->is_incomplete = core_hidden_count(core) != hidden_count;
+    if (ret_match->count > 0)
+        ret_match->state = state_of(api, namespace_name, &ret_match->budget, NULL);
+}
+
+void budget_match_fini(struct match *match)
+{
+    model_budget_fini(&match->budget);
+}
+
+/* ---- Status */
+
+json_t *budget_status(struct api *api, const struct core_object *object)
+{
+    struct model_budget budget;
+    struct model_budget_state state = {.expected = 0};
+    struct model_key key;
+    json_int_t generation = (json_int_t)object->generation;
+    wall_ms_t since_wall_ms = object->created_wall_ms;
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (model_key_parse(object->key, &key) && model_budget_decode(json, &budget)) {
+        state = state_of(api, key.namespace_name, &budget, &since_wall_ms);
+        model_budget_fini(&budget);
+    }
+    json_decref(json);
+    json_t *status = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation, "disruptionsAllowed",
+        (json_int_t)state.allowed, "currentHealthy", (json_int_t)state.healthy, "desiredHealthy",
+        (json_int_t)state.desired_healthy, "expectedPods", (json_int_t)state.expected);
+    json_t *condition = present_condition(status, "DisruptionAllowed", state.allowed > 0,
+                                          state.allowed > 0 ? "SufficientPods" : "InsufficientPods",
+                                          "", since_wall_ms);
+    (void)json_object_set_new(condition, "observedGeneration", json_integer(generation));
+    return status;
+}

@@ -1,0 +1,26 @@
+/* Finds the PodDisruptionBudget of a pod and computes its current state. */
+#ifndef SHOAL_API_KINDS_DISRUPTION_BUDGETS_H
+#define SHOAL_API_KINDS_DISRUPTION_BUDGETS_H
+
+#include "api_internal.h"
+#include "model/decode/disruption_budget.h"
+
+/* The budgets that select a pod. */
+struct match {
+    size_t count;       /* Number of matches. The fields below describe the first, if any. */
+    bool is_incomplete; /* A quarantined budget in the namespace might select the pod. */
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    uint8_t uid[16];
+    struct model_budget budget;
+    struct model_budget_state state;
+};
+
+/* Finds the budgets that select `pod`, which is the Pod's JSON as clients see it. Release the
+ * result with `budget_match_fini`. O(budgets and pods in the namespace). */
+void budget_find_match(struct api *api, const json_t *pod, struct match *ret_match);
+void budget_match_fini(struct match *match);
+
+/* Returns true if the pod is Ready and is neither terminating nor evicted. */
+bool budget_pod_is_healthy(const struct api *api, const json_t *pod);
+
+#endif

@@ -1,0 +1,123 @@
+/* The status and the finalizers of a namespace. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "custom/definitions.h"
+#include "kinds.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/finalizers.h"
+#include "model/object/namespace.h"
+
+/* Limits the work and the text of the conditions. The counts are lower bounds beyond this. */
+#define COUNTED_MAX 500
+
+#define FINALIZERS_NAMED_MAX 20
+
+struct remaining {
+    size_t total_count, count; /* Of all kinds so far, and of the current kind. */
+    json_t *finalizers;        /* The number of objects with each finalizer. */
+};
+
+static bool count_object(void *context, const struct core_object *object)
+{
+    struct remaining *remaining = context;
+    json_t *names =
+        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "finalizers"));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_text(json_array_get(names, i));
+        json_int_t count = json_integer_value(json_object_get(remaining->finalizers, name));
+        if (count > 0 || json_object_size(remaining->finalizers) < FINALIZERS_NAMED_MAX)
+            (void)json_object_set_new(remaining->finalizers, name, json_integer(count + 1));
+    }
+    json_decref(names);
+    remaining->count++;
+    return ++remaining->total_count < COUNTED_MAX;
+}
+
+static bool count_pod(void *context, const struct wire_assignment *assignment)
+{
+    size_t *count = context;
+    *count += assignment->state != WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+              assignment->state != WIRE_ASSIGNMENT_STATE_FAILED;
+    return *count < COUNTED_MAX;
+}
+
+static void describe_remaining(struct api *api, const char *name, struct buf *objects,
+                               struct buf *finalizers)
+{
+    struct remaining remaining = {.finalizers = json_object()};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *finalizer = NULL;
+    json_t *count = NULL;
+    const struct model_kind_info *kind = NULL;
+    size_t pods_count = 0; /* Most pods have no stored object, and none keeps it while it stops. */
+    core_each_assignment_by_name(api->host.core, name, NULL, count_pod, &pods_count);
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
+        remaining.count = 0;
+        if (kind->namespaced && kind->writable &&
+            (kind->custom == NULL || kind->custom == kind->custom->definition->storage))
+            core_each_object(api->host.core, model_key_prefix(kind, name, prefix), count_object,
+                             &remaining);
+        if (kind->standalone && remaining.count < pods_count)
+            remaining.count = pods_count;
+        if (remaining.count > 0)
+            buf_printf(objects, "%s%zu %s",
+                       objects->size_bytes > 0 ? ", " : "objects remain: ", remaining.count,
+                       kind->plural);
+    }
+    json_object_foreach(remaining.finalizers, finalizer, count)
+    {
+        buf_printf(finalizers, "%s%s (%" JSON_INTEGER_FORMAT ")",
+                   finalizers->size_bytes > 0 ? ", " : "objects have finalizers: ", finalizer,
+                   json_integer_value(count));
+    }
+    json_decref(remaining.finalizers);
+}
+
+/* The conditions of a terminating namespace. Shoal needs no discovery to find the contents, and
+ * retries deletions, so the first three are never true. */
+static const struct {
+    const char *type, *good_reason, *good_message, *bad_reason;
+} conditions[] = {
+    {"NamespaceDeletionDiscoveryFailure", "ResourcesDiscovered", "all kinds are known", NULL},
+    {"NamespaceDeletionGroupVersionParsingFailure", "ParsedGroupVersions",
+     "all API versions are known", NULL},
+    {"NamespaceDeletionContentFailure", "ContentDeleted", "no deletion has failed", NULL},
+    {"NamespaceContentRemaining", "ContentRemoved", "no objects remain", "SomeResourcesRemain"},
+    {"NamespaceFinalizersRemaining", "ContentHasNoFinalizers", "no object has finalizers",
+     "SomeFinalizersRemain"},
+};
+
+#define CONDITIONS_COUNT (sizeof(conditions) / sizeof(conditions[0]))
+
+json_t *namespace_status(struct api *api, const struct core_object *object)
+{
+    struct buf problems[CONDITIONS_COUNT] = {{.data = NULL}};
+    if (!model_deletion_of(object->body).marked)
+        return json_pack("{s:s}", "phase", "Active");
+    json_t *list = json_array();
+    json_t *since =
+        slice_parse(slice_member(slice_from_member(object->body, "metadata"), "deletionTimestamp"));
+    describe_remaining(api, strrchr(object->key, '/') + 1, &problems[CONDITIONS_COUNT - 2],
+                       &problems[CONDITIONS_COUNT - 1]);
+    for (size_t i = 0; i < CONDITIONS_COUNT; i++) {
+        bool holds = problems[i].size_bytes > 0;
+        (void)json_array_append_new(
+            list, json_pack("{s:s, s:s, s:O*, s:s, s:s}", "type", conditions[i].type, "status",
+                            holds ? "True" : "False", "lastTransitionTime", since, "reason",
+                            holds ? conditions[i].bad_reason : conditions[i].good_reason, "message",
+                            holds ? buf_text(&problems[i]) : conditions[i].good_message));
+        buf_fini(&problems[i]);
+    }
+    json_decref(since);
+    return json_pack("{s:s, s:o}", "phase", "Terminating", "conditions", list);
+}
+
+void namespace_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    json_t *finalizers = model_namespace_finalizers(json);
+    (void)api, (void)object;
+    model_namespace_set_finalizers(json, finalizers);
+    if (json_array_size(finalizers) == 0)
+        model_namespace_set_finalizers(json, NULL);
+}

@@ -1,0 +1,60 @@
+/* Looks up facts in the core's state, without presenting objects. JSON results are new references.
+ */
+#ifndef SHOAL_API_LOOKUP_LOOKUP_H
+#define SHOAL_API_LOOKUP_LOOKUP_H
+
+#include "request/request.h"
+
+/* ---- members.c */
+uint64_t relay_self(struct api *api);
+const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
+/* Returns how many members named `name` are listed or alive. `*ret_node` is the one that is listed,
+ * if it is counted, and 0 if none is. */
+size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node);
+
+/* ---- objects.c */
+/* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
+ * stay sealed, so they are not valid base64. */
+json_t *present_body(struct api *api, const struct core_object *object);
+/* Adds the defaults that are shown but not stored (model/object/implied.h). */
+void present_implied(const struct model_kind_info *kind, json_t *json);
+/* Returns the status that the object's controller stored in a separate object of kind `kind`. */
+json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind);
+json_t *cronjob_status(struct api *api, const struct core_object *object);
+json_t *workload_status(struct api *api, const struct core_object *object);
+bool namespace_exists(struct api *api, const char *name);
+/* Returns true if the object must be shown as stored, without computed fields. This is the case if
+ * it is quarantined or the agent is in safe mode. */
+bool quarantine_shows_raw(struct api *api, const struct core_object *object);
+/* Marks the presented object if it is quarantined. `quarantine_is_marked` reads the mark. */
+void quarantine_mark(struct api *api, const struct core_object *object, json_t *json);
+bool quarantine_is_marked(const json_t *json);
+/* Adds a warning to the response if `json` is marked as quarantined. */
+void quarantine_warn(struct api_request *request, const json_t *json);
+/* Returns false if the token is bound to a Secret that no longer exists. */
+bool secret_holds_token(struct api *api, const json_t *claims);
+/* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
+void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status);
+bool namespace_is_terminating(struct api *api, const char *name);
+bool priorityclasses_find_stored(struct api *api, const char *name, struct core_object *ret_object);
+/* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */
+json_t *priorityclasses_pod_fields(struct api *api, const char *name);
+
+/* ---- assignments.c */
+/* Parses the assignment's workload key, such as "deployments.apps/default/web". */
+bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key);
+/* Returns the pod's UID. A standalone Pod uses the UID of its object, so that the UID is the same
+ * before scheduling and on any node. */
+const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
+                     char text[static MODEL_UID_TEXT_BYTES]);
+/* Returns the cursor that continues after this assignment. */
+struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);
+/* Finds the pod with this name in a slot. */
+bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
+                  struct wire_assignment *ret_assignment);
+bool pods_assignment(struct api *api, const char *namespace_name, const char *name,
+                     struct wire_assignment *ret_assignment);
+/* Returns true if a pod has this name and UID. An empty `uid` matches any. */
+bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid);
+
+#endif

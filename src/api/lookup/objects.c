@@ -1,0 +1,185 @@
+/* Stored objects, namespaces and quarantines. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api/vault.h"
+#include "lookup.h"
+#include "model/decode/priority.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/finalizers.h"
+#include "model/object/implied.h"
+#include "model/object/namespace.h"
+#include "model/object/owner.h"
+#include "request/request.h"
+#include "shoal/backups.h"
+#include "shoal/quarantine.h"
+
+json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object progress;
+    if (!model_key_parse(object->key, &key))
+        return json_object();
+    model_progress_key(&key, kind, object->uid);
+    if (!core_object(api->host.core, model_key_format(&key, text), &progress))
+        return json_object();
+    json_t *json = present_body(api, &progress);
+    json_t *status = json_incref(json_object_get(json, "status"));
+    json_decref(json);
+    return status != NULL ? status : json_object();
+}
+
+json_t *cronjob_status(struct api *api, const struct core_object *object)
+{
+    return progress_status(api, object, MODEL_KIND_CRONJOBPROGRESS);
+}
+
+json_t *workload_status(struct api *api, const struct core_object *object)
+{
+    return core_workload_status(api->host.core, object->uid);
+}
+
+json_t *present_body(struct api *api, const struct core_object *object)
+{
+    struct error error = ERROR_INIT;
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    if (!json_is_object(json)) {
+        json_decref(json);
+        return json_object();
+    }
+    if (kind != NULL && kind->sealed)
+        (void)vault_open(&api->host, object->key, json, &error);
+    return json;
+}
+
+void present_implied(const struct model_kind_info *kind, json_t *json)
+{
+    if (model_has_implied(kind))
+        model_implied_add(kind, json);
+}
+
+bool namespace_exists(struct api *api, const char *name)
+{
+    struct core_object object;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return namespace_is_builtin(name) ||
+           (model_key_set(&key, MODEL_KIND_NAMESPACE, "", name) &&
+            core_object(api->host.core, model_key_format(&key, text), &object));
+}
+
+bool quarantine_shows_raw(struct api *api, const struct core_object *object)
+{
+    return core_is_in_safe_mode(api->host.core) ||
+           core_version_is_quarantined(api->host.core, &object->version);
+}
+
+void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
+{
+    if (core_version_is_quarantined(api->host.core, &object->version))
+        (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
+}
+
+bool quarantine_is_marked(const json_t *json)
+{
+    return field_true(json, "shoal.quarantined");
+}
+
+void quarantine_warn(struct api_request *request, const json_t *json)
+{
+    if (quarantine_is_marked(json))
+        respond_warning(request, "this object is quarantined because it crashed an agent: it "
+                                 "has no effect until you edit or delete it");
+}
+
+/* Maximum time between creating the token and storing its Secret. */
+#define WRITE_S_MAX 60
+
+bool secret_holds_token(struct api *api, const json_t *claims)
+{
+    const json_t *about = json_object_get(claims, "kubernetes.io");
+    const char *name = field_text(about, "secret.name");
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (name[0] == '\0')
+        return true;
+    return model_key_set(&key, MODEL_KIND_SECRET, field_text(about, "namespace"), name) &&
+           core_object(api->host.core, model_key_format(&key, text), &object) &&
+           (json_int_t)(object.created_wall_ms / 1000) <=
+               field_number(claims, "iat", 0) + WRITE_S_MAX;
+}
+
+void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status)
+{
+    struct core_object settings;
+    struct core_backup backup;
+    if (core_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, &settings) &&
+        core_backup_of_volume(api->host.core, pvc, &backup))
+        field_set_time(status, "lastBackupTime", backup.record.data_wall_ms);
+}
+
+static const char *key_of(const char *name, char text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", name) ? model_key_format(&key, text) : "";
+}
+
+bool namespace_is_terminating(struct api *api, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    return core_object(api->host.core, key_of(name, text), &object) &&
+           model_deletion_of(object.body).marked;
+}
+
+bool priorityclasses_find_stored(struct api *api, const char *name, struct core_object *ret_object)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, name) &&
+           core_object(api->host.core, model_key_format(&key, text), ret_object);
+}
+
+struct class_search {
+    struct model_priority priority;
+    char default_name[MODEL_NAME_CHARS_MAX + 1];
+};
+
+/* If there are several default classes, the lowest applies. */
+static bool note_default(void *context, const struct core_object *object)
+{
+    struct class_search *search = context;
+    if (!model_priority_is_default(object->body))
+        return true;
+    const struct model_priority priority = model_priority_read(object->body);
+    if (search->default_name[0] == '\0' || priority.value < search->priority.value) {
+        search->priority = priority;
+        (void)snprintf(search->default_name, sizeof(search->default_name), "%s",
+                       strrchr(object->key, '/') + 1);
+    }
+    return true;
+}
+
+json_t *priorityclasses_pod_fields(struct api *api, const char *name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct class_search search = {.priority = {.preempts = true}};
+    struct core_object object;
+    size_t builtin = model_priority_builtin_find(name);
+    if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
+        search.priority.value = model_priority_builtins[builtin].value;
+    else if (priorityclasses_find_stored(api, name, &object))
+        search.priority = model_priority_read(object.body);
+    else
+        core_each_object(api->host.core, model_key_prefix(&model_kind_priorityclass, NULL, prefix),
+                         note_default, &search);
+    return json_pack("{s:i, s:s, s:s*}", "priority", (int)search.priority.value, "preemptionPolicy",
+                     search.priority.preempts ? "PreemptLowerPriority" : "Never",
+                     "priorityClassName",
+                     search.default_name[0] != '\0' ? search.default_name : NULL);
+}

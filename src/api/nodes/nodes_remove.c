@@ -1,0 +1,135 @@
+/* Deletes a Node, which removes a node that is not running from the cluster (docs/adr/0163). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admission/admit.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "nodes.h"
+#include "request/failures.h"
+#include "request/pending.h"
+#include "volumes/stranded.h"
+#include "write/delete.h"
+#include "write/write.h"
+
+struct removal_target {
+    const char *text; /* A name or an ID. */
+    int rank;         /* 0 until a member matches. */
+    struct core_member member;
+};
+
+static bool is_running(const struct core_member *member)
+{
+    return member->self || member->status == CORE_MEMBER_ALIVE ||
+           member->status == CORE_MEMBER_SUSPECT;
+}
+
+/* Finds the member to remove. Its replacement may be running under the same name already, so a
+ * member that is down is preferred, even if it is not listed. */
+static bool consider_target(void *context, const struct core_member *member)
+{
+    struct removal_target *target = context;
+    char id[17];
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    if (member->banned || (member->status == CORE_MEMBER_LEFT && !member->listed) ||
+        (!bytes_equal_string(member->record->name, target->text) && strcmp(id, target->text) != 0))
+        return true;
+    const int rank = is_running(member) ? 1 : member->listed ? 3 : 2;
+    if (rank > target->rank) {
+        target->rank = rank;
+        target->member = *member;
+    }
+    return true;
+}
+
+/* Parses the DeleteOptions. A Node's UID is its ID and not a UUID, so the preconditions are checked
+ * here. Sends an error response and returns false on failure. */
+static bool read_removal_options(struct api_request *request, const json_t *node,
+                                 struct core_request *core_request)
+{
+    static const char *const fields[] = {"uid", "resourceVersion"};
+    struct delete_options options;
+    json_t *json = request->body.size_bytes > 0 ? body_document(request) : json_object();
+    bool is_valid = json != NULL;
+    for (size_t i = 0; is_valid && i < sizeof(fields) / sizeof(fields[0]); i++) {
+        const char *wanted = field_text(field_at(json, "preconditions"), fields[i]);
+        is_valid = wanted[0] == '\0' ||
+                   strcmp(wanted, field_text(field_at(node, "metadata"), fields[i])) == 0;
+        if (!is_valid)
+            respond_failure(request, 409, "Conflict", NULL,
+                            "precondition failed: the node's %s is not \"%.40s\"", fields[i],
+                            wanted);
+    }
+    (void)json_object_del(json, "preconditions");
+    is_valid = is_valid && delete_options_read(request, &model_kind_node, json, &options) &&
+               write_parse_options(request, core_request);
+    core_request->dry_run = is_valid && (core_request->dry_run || options.dry_run);
+    json_decref(json);
+    return is_valid;
+}
+
+static void submit_removal(struct api_request *request, json_t *node, uint64_t id,
+                           struct core_request *core_request, const json_t *stranded)
+{
+    char key[CORE_REMOVAL_KEY_BYTES];
+    const char *name = field_text(node, "metadata.name");
+    json_t *status = delete_status_of(&model_kind_node, json_incref(node));
+    json_t *causes = json_array();
+    for (size_t i = 0; i < json_array_size(stranded); i++)
+        (void)json_array_append_new(causes, json_pack("{s:s, s:O}", "reason", "StrandedVolume",
+                                                      "message", json_array_get(stranded, i)));
+    (void)json_object_set_new(json_object_get(status, "details"), "causes", causes);
+    if (core_request->dry_run) {
+        respond_json(request, 200, status);
+        return;
+    }
+    json_t *record = json_pack("{s:s, s:s}", "name", name, "by", request->api->host.node_name);
+    char *body = json_dumps(record, JSON_COMPACT | JSON_SORT_KEYS);
+    core_request->key = core_removal_key(id, key);
+    core_request->body = bytes_of_string(body != NULL ? body : "{}");
+    access_log(request, "DELETE", request->path);
+    pending_submit_json(request, core_request, status);
+    free(body);
+    json_decref(record);
+}
+
+static void remove_member(struct api_request *request, const struct core_member *member,
+                          json_t *node, struct core_request *core_request)
+{
+    const char *name = field_text(node, "metadata.name");
+    if (is_running(member)) {
+        respond_failure(request, 409, "Conflict", NULL,
+                        "node %s is running: run `shoal leave` on it, which moves its pods first. "
+                        "If it has just failed, try again when `shoal status` shows it as dead",
+                        name);
+        return;
+    }
+    json_t *stranded = stranded_by_removal(request->api, member->node);
+    if (json_array_size(stranded) > 0 && !request_flag(request, "keepVolumes"))
+        respond_failure(request, 409, "Conflict", NULL,
+                        "%s. To remove the node anyway, run `shoal node remove %s`",
+                        json_text(json_array_get(stranded, 0)), name);
+    else
+        submit_removal(request, node, member->node, core_request, stranded);
+    json_decref(stranded);
+}
+
+bool nodes_remove(struct write *write)
+{
+    struct api_request *request = write->request;
+    struct removal_target target = {.text = write->path.name};
+    struct core_request core_request = {.verb = CORE_APPLY};
+    core_each_member(write->api->host.core, consider_target, &target);
+    if (target.rank == 0)
+        respond_not_found(request, write->path.kind, write->path.name);
+    else if (write_keep(&write->current, nodes_present(write->api, &target.member)) &&
+             read_removal_options(request, write->current, &core_request) &&
+             admit_objects(write, ADMISSION_MUTATE | ADMISSION_VALIDATE, &write->document,
+                           write->current))
+        remove_member(request, &target.member, write->current, &core_request);
+    return false;
+}

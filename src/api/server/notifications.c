@@ -1,0 +1,355 @@
+/* Translates the core's change notifications into changes of API objects. A changed
+ * assignment changes both a pod and its workload's status.  */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/offsite.h"
+#include "aggregation/aggregation.h"
+#include "api/floating.h"
+#include "auth/authorize.h"
+#include "autoscaling/rescaler.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "changes/change_log.h"
+#include "changes/changes.h"
+#include "custom/definitions.h"
+#include "events/recorder.h"
+#include "kinds/cluster_roles.h"
+#include "kinds/endpoints.h"
+#include "kinds/implicit.h"
+#include "kinds/kinds.h"
+#include "lookup/lookup.h"
+#include "model/object/adoption.h"
+#include "model/object/finalizers.h"
+#include "model/object/owner.h"
+#include "model/object/revision.h"
+#include "model/object/scale_decision.h"
+#include "model/object/status_register.h"
+#include "model/pod/mirror.h"
+#include "notifications.h"
+#include "pods/deleted_pods.h"
+#include "pods/early_pods.h"
+
+/* Maximum dead members whose generation is tracked. Above this limit, any member that comes back is
+ * assumed to have been partitioned. */
+#define ABSENT_MAX 1024
+
+static struct instant now_of(const struct api *api)
+{
+    return api->host.now(api->host.context);
+}
+
+static uint64_t node_of(struct bytes key)
+{
+    uint64_t node = 0;
+    for (size_t i = 0; i < key.size_bytes && i < sizeof(node); i++)
+        node = node << 8 | key.data[i];
+    return node;
+}
+
+/* ---- Nodes */
+
+static const char *node_id_text(uint64_t node, char text[static 17])
+{
+    (void)snprintf(text, 17, "%016" PRIx64, node);
+    return text;
+}
+
+static bool know_node(void *context, const struct core_member *member)
+{
+    struct api *api = context;
+    char id[17];
+    if (member->listed)
+        (void)json_object_set_new(api->node_names, node_id_text(member->node, id),
+                                  present_text(member->record->name));
+    return true;
+}
+
+void changes_know_nodes(struct api *api)
+{
+    api->node_names = json_object();
+    core_each_member(api->host.core, know_node, api);
+}
+
+static void note_node_name(struct api *api, const char *name, enum effect_change change)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (name[0] != '\0' && model_key_set(&key, MODEL_KIND_NODE, "", name))
+        change_note(api, model_key_format(&key, text), change, (struct bytes){.data = NULL});
+}
+
+static void note_node(struct api *api, uint64_t node)
+{
+    struct core_member member;
+    char id[17];
+    const char *before = json_text(json_object_get(api->node_names, node_id_text(node, id)));
+    bool exists = core_member(api->host.core, node, &member);
+    note_node_name(api, before, EFFECT_CHANGED);
+    if (!exists || !member.listed) {
+        (void)json_object_del(api->node_names, id);
+    } else if (!bytes_equal_string(member.record->name, before)) {
+        (void)know_node(api, &member);
+        note_node_name(api, json_text(json_object_get(api->node_names, id)), EFFECT_APPEARED);
+    }
+}
+
+/* ---- Members that return from a partition, bringing changes with old versions */
+
+static void watch_absence(struct api *api, uint64_t node)
+{
+    struct core_member member;
+    if (!core_member(api->host.core, node, &member))
+        return;
+    size_t at = 0;
+    while (at < api->absent_count && api->absent[at].node != node)
+        at++;
+    bool known = at < api->absent_count;
+    if (member.status == CORE_MEMBER_DEAD && !known && api->absent_count < ABSENT_MAX) {
+        MEM_GROW(api->absent, api->absent_count, api->absent_capacity);
+        api->absent[api->absent_count++] =
+            (struct absent){.node = node, .generation = member.record->generation};
+    } else if (member.status == CORE_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
+        /* Skip a member that restarted, because it has no clients that could resume a watch
+         * here. */
+        if (!known || api->absent[at].generation == member.record->generation)
+            change_log_rejoined(api->change_log, now_of(api));
+        if (known)
+            api->absent[at] = api->absent[--api->absent_count];
+    }
+}
+
+/* ---- Objects whose status is computed from others */
+
+static bool note_stored(void *context, const struct core_object *object)
+{
+    change_note(context, object->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    return true;
+}
+
+/* Reports all objects of a kind in a namespace. It visits them only if the kind is logged, because
+ * this runs for every change on every node. */
+static void note_all(struct api *api, enum model_kind kind, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)model_key_prefix(model_kind_info(kind), namespace_name, prefix);
+    if (changes_are_logged(api, kind))
+        core_each_object(api->host.core, prefix, note_stored, api);
+    else
+        change_log_skip(api->change_log, now_of(api), kind);
+}
+
+static bool note_floating_service(void *context, const struct service *service)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (service->floating_ip != 0 &&
+        model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
+        change_note(context, model_key_format(&key, text), EFFECT_CHANGED,
+                    (struct bytes){.data = NULL});
+    return true;
+}
+
+void api_floating_changed(struct api *api, bool ingress_changed)
+{
+    note_all(api, MODEL_KIND_ADDRESSPOOL, NULL);
+    if (ingress_changed)
+        note_all(api, MODEL_KIND_INGRESS, NULL);
+    services_each(core_services(api->host.core), NULL, note_floating_service, api);
+    api_stepped(api);
+    api->host.wake(api->host.context);
+}
+
+/* Reports the objects that count a pod, other than its workload. */
+static void note_counters(struct api *api, const struct model_key *workload, uint64_t template_hash)
+{
+    struct model_key key;
+    struct core_object revision;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_revision_key(workload, template_hash, &key) &&
+        core_object(api->host.core, model_key_format(&key, text), &revision))
+        (void)note_stored(api, &revision);
+    note_all(api, MODEL_KIND_PODDISRUPTIONBUDGET, workload->namespace_name);
+    note_all(api, MODEL_KIND_RESOURCEQUOTA, workload->namespace_name);
+}
+
+/* ---- Assignments */
+
+/* Marks the workloads that count this one's pods as changed: a Pod's ReplicaSet, and its
+ * Deployment. */
+static void note_adopters(struct api *api, const struct core_object *workload)
+{
+    struct model_owner owner;
+    struct core_object object = *workload;
+    while (model_controller_of(object.body, &owner) &&
+           model_adopted_kind(model_key_kind(owner.key)) == model_key_kind(object.key) &&
+           core_object(api->host.core, owner.key, &object))
+        change_note(api, owner.key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+}
+
+static void note_assignment(struct api *api, enum effect_change change, struct bytes encoded)
+{
+    struct wire_assignment assignment;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    wire_arena_reset(&api->arena);
+    if (wire_assignment_decode(encoded, &api->arena, &assignment) != WIRE_OK)
+        return;
+    /* Finding a pod by its UID searches every node, so the recorder gets only this node's pods. */
+    struct core_member holder;
+    if (core_member(api->host.core, assignment.node, &holder) && holder.self)
+        record_assignment(api, (struct bytes){assignment.pod_uid, sizeof(assignment.pod_uid)});
+    if (!pods_workload_key(&assignment, &key) || assignment.pod_name.size_bytes >= sizeof(name))
+        return;
+    memcpy(name, assignment.pod_name.data, assignment.pod_name.size_bytes);
+    name[assignment.pod_name.size_bytes] = '\0';
+    struct model_key pod;
+    struct core_object workload;
+    bool exists = core_object(api->host.core, model_key_format(&key, text), &workload);
+    bool standalone = model_kind_info(key.kind)->standalone;
+    if (!standalone && exists)
+        change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    if (exists)
+        note_adopters(api, &workload);
+    note_counters(api, &key, assignment.template_hash);
+    if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
+        return;
+    (void)model_key_format(&pod, text);
+    credentials_on_change(api, bytes_of_string(text));
+    if (early_pods_withhold(api, &pod, change, &assignment))
+        return;
+    /* Report a change instead of a deletion if the Pod object still exists, or if a pod with this
+     * name now runs elsewhere. */
+    struct wire_assignment other;
+    struct core_object mirror;
+    if ((standalone && exists) ||
+        (core_object(api->host.core, text, &mirror) && model_deletion_of(mirror.body).marked &&
+         memcmp(mirror.uid, assignment.pod_uid, sizeof(mirror.uid)) == 0) ||
+        (change == EFFECT_VANISHED && pods_in_slot(api, &assignment.slot, name, &other)))
+        change = EFFECT_CHANGED;
+    change_note_pod(api, text, change, encoded, &assignment.slot);
+}
+
+/* Returns true for the new object of a workload's pod, which was visible before. */
+static bool was_shown(struct api *api, const char *text, const struct effect *effect)
+{
+    const struct model_kind_info *kind = model_key_kind(text);
+    struct core_object object;
+    uint8_t uid[16];
+    return effect->change == EFFECT_APPEARED && kind != NULL && kind->standalone &&
+           core_object(api->host.core, text, &object) && model_pod_given_uid(object.body, uid) &&
+           core_assignment_of_pod(api->host.core, uid) != NULL;
+}
+
+/* Returns true for a deleted Pod that is still visible because its containers have not stopped. A
+ * mirror is visible only with its assignment, unless it waits for finalizers or a node. */
+static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
+{
+    struct wire_assignment assignment;
+    struct wire_object object;
+    struct model_key key;
+    wire_arena_reset(&api->arena);
+    if (effect->change != EFFECT_VANISHED || effect->payload.size_bytes == 0 ||
+        !model_key_parse(text, &key) || !model_kind_info(key.kind)->standalone ||
+        wire_object_decode(effect->payload, &api->arena, &object) != WIRE_OK)
+        return false;
+    struct model_mirror mirror;
+    if (model_pod_mirror_read(object.body, &mirror))
+        return (mirror.node != 0 && !model_deletion_of(object.body).marked) ||
+               core_assignment_of_pod(api->host.core, object.uid) != NULL;
+    struct wire_slot slot = {.ordinal = 0};
+    memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));
+    return pods_in_slot(api, &slot, key.name, &assignment);
+}
+
+/* Marks the object's owners as changed, because their status includes data from owned objects. */
+static void note_owners(struct api *api, const char *key, bool is_new)
+{
+    const struct core *core = api->host.core;
+    struct core_object object, owner;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (owners[i].key[0] != '\0' && core_object(core, owners[i].key, &owner) &&
+            memcmp(owner.uid, owners[i].uid, sizeof(owner.uid)) == 0) {
+            change_note(api, owners[i].key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+            if (is_new)
+                record_created(api, &owner, &object);
+        }
+}
+
+/* Finds the key of the object whose status is stored under `key`. */
+static bool status_find_object(struct api *api, const char *key,
+                               char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct core_object stored, object;
+    uint8_t uid[16];
+    if (!model_status_is_key(key) || !core_object(api->host.core, key, &stored) ||
+        !model_status_subject(stored.body, ret_key))
+        return false;
+    if (!model_uid_parse(model_status_uid(key), uid)) { /* A Node is not a stored object. */
+        json_t *node = nodes_find(api, "", model_status_uid(ret_key));
+        json_decref(node);
+        return node != NULL;
+    }
+    return core_object(api->host.core, ret_key, &object) &&
+           memcmp(object.uid, uid, sizeof(uid)) == 0;
+}
+
+/* Each runs when an object of its kind changes, on any node. */
+static void (*const observers[MODEL_KINDS_COUNT])(struct api *api, const char *key) = {
+    [MODEL_KIND_SCALEDECISION] = rescaler_note_decision,
+    [MODEL_KIND_INGRESS] = record_stopped,
+    [MODEL_KIND_CLUSTERROLE] = clusterroles_note_change,
+    [MODEL_KIND_APISERVICE] = extensions_note_change,
+    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = definitions_note_change,
+};
+
+void api_changed(struct api *api, const struct effect *effect)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
+    if (effect->table == EFFECT_TABLE_MEMBER) {
+        record_member(api, node_of(effect->key));
+        watch_absence(api, node_of(effect->key));
+        note_node(api, node_of(effect->key));
+        endpoints_note_api_service(api);
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT && effect->payload.size_bytes > 0) {
+        note_assignment(api, effect->change, effect->payload);
+    } else if (effect->table == EFFECT_TABLE_ASSIGNMENT) {
+        note_node(api, node_of(effect->key));
+    } else if (effect->key.size_bytes < sizeof(key)) {
+        credentials_on_change(api, effect->key);
+        memcpy(key, effect->key.data, effect->key.size_bytes);
+        key[effect->key.size_bytes] = '\0';
+        change_note_written(api, key,
+                            was_shown(api, key, effect) || is_still_shown(api, key, effect)
+                                ? EFFECT_CHANGED
+                                : effect->change,
+                            effect->payload);
+        if (model_decision_target(key, target))
+            change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        else if (offsite_find_claim(api, key, target))
+            change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        else if (status_find_object(api, key, target))
+            change_note_written(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        const struct model_kind_info *kind = model_key_kind(key);
+        if (kind != NULL && observers[kind->kind] != NULL)
+            observers[kind->kind](api, key);
+        if (kind != NULL && model_kind_is_workload(kind) && effect->change == EFFECT_VANISHED)
+            deleted_pods_add(api, kind, effect->payload);
+        early_pods_release(api);
+        implicit_note_namespace(api, key, effect->change);
+        struct model_key parsed;
+        if (kind != NULL && kind->namespaced && model_key_parse(key, &parsed))
+            note_all(api, MODEL_KIND_RESOURCEQUOTA, parsed.namespace_name);
+        note_owners(api, key, effect->change == EFFECT_APPEARED);
+    }
+}
+
+void api_services_changed(struct api *api)
+{
+    endpoints_note_services(api);
+    api_stepped(api);
+}

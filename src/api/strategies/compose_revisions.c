@@ -1,0 +1,30 @@
+/* `shoal rollback` deploys the manifests in a ConfigMap, so it must know whether only cluster
+ * administrators have written that (docs/adr/0167). */
+#include "auth/authorize.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/pod/compose_settings.h"
+#include "strategies.h"
+
+/* A tenant cannot remove the mark, because each of its writes sets it again. */
+bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
+                           struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    (void)path;
+    if (access_is_owner(&request->user) ||
+        slice_member(slice_from_member(slice_from_member(body, "metadata"), "labels"),
+                     MODEL_LABEL_COMPOSE_REVISION)
+                .size_bytes == 0)
+        return true;
+    json_t *json = model_body_parse(body);
+    json_t *mark =
+        json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ESCALATION_BY_TENANT, "true");
+    (void)json_object_update_recursive(json, mark);
+    const bool is_valid = grant_reload(request, json, object);
+    json_decref(mark);
+    json_decref(json);
+    return is_valid;
+}

@@ -1,0 +1,85 @@
+/* Write hooks for Pipelines and PipelineRuns. A run copies its steps from its Pipeline when it is
+ * created. */
+#include "model/pipeline/pipeline.h"
+
+#include "admission/plugins.h"
+#include "lookup/lookup.h"
+#include "model/encoding/json_field.h"
+#include "strategies.h"
+
+/* Applies LimitRange defaults to each step, as for a Job. */
+static void complete_steps(struct api *api, const struct resource_path *path, const json_t *json)
+{
+    const json_t *steps = field_at(json, "spec.steps");
+    const struct resource_path job = {.kind = &model_kind_job,
+                                      .namespace_name = path->namespace_name};
+    for (size_t i = 0; i < json_array_size(steps) && i < MODEL_STEPS_MAX; i++) {
+        json_t *created = json_pack("{s:O}", "spec", json_array_get(steps, i));
+        limitranges_complete(api, &job, created);
+        json_decref(created);
+    }
+}
+
+bool pipeline_choose(struct api_request *request, const struct resource_path *path, json_t *json)
+{
+    complete_steps(request->api, path, json);
+    return true;
+}
+
+/* ---- PipelineRuns */
+
+static bool find(struct api *api, enum model_kind kind, const char *namespace_name,
+                 const char *name, struct model_key *ret_key, struct core_object *ret_object)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (namespace_name[0] == '\0')
+        namespace_name = MODEL_NAMESPACE_DEFAULT;
+    return model_key_set(ret_key, kind, namespace_name, name) &&
+           core_object(api->host.core, model_key_format(ret_key, text), ret_object);
+}
+
+static void put_owner(json_t *json, json_t *owners)
+{
+    json_t *metadata = json_object_get(json, "metadata");
+    if (owners != NULL && json_object_get(metadata, "ownerReferences") == NULL)
+        (void)json_object_set(metadata, "ownerReferences", owners);
+    json_decref(owners);
+}
+
+/* Fills in the run from `source`, a Pipeline or the existing run. Sends an error response and
+ * returns false on failure. */
+static bool fill(struct api_request *request, const json_t *source, json_t *json)
+{
+    struct error error = ERROR_INIT;
+    if (model_pipeline_fill(source, json, &error) == 0)
+        return true;
+    respond_failure(request, 422, "Invalid", NULL, "spec.parameters: %s", error.message);
+    return false;
+}
+
+bool pipelinerun_choose(struct api_request *request, const struct resource_path *path, json_t *json)
+{
+    struct api *api = request->api;
+    const char *pipeline = field_text(json, "spec.pipeline");
+    struct model_key key;
+    struct core_object object;
+    json_t *source = NULL;
+    bool steps = field_at(json, "spec.steps") != NULL;
+    if (find(api, MODEL_KIND_PIPELINERUN, path->namespace_name, field_text(json, "metadata.name"),
+             &key, &object)) {
+        source = present_body(api, &object);
+        put_owner(json, json_incref(field_at(source, "metadata.ownerReferences")));
+    } else if (find(api, MODEL_KIND_PIPELINE, path->namespace_name, pipeline, &key, &object)) {
+        source = present_body(api, &object);
+        put_owner(json, json_pack("[o]", model_owner_reference(&key, object.uid)));
+    } else if (pipeline[0] != '\0' && !steps) {
+        respond_failure(request, 422, "Invalid", NULL,
+                        "spec.pipeline: pipeline '%.100s' not found in this namespace", pipeline);
+        return false;
+    } else {
+        complete_steps(api, path, json);
+    }
+    bool good = source == NULL || steps || fill(request, source, json);
+    json_decref(source);
+    return good;
+}

@@ -1,0 +1,175 @@
+/* Secrets of type kubernetes.io/service-account-token. The node that receives the write adds a
+ * token for the named account, for use outside the cluster. The token never has more rights than
+ * the user who chose the account could have had (docs/adr/0142). */
+#include <string.h>
+
+#include "api/host/keys.h"
+#include "api/host/node.h"
+#include "api/tenants.h"
+#include "api/token.h"
+#include "auth/authorize.h"
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "strategies.h"
+
+#define TYPE       "kubernetes.io/service-account-token"
+#define ANNOTATION "kubernetes.io/service-account.name"
+/* Token lifetime: ten years, to approximate the non-expiring tokens of Kubernetes. */
+#define TTL_S (10u * 366 * 86400)
+
+static const char *account_of(const json_t *secret)
+{
+    const json_t *annotations = field_at(secret, "metadata.annotations");
+    const char *name = json_string_value(json_object_get(annotations, ANNOTATION));
+    return name != NULL ? name : "";
+}
+
+static void put(json_t *data, const char *key, const char *text)
+{
+    struct buf encoded = BUF_INIT;
+    base64_encode(bytes_of_string(text), &encoded);
+    (void)json_object_set_new(data, key, json_string(buf_text(&encoded)));
+    buf_fini(&encoded);
+}
+
+/* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
+ * failure. */
+static bool create_token(struct api_request *request, const json_t *secret, const json_t *account,
+                         bool confined, json_t *data)
+{
+    const char *namespace_name = field_text(secret, "metadata.namespace");
+    const struct api_host *host = &request->api->host;
+    struct wire_ring_key key;
+    struct buf token = BUF_INIT, authority = BUF_INIT;
+    uint64_t now_wall_s = request->arrived_wall_ms / 1000;
+    if (!host->node->authority(host->context, &authority) ||
+        !host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
+        buf_fini(&authority);
+        respond_failure(request, 503, "ServiceUnavailable", NULL,
+                        "the cluster has no token signing key yet; try again in a few seconds");
+        return false;
+    }
+    token_format(&key,
+                 &(struct token_claims){.namespace_name = namespace_name,
+                                        .account = account_of(secret),
+                                        .account_uid = field_text(account, "metadata.uid"),
+                                        .secret_name = field_text(secret, "metadata.name"),
+                                        .confined = confined,
+                                        .issued_wall_s = now_wall_s,
+                                        .expires_wall_s = now_wall_s + TTL_S},
+                 &token);
+    explicit_bzero(&key, sizeof(key));
+    put(data, "token", buf_text(&token));
+    put(data, "namespace", namespace_name);
+    (void)json_object_set_new(data, "ca.crt", json_string(buf_text(&authority)));
+    buf_fini(&token);
+    buf_fini(&authority);
+    return true;
+}
+
+/* Adds a new token to `data`, unless the Secret comes from a tenant who could not get one now.
+ * Sends an error response and returns false on failure. */
+static bool add_token(struct api_request *request, const json_t *secret, bool is_of_tenant,
+                      json_t *data)
+{
+    const char *namespace_name = field_text(secret, "metadata.namespace");
+    const char *name = account_of(secret);
+    if (is_of_tenant && api_protects_account(request->api, namespace_name, name)) {
+        struct buf text = BUF_INIT;
+        buf_printf(&text,
+                   "Secret %s/%s gets no token: service account \"%s\" is protected, and no "
+                   "cluster administrator chose it; delete the Secret, and create it without the "
+                   "annotation " ESCALATION_BY_TENANT,
+                   namespace_name, field_text(secret, "metadata.name"), name);
+        respond_warning(request, buf_text(&text));
+        buf_fini(&text);
+        return true;
+    }
+    if (!escalation_allows_account(request, namespace_name, name))
+        return false;
+    json_t *account = serviceaccounts_find(request->api, namespace_name, name);
+    const char *dry_run = request_query(request, "dryRun");
+    bool good = account != NULL;
+    if (good)
+        good = create_token(
+            request, secret, account,
+            is_of_tenant || escalation_confines_token(request, namespace_name, name), data);
+    else if (dry_run != NULL && dry_run[0] != '\0')
+        /* Allow a missing account in a dry run, because the same manifest may create it. */
+        good = true;
+    else
+        respond_failure(request, 422, "Invalid", NULL,
+                        "metadata.annotations[" ANNOTATION
+                        "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
+                        name, namespace_name);
+    json_decref(account);
+    return good;
+}
+
+static bool has_tenant_mark(const json_t *secret)
+{
+    return json_object_get(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT) != NULL;
+}
+
+/* Adds the token and the mark of a tenant. `before` is the stored Secret if it names the same
+ * account. Otherwise the writer chooses the account, which needs the right to use it even if the
+ * Secret has a token, because a restore replaces that. */
+static bool complete_secret(struct api_request *request, const json_t *before, json_t *secret)
+{
+    const bool is_of_tenant = has_tenant_mark(secret) || has_tenant_mark(before);
+    if (before == NULL &&
+        !escalation_allows_account(request, field_text(secret, "metadata.namespace"),
+                                   account_of(secret)))
+        return false;
+    if (is_of_tenant || (before == NULL && !access_is_owner(&request->user)))
+        (void)json_object_set_new(field_at(secret, "metadata.annotations"), ESCALATION_BY_TENANT,
+                                  json_string("true"));
+    if (field_text(secret, "data.token")[0] != '\0')
+        return true;
+    if (json_object_get(secret, "data") == NULL)
+        (void)json_object_set_new(secret, "data", json_object());
+    json_t *data = json_object_get(secret, "data");
+    (void)json_object_del(data, "token");
+    if (field_text(before, "data.token")[0] == '\0')
+        return add_token(request, secret, is_of_tenant, data);
+    (void)json_object_update_missing(data, json_object_get(before, "data"));
+    return true;
+}
+
+bool grant_reload(struct api_request *request, json_t *json, struct model_object *object)
+{
+    struct model_object completed;
+    struct model_issues issues;
+    const bool is_valid = model_load_json(json, NULL, &completed, &issues) == 0;
+    if (is_valid) {
+        model_object_fini(object);
+        *object = completed;
+    } else {
+        respond_issues(request, 422, "Invalid", &issues);
+    }
+    model_issues_fini(&issues);
+    return is_valid;
+}
+
+bool secret_grant(struct api_request *request, const struct resource_path *path,
+                  struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    char type[sizeof(TYPE)];
+    if (!slice_text(slice_member(body, "type"), type, sizeof(type)) || strcmp(type, TYPE) != 0)
+        return true;
+    json_t *secret = model_body_parse(body);
+    json_t *before = path->name != NULL ? object_find(request->api, path) : NULL;
+    const bool has_same_account = strcmp(field_text(before, "type"), TYPE) == 0 &&
+                                  strcmp(account_of(before), account_of(secret)) == 0;
+    const bool good = account_of(secret)[0] == '\0' ||
+                      (complete_secret(request, has_same_account ? before : NULL, secret) &&
+                       grant_reload(request, secret, object));
+    json_decref(before);
+    json_decref(secret);
+    return good;
+}

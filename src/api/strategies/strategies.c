@@ -1,0 +1,52 @@
+#include "strategies.h"
+
+#include "admission/default_forms.h"
+#include "admission/plugins.h"
+#include "admission/policies.h"
+#include "auth/authorize.h"
+#include "certificate_requests.h"
+#include "custom/custom.h"
+#include "floating/floating.h"
+#include "kinds/implicit.h"
+#include "kinds/kinds.h"
+#include "namespace_lifecycle.h"
+#include "write/later_pods.h"
+#include "write/pod_writes.h"
+#include "write/write.h"
+
+static const struct strategy strategies[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_POD] = {.write_generated = pods_write, .choose = pod_choose},
+    [MODEL_KIND_DAEMONSET] = {.finish = daemonset_count_templates},
+    [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.choose = autoscaler_choose},
+    [MODEL_KIND_REPLICASET] = {.admit = escalation_allows_pinned_images},
+    [MODEL_KIND_CONTROLLERREVISION] = {.admit = escalation_allows_pinned_images},
+    [MODEL_KIND_JOB] = {.choose = job_choose},
+    [MODEL_KIND_PIPELINE] = {.choose = pipeline_choose},
+    [MODEL_KIND_PIPELINERUN] = {.choose = pipelinerun_choose},
+    [MODEL_KIND_NAMESPACE] = {.choose = namespace_choose, .admit = namespace_admit},
+    [MODEL_KIND_CONFIGMAP] = {.choose = root_ca_choose, .grant = compose_revision_mark},
+    [MODEL_KIND_CLUSTERROLE] = {.admit = escalation_allows_role},
+    [MODEL_KIND_ROLE] = {.admit = escalation_allows_role},
+    [MODEL_KIND_ROLEBINDING] = {.choose = subjects_choose, .admit = escalation_allows_binding},
+    [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
+    [MODEL_KIND_ADDRESSPOOL] = {.admit = addresspool_admit},
+    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.finish = definition_finish,
+                                             .admit = definition_admit},
+    [MODEL_KIND_CUSTOM] = {.choose = custom_choose},
+    [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.admit = policy_admit},
+    [MODEL_KIND_VALIDATINGADMISSIONPOLICYBINDING] = {.admit = policy_binding_admit},
+    [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose,
+                                              .check_status = certificate_request_check_status},
+    [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose},
+    [MODEL_KIND_SECRET] = {.grant = secret_grant},
+    [MODEL_KIND_SERVICE] = {.choose = service_choose},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.choose = pvc_choose},
+    [MODEL_KIND_PERSISTENTVOLUME] = {.choose = volume_choose},
+    [MODEL_KIND_ENDPOINTS] = {.choose = endpoints_choose},
+    [MODEL_KIND_ENDPOINTSLICE] = {.choose = endpointslices_choose},
+};
+
+const struct strategy *strategy_of(const struct model_kind_info *kind)
+{
+    return &strategies[kind->kind];
+}

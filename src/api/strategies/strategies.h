@@ -1,0 +1,66 @@
+/* What individual kinds add to a write, as with the strategies of Kubernetes' registry. */
+#ifndef SHOAL_API_STRATEGIES_STRATEGIES_H
+#define SHOAL_API_STRATEGIES_STRATEGIES_H
+
+#include "kinds/kinds.h"
+#include "write/stages.h"
+
+struct strategy {
+    /* Optional. A stage that admits and submits the validated write of such an object, or of one
+     * that was stored that way. It does nothing for any other object. */
+    bool (*write_generated)(struct write *write);
+    /* Optional. Fills in server-assigned values before the document is validated. Sends an error
+     * response and returns false on failure. It must not check privileges, because validation
+     * still changes the document. */
+    bool (*choose)(struct api_request *request, const struct resource_path *path, json_t *json);
+    /* Optional. Adds credentials, or the mark of a tenant, to the validated object. Sends an error
+     * response and returns false on denial. */
+    bool (*grant)(struct api_request *request, const struct resource_path *path,
+                  struct model_object *object);
+    /* Optional. Sets server-assigned values that depend on the validated object. */
+    void (*finish)(struct api *api, struct model_object *object);
+    /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
+    bool (*admit)(struct api_request *request, const struct model_object *object);
+    /* Optional. Checks the permissions for a written status. Responds and returns false on denial.
+     */
+    bool (*check_status)(struct api_request *request, const struct resource_path *path,
+                         const json_t *object, json_t *status);
+};
+const struct strategy *strategy_of(const struct model_kind_info *kind);
+
+/* ---- pods.c */
+bool pod_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+
+/* ---- bindings.c */
+/* The `choose` hook of RoleBindings. Marks one through which a tenant names an account of another
+ * namespace, so that it does not protect that account. */
+bool subjects_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* Warns the writer of a binding if the users of another namespace can gain its permissions. */
+void subjects_warn(struct api_request *request, const json_t *binding, const char *namespace_name);
+
+/* ---- compose_revisions.c */
+bool compose_revision_mark(struct api_request *request, const struct resource_path *path,
+                           struct model_object *object);
+
+/* ---- pipelines.c */
+bool pipeline_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+bool pipelinerun_choose(struct api_request *request, const struct resource_path *path,
+                        json_t *json);
+
+/* ---- roles.c */
+bool escalation_allows_binding(struct api_request *request, const struct model_object *object);
+/* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a
+ * ReplicaSet's pinned images. */
+bool escalation_allows_role(struct api_request *request, const struct model_object *object);
+
+/* ---- secrets.c */
+/* Replaces `object` with `json`, to which a `grant` hook has added something. Validates it again,
+ * because the additions count toward its limits. Responds and returns false if it is invalid. */
+bool grant_reload(struct api_request *request, json_t *json, struct model_object *object);
+bool secret_grant(struct api_request *request, const struct resource_path *path,
+                  struct model_object *object);
+
+/* ---- jobs.c */
+bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+
+#endif

@@ -1,0 +1,154 @@
+#include "flush.h"
+#include "changes/notes.h"
+#include "model/encoding/json_field.h"
+#include "render.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Time for rendering in one event loop iteration. */
+#define BUDGET_US 4000
+
+/* This many writes per step are rendered even if the budget is spent, up to a hard limit. The
+ * limit is needed because an iteration can have many steps, and an object can have 1 MiB. */
+#define WRITES_MIN 16
+
+#define LIMIT_US 40000
+
+/* Computed changes of kinds without a watch get 2% of the agent's time, and can save it up for a
+ * burst. */
+#define UNWATCHED_US_PER_MS 20
+
+static struct instant now_of(const struct api *api)
+{
+    return api->host.now(api->host.context);
+}
+
+static void render(struct api *api, struct note *note)
+{
+    render_change(api, &note->report);
+    note_remove(api->changes, note);
+}
+
+static bool may_render(const struct changes *changes, enum queue queue, size_t rendered_count)
+{
+    if (queue == QUEUE_WRITTEN && rendered_count < WRITES_MIN)
+        return changes->budget.spent_us < LIMIT_US;
+    return (queue != QUEUE_UNWATCHED || changes->unwatched_us > 0) &&
+           changes->budget.spent_us < BUDGET_US;
+}
+
+static void earn_unwatched_time(struct changes *changes, boot_ms_t now_boot_ms)
+{
+    changes->unwatched_us +=
+        (int64_t)(now_boot_ms - changes->unwatched_boot_ms) * UNWATCHED_US_PER_MS;
+    if (changes->unwatched_us > UNWATCHED_US_MAX)
+        changes->unwatched_us = UNWATCHED_US_MAX;
+    changes->unwatched_boot_ms = now_boot_ms;
+}
+
+bool changes_flush(struct api *api)
+{
+    struct changes *changes = api->changes;
+    size_t rendered_count = 0;
+    if (RB_EMPTY(&changes->notes))
+        return false;
+    earn_unwatched_time(changes, now_of(api).boot_ms);
+    budget_start(api, &changes->budget);
+    for (enum queue queue = 0; queue < QUEUES_COUNT; queue++)
+        while (!TAILQ_EMPTY(&changes->queues[queue]) &&
+               may_render(changes, queue, rendered_count++)) {
+            render(api, TAILQ_FIRST(&changes->queues[queue]));
+            uint64_t spent_us = budget_charge(api, &changes->budget);
+            if (queue == QUEUE_UNWATCHED)
+                changes->unwatched_us -= (int64_t)spent_us;
+        }
+    changes->round++;
+    return true;
+}
+
+void changes_tick(struct api *api)
+{
+    struct instant now = now_of(api);
+    for (size_t kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        struct interest *interest = &api->changes->kinds[kind];
+        if (interest->until_boot_ms == 0 || interest->until_boot_ms > now.boot_ms ||
+            interest->watches_count > 0)
+            continue;
+        interest->until_boot_ms = 0;
+        notes_clear_kind(api, (enum model_kind)kind);
+    }
+    (void)changes_flush(api);
+    change_log_trim(api->change_log, now);
+}
+
+boot_ms_t changes_deadline(const struct api *api)
+{
+    const struct changes *changes = api->changes;
+    boot_ms_t deadline = change_log_deadline(api->change_log);
+    if (!TAILQ_EMPTY(&changes->queues[QUEUE_WRITTEN]) ||
+        !TAILQ_EMPTY(&changes->queues[QUEUE_WATCHED]) ||
+        (!TAILQ_EMPTY(&changes->queues[QUEUE_UNWATCHED]) && changes->unwatched_us > BUDGET_US))
+        return 0;
+    for (size_t kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct interest *interest = &changes->kinds[kind];
+        if (interest->until_boot_ms != 0 && interest->watches_count == 0 &&
+            interest->until_boot_ms < deadline)
+            deadline = interest->until_boot_ms;
+    }
+    return deadline;
+}
+
+void changes_follow(struct api *api, const struct model_kind_info *kind)
+{
+    api->changes->kinds[kind->kind].until_boot_ms = now_of(api).boot_ms + CHANGE_LOG_KEEP_MS;
+    (void)changes_flush(api);
+}
+
+void changes_follow_writer(struct api_request *request, const struct resource_path *path)
+{
+    enum http1_method method = request->method;
+    if (method == HTTP1_PUT || method == HTTP1_PATCH || method == HTTP1_DELETE ||
+        (method == HTTP1_POST && path->subresource == NULL))
+        changes_follow(request->api, path->kind);
+}
+
+void changes_watch_opened(struct api *api, const struct model_kind_info *kind)
+{
+    struct changes *changes = api->changes;
+    struct note *next = NULL;
+    changes->kinds[kind->kind].watches_count++;
+    for (struct note *note = TAILQ_FIRST(&changes->queues[QUEUE_UNWATCHED]); note != NULL;
+         note = next) {
+        next = TAILQ_NEXT(note, link);
+        if (note->report.kind->kind == kind->kind)
+            note_move(changes, note, QUEUE_WATCHED);
+    }
+    changes_follow(api, kind);
+}
+
+void changes_watch_closed(struct api *api, const struct model_kind_info *kind)
+{
+    struct interest *interest = &api->changes->kinds[kind->kind];
+    interest->watches_count--;
+    interest->until_boot_ms = now_of(api).boot_ms + CHANGE_LOG_KEEP_MS;
+}
+
+void changes_acknowledged(struct api *api, const struct model_kind_info *kind, const json_t *item)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const char *key = note_key_of(kind, item, text);
+    uint64_t revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
+    struct note *note = note_find(api->changes, key);
+    if (note != NULL)
+        render(api, note);
+    const struct logged_object *object = change_log_object(api->change_log, kind->kind, key);
+    for (struct change *change = object != NULL ? object->latest : NULL; change != NULL;
+         change = change->older) {
+        change->written_here = change->written_here || change->type == CHANGE_DELETED;
+        if (change->type != CHANGE_DELETED && change->own_revision <= revision) {
+            change->written_here = change->written_here || change->own_revision == revision;
+            return;
+        }
+    }
+}

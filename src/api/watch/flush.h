@@ -1,0 +1,21 @@
+/* Renders the reported changes into the change log. */
+#ifndef SHOAL_API_WATCH_FLUSH_H
+#define SHOAL_API_WATCH_FLUSH_H
+
+#include "changes/changes.h"
+
+/* Logs the reported changes, as far as the time budget allows. Returns false if there were
+ * none. */
+bool changes_flush(struct api *api);
+void changes_tick(struct api *api);
+boot_ms_t changes_deadline(const struct api *api);
+/* Starts or continues logging a kind, because its client may watch it next. */
+void changes_follow(struct api *api, const struct model_kind_info *kind);
+/* Calls `changes_follow` if the request writes an object. */
+void changes_follow_writer(struct api_request *request, const struct resource_path *path);
+void changes_watch_opened(struct api *api, const struct model_kind_info *kind);
+void changes_watch_closed(struct api *api, const struct model_kind_info *kind);
+/* Records that `item` is the response to a write, so that a watch can start from its version. */
+void changes_acknowledged(struct api *api, const struct model_kind_info *kind, const json_t *item);
+
+#endif

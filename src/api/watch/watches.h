@@ -1,0 +1,14 @@
+/* Starts watches, and runs their timers. */
+#ifndef SHOAL_API_WATCH_WATCHES_H
+#define SHOAL_API_WATCH_WATCHES_H
+
+#include "resource/resource.h"
+
+/* ---- watch.c */
+/* Starts a watch. Takes ownership of the contents of `view`. */
+void watch_handle(struct api_request *request, const struct resource_path *path,
+                  const struct view *view, const struct list_options *options);
+boot_ms_t watches_deadline(const struct api *api);
+void watches_tick(struct api *api);
+
+#endif

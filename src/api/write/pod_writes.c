@@ -1,0 +1,235 @@
+#include "pod_writes.h"
+
+#include <string.h>
+
+#include "admission/admit.h"
+#include "auth/authorize.h"
+#include "base/bytes.h"
+#include "base/conflict.h"
+#include "kinds/kinds.h"
+#include "managers.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/finalizers.h"
+#include "model/pod/mirror.h"
+#include "pods/mirrors.h"
+#include "quarantine.h"
+
+/* Checks the preconditions of the first write against the assignment, and turns it into a creation.
+ * Sends an error response and returns false on failure. */
+static bool begin_storing(struct api_request *request, const struct model_object *object,
+                          const struct pod_target *target, struct core_request *core_request)
+{
+    const struct core *core = request->api->host.core;
+    const uint8_t *uid = target->mirror.pod_uid;
+    const char *conflict = NULL;
+    if (core_request->precondition_uid != NULL &&
+        memcmp(core_request->precondition_uid, uid, 16) != 0)
+        conflict = "the pod with that name has a different UID";
+    else if (core_request->precondition_hlc != 0 && core_request->precondition_hlc != target->seq)
+        conflict = CONFLICT_MESSAGE;
+    else if (core_is_deleted(core, core_request->key, uid))
+        conflict = "the pod has been deleted";
+    if (conflict != NULL) {
+        respond_failure(request, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on pods \"%s\": %s", object->key.name,
+                        conflict);
+        return false;
+    }
+    core_request->verb = CORE_APPLY;
+    core_request->precondition_hlc = 0;
+    core_request->precondition_uid = NULL;
+    return true;
+}
+
+/* Returns the workload that could release the pod, or an empty body. */
+static struct bytes workload_of(struct api *api, const struct pod_target *target)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (target->is_running &&
+        core_object(api->host.core, model_key_format(&target->workload, text), &object) &&
+        memcmp(object.uid, target->mirror.workload_uid, sizeof(object.uid)) == 0)
+        return object.body;
+    return (struct bytes){.data = NULL};
+}
+
+/* The first finalizer of a workload's pod uses quota, because the object can then outlast the pod.
+ */
+static bool finalizers_are_allowed(struct api_request *request, const char *key,
+                                   const struct model_object *object, struct bytes before,
+                                   struct buf *after)
+{
+    if (model_deletion_of(before).has_finalizers ||
+        !model_deletion_of(bytes_of_buf(after)).has_finalizers)
+        return true;
+    const struct model_object mirror = {
+        .key = object->key, .canonical = (char *)after->data, .size_bytes = after->size_bytes};
+    return quotas_allow(request, key, &mirror);
+}
+
+/* A pod that had schedulingGates will run as its object says. Until a node has taken it, the rules
+ * for a standalone Pod therefore apply to its spec and annotations. */
+static bool gated_update_is_allowed(struct api_request *request, const char *key,
+                                    const struct model_object *object, struct bytes before,
+                                    struct buf *after)
+{
+    const struct model_object mirror = {
+        .key = object->key, .canonical = (char *)after->data, .size_bytes = after->size_bytes};
+    const struct bytes body = bytes_of_buf(after);
+    struct model_issues issues = {.items = NULL};
+    if (slice_equal(slice_member(before, "spec"), slice_member(body, "spec")) &&
+        slice_equal(slice_member(slice_from_member(before, "metadata"), "annotations"),
+                    slice_member(slice_from_member(body, "metadata"), "annotations")))
+        return true;
+    const bool is_valid = model_check_update(before, body, &issues) == 0;
+    if (!is_valid)
+        respond_issues(request, 422, "Invalid", &issues);
+    model_issues_fini(&issues);
+    return is_valid && admission_allows_usage(request, key, &mirror);
+}
+
+/* Builds the body to store. Sends an error response and returns false if the update is invalid. */
+static bool build_update(struct api_request *request, const struct model_object *object,
+                         const struct pod_target *target, const struct core_request *core_request,
+                         struct buf *ret_body)
+{
+    const struct model_kind_info *kind = model_kind_info(target->workload.kind);
+    const struct bytes before = {target->body.data, target->body.size_bytes};
+    enum model_mirror_update update = model_pod_mirror_update(
+        before, core_request->body, kind, workload_of(request->api, target), ret_body);
+    const char *problem = NULL;
+    if (update == MODEL_MIRROR_SPEC_CHANGED)
+        problem = "spec: Forbidden: only the metadata of a workload's pod can be changed; change "
+                  "the workload's template instead";
+    else if (update == MODEL_MIRROR_RELEASED && kind->name_label != NULL)
+        problem = "metadata: Forbidden: the pod cannot leave its workload, which needs its name; "
+                  "keep the labels that the workload selects";
+    if (problem != NULL) {
+        respond_failure(request, 422, "Invalid", NULL, "Pod \"%s\" is invalid: %s",
+                        object->key.name, problem);
+        return false;
+    }
+    if (target->mirror.node == 0 &&
+        !gated_update_is_allowed(request, core_request->key, object, before, ret_body))
+        return false;
+    if (update == MODEL_MIRROR_KEPT)
+        return escalation_allows_metadata(request, &object->key, before, core_request->body) &&
+               finalizers_are_allowed(request, core_request->key, object, before, ret_body);
+    /* The workload replaces a released pod, so the namespace gains one. */
+    return admission_allows_usage(request, core_request->key, object);
+}
+
+bool pods_write(struct write *write)
+{
+    struct api_request *request = write->request;
+    const struct model_object *object = &write->object;
+    struct core_request *core_request = &write->core_request;
+    struct pod_target target;
+    bool is_done = !pod_target_find(write->api, &object->key, &target);
+    if (!is_done && core_request->verb == CORE_CREATE) {
+        respond_failure(request, 409, "AlreadyExists", NULL, "pods \"%s\" already exists",
+                        object->key.name);
+    } else if (!is_done && quarantine_admits(request, &object->key) &&
+               (target.is_stored || begin_storing(request, object, &target, core_request)) &&
+               build_update(request, object, &target, core_request, &write->text)) {
+        core_request->body = bytes_of_buf(&write->text);
+        is_done = write_continue(write, write_submit_stages);
+    }
+    buf_fini(&target.body);
+    return is_done;
+}
+
+/* ---- Deferred scheduling */
+
+json_t *present_binding(json_t *pod)
+{
+    json_decref(pod);
+    return json_pack("{s:s, s:s, s:{}, s:s, s:i}", "kind", "Status", "apiVersion", "v1", "metadata",
+                     "status", "Success", "code", 201);
+}
+
+/* Returns why the pod, as clients see it, cannot be bound, or NULL. */
+static const char *binding_conflict(const json_t *pod)
+{
+    if (field_at(pod, "metadata.deletionTimestamp") != NULL)
+        return "the pod is being deleted";
+    if (field_at(pod, "spec.schedulingGates") != NULL)
+        return "the pod has schedulingGates";
+    return field_at(pod, "spec.nodeName") != NULL ? "the pod is already assigned to a node" : NULL;
+}
+
+static bool is_of_workload(struct api *api, const struct resource_path *path)
+{
+    struct pod_target target = {.body = BUF_INIT};
+    struct model_key key;
+    const bool found = model_key_set(&key, MODEL_KIND_POD, path->namespace_name, path->name) &&
+                       pod_target_find(api, &key, &target);
+    buf_fini(&target.body);
+    return found;
+}
+
+static bool read_binding(struct write *write)
+{
+    write->present = present_binding;
+    if (!write_keep(&write->body, body_document(write->request)))
+        return false;
+    admit_complete(write->request, write->body);
+    (void)managed_response(write->request, NULL, write->body);
+    return true;
+}
+
+static bool admit_binding(struct write *write)
+{
+    return admit_subresource(write, &write->body, NULL);
+}
+
+static bool check_binding(struct write *write)
+{
+    struct api_request *request = write->request;
+    const struct resource_path *path = &write->path;
+    const char *target_kind = field_text(write->body, "target.kind");
+    (void)write_keep(&write->current, pods_find(write->api, path->namespace_name, path->name));
+    const char *conflict = binding_conflict(write->current);
+    if (conflict == NULL && is_of_workload(write->api, path))
+        conflict = "only its workload can place the pod";
+    if (field_text(write->body, "target.name")[0] == '\0' ||
+        (target_kind[0] != '\0' && strcmp(target_kind, model_kind_node.name) != 0))
+        respond_failure(request, 422, "Invalid", NULL, "target: must name a Node");
+    else if (write->current == NULL)
+        respond_not_found(request, path->kind, path->name);
+    else if (conflict != NULL)
+        respond_failure(request, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on pods/binding \"%s\": %s", path->name,
+                        conflict);
+    else
+        return true;
+    return false;
+}
+
+static bool bind_pod(struct write *write)
+{
+    static const char *const preconditions[] = {"uid", "resourceVersion"};
+    if (!write_keep(&write->document, write_current(write)))
+        return false;
+    json_t *pod = write->document;
+    (void)json_object_set(json_object_get(pod, "spec"), "nodeName",
+                          field_at(write->body, "target.name"));
+    for (size_t i = 0; i < sizeof(preconditions) / sizeof(preconditions[0]); i++) {
+        json_t *value = json_object_get(json_object_get(write->body, "metadata"), preconditions[i]);
+        if (json_string_length(value) > 0)
+            (void)json_object_set(json_object_get(pod, "metadata"), preconditions[i], value);
+    }
+    return write_binding(write);
+}
+
+void binding_handle(struct api_request *request, const struct resource_path *path)
+{
+    static const struct write_stage stages[] = {
+        {WRITE_READING, write_read_options}, {WRITE_READING, read_binding},
+        {WRITE_REVIEWING, admit_binding},    {WRITE_VALIDATING, check_binding},
+        {WRITE_VALIDATING, bind_pod},        WRITE_STAGES_END,
+    };
+    (void)path;
+    write_start(request, stages);
+}
