@@ -92,4 +92,9 @@ struct api {
     struct early_pod *early_pods;     /* See pods/early_pods.h. */
 };
 
+static inline struct instant api_now(const struct api *api)
+{
+    return api->host.now(api->host.context);
+}
+
 #endif

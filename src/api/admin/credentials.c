@@ -28,11 +28,6 @@
 /* The credential that `shoal kubeconfig` uses by default. */
 #define KUBECONFIG_NAME "admin"
 
-static wall_ms_t now_of(const struct api *api)
-{
-    return api->host.now(api->host.context).wall_ms;
-}
-
 static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
 {
     (void)snprintf(key, ACCESS_KEY_BYTES, "%s%s", ACCESS_PREFIX, name);
@@ -88,7 +83,7 @@ static json_t *present(const struct api *api, const char *name, const json_t *cr
                      "by", text_of(credential, "by"), "tokens",
                      (int)json_array_size(json_object_get(credential, "tokens")), "expires",
                      present_time(credentials_expiry(credential)), "expired",
-                     (int)(credentials_expiry(credential) <= now_of(api)));
+                     (int)(credentials_expiry(credential) <= api_now(api).wall_ms));
 }
 
 struct listing {
@@ -141,7 +136,7 @@ static void add_token(struct api *api, json_t *credential,
     uint8_t secret[TOKEN_BYTES], hash[SEAL_DIGEST_BYTES];
     char hash_text[2 * SEAL_DIGEST_BYTES + 1];
     json_t *tokens = json_object_get(credential, "tokens");
-    wall_ms_t now_wall_ms = now_of(api);
+    wall_ms_t now_wall_ms = api_now(api).wall_ms;
     json_int_t ttl_s = json_integer_value(json_object_get(credential, "ttl"));
     for (size_t i = json_array_size(tokens); i > 0; i--) {
         json_int_t ends =
@@ -185,7 +180,7 @@ static bool note_expired(void *context, const struct core_object *object)
     json_t *credential = load(object);
     expired->all_count++;
     if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
-        credentials_expiry(credential) + EXPIRED_MS_MAX < now_of(expired->api))
+        credentials_expiry(credential) + EXPIRED_MS_MAX < api_now(expired->api).wall_ms)
         (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
     json_decref(credential);
     return true;
@@ -256,7 +251,7 @@ void credentials_create(struct api_request *request)
     } else if (!access_is_owner(&request->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
-    } else if (before != NULL && credentials_expiry(before) > now_of(request->api)) {
+    } else if (before != NULL && credentials_expiry(before) > api_now(request->api).wall_ms) {
         respond_failure(request, 409, "AlreadyExists", NULL,
                         "credential %s already exists: revoke it first, or create another "
                         "kubeconfig for it with `shoal kubeconfig --access %s`",

@@ -36,7 +36,7 @@ static bool add_member(void *context, const struct core_member *member)
     struct members *members = context;
     struct address address = {.port = 1};
     char text[ADDRESS_TEXT_BYTES_MAX] = "";
-    boot_ms_t now_boot_ms = members->api->host.now(members->api->host.context).boot_ms;
+    boot_ms_t now_boot_ms = api_now(members->api).boot_ms;
     json_t *accusers = json_array();
     for (size_t i = 0; i < member->accusers_count; i++)
         (void)json_array_append_new(accusers, id_of(member->accusers[i]));
@@ -57,7 +57,7 @@ static bool add_member(void *context, const struct core_member *member)
     add_ago(json, "lastHeardMsAgo", now_boot_ms, member->last_heard_boot_ms);
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
-    wall_ms_t now_wall_ms = members->api->host.now(members->api->host.context).wall_ms;
+    wall_ms_t now_wall_ms = api_now(members->api).wall_ms;
     wall_ms_t newest_wall_ms = member->records_seq >> 16; /* `records_seq` is an HLC timestamp. */
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",

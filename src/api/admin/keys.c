@@ -4,10 +4,8 @@
 
 #include "admin.h"
 #include "api/host/keys.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/object/harm.h"
-#include "request/pending.h"
 
 /* ---- Reading */
 

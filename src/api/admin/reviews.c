@@ -162,9 +162,8 @@ void rules_review_handle(struct api_request *request)
 void self_review_handle(struct api_request *request)
 {
     json_t *review = begin(request, "SelfSubjectReview", NULL);
-    const struct api_host *host = &request->api->host;
     field_set_time(json_object_get(review, "metadata"), "creationTimestamp",
-                   host->now(host->context).wall_ms);
+                   api_now(request->api).wall_ms);
     (void)json_object_set_new(review, "status",
                               json_pack("{s:o}", "userInfo", access_present_user(&request->user)));
     respond_json(request, 201, review);

@@ -33,10 +33,10 @@ static json_t *event_of(struct api *api, const struct api_event *event)
     static const char *const directions[] = {
         [EFFECT_HERE] = "local", [EFFECT_IN] = "in", [EFFECT_OUT] = "out"};
     char name[256], id[17];
-    json_t *json = json_pack(
-        "{s:I, s:s, s:s, s:o}", "wallMs", (json_int_t)api->host.now(api->host.context).wall_ms,
-        "event", event->what[0] != '\0' ? event->what : "note", "direction",
-        directions[event->direction], "detail", present_text(bytes_of_string(event->text)));
+    json_t *json = json_pack("{s:I, s:s, s:s, s:o}", "wallMs", (json_int_t)api_now(api).wall_ms,
+                             "event", event->what[0] != '\0' ? event->what : "note", "direction",
+                             directions[event->direction], "detail",
+                             present_text(bytes_of_string(event->text)));
     if (event->node == 0)
         return json;
     (void)snprintf(id, sizeof(id), "%016" PRIx64, event->node);
@@ -87,11 +87,11 @@ static void serve_local(struct api_request *request, uint64_t duration_ms)
                         "%d clients are already tracing this node; stop one first", TRACES_MAX);
         return;
     }
-    struct trace *trace = request_suspend(
-        request, sizeof(*trace),
-        (struct pending){.release = trace_cancel,
-                         .due = duration_ms > 0 ? finish : NULL,
-                         .due_boot_ms = api->host.now(api->host.context).boot_ms + duration_ms});
+    struct trace *trace =
+        request_suspend(request, sizeof(*trace),
+                        (struct pending){.release = trace_cancel,
+                                         .due = duration_ms > 0 ? finish : NULL,
+                                         .due_boot_ms = api_now(api).boot_ms + duration_ms});
     trace->request = request;
     LIST_INSERT_HEAD(&api->traces, trace, entry);
     api->traces_count++;

@@ -133,7 +133,7 @@ void webhooks_record(struct api *api, enum admission_phase phase, const json_t *
         statistics->failures_in_a_row = 0;
         return;
     }
-    statistics->failed_boot_ms = api->host.now(api->host.context).boot_ms;
+    statistics->failed_boot_ms = api_now(api).boot_ms;
     /* The message stays the same, because each change is sent to all nodes. */
     if (++statistics->failures_in_a_row == FAILURES_MIN) {
         mem_free(statistics->problem);
@@ -166,7 +166,7 @@ static void find_failing(const struct list *list, boot_ms_t now_boot_ms, struct 
 
 void webhooks_tick(struct api *api)
 {
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     struct buf message = BUF_INIT;
     enum problem_level level = PROBLEM_WARNING;
     if (now_boot_ms < api->webhooks->check_boot_ms)

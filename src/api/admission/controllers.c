@@ -254,7 +254,7 @@ static void on_mutated(void *user, const struct admission_result *result)
 
 void api_admit(struct api *api, const struct effect *effect)
 {
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     struct access_user user = {.role = ACCESS_NONE};
     struct creation *creation = NULL, *next = NULL;
     struct model_key key;

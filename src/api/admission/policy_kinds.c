@@ -4,6 +4,7 @@
 #include "auth/authorize.h"
 #include "base/hash.h"
 #include "custom/definitions.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "policies.h"
@@ -13,11 +14,8 @@
 /* Returns a new reference to the spec of a stored object, or NULL. */
 static json_t *stored_spec(struct api *api, const struct model_kind_info *kind, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
-    if (!model_key_of(&key, kind, "", name) ||
-        !core_object(api->host.core, model_key_format(&key, text), &object))
+    if (!lookup_object(api->host.core, kind, "", name, &object))
         return NULL;
     return slice_parse(slice_member(object.body, "spec"));
 }

@@ -227,8 +227,7 @@ static void on_response(void *user, const struct call_result *result)
         admission_fail_internal(review->chain, "failed calling webhook \"%s\": %s", name_of(review),
                                 error.message);
     webhooks_record(api, review->phase, review->webhook, outcome,
-                    api->host.now(api->host.context).boot_ms - review->began_boot_ms,
-                    error.message);
+                    api_now(api).boot_ms - review->began_boot_ms, error.message);
     json_decref(document);
     admission_resume(review->chain);
 }
@@ -253,7 +252,7 @@ void review_start(struct review *review, json_t *object, json_t *old_object)
                                  uses_v1(review) ? REVIEW_V1 : REVIEW_V1BETA1, "request", request);
     model_json_write(document, &body);
     (void)snprintf(suffix, sizeof(suffix), "?timeout=%ds", (int)timeout_s);
-    review->began_boot_ms = api->host.now(api->host.context).boot_ms;
+    review->began_boot_ms = api_now(api).boot_ms;
     review->call = call_start(
         api,
         &(struct call_request){.server.config = json_object_get(review->webhook, "clientConfig"),

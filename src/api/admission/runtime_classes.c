@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "lookup/lookup.h"
 #include "model/admission/runtime_class.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -18,11 +19,8 @@ static json_t *pod_spec_of(const struct model_kind_info *kind, const json_t *obj
 /* Returns a new reference to the class, or NULL. */
 static json_t *find_class(struct api *api, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
-    return model_key_set(&key, MODEL_KIND_RUNTIMECLASS, "", name) &&
-                   core_object(api->host.core, model_key_format(&key, text), &object)
+    return lookup_object(api->host.core, &model_kind_runtimeclass, "", name, &object)
                ? model_stored_parse(object.body.data, object.body.size_bytes)
                : model_runtime_class_builtin(name);
 }

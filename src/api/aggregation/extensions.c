@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "aggregation.h"
-#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "calls/destination.h"
@@ -207,7 +206,7 @@ static json_t *read_resources(struct bytes body)
 static void conclude(struct extension *extension, const char *reason, const char *message)
 {
     struct api *api = extension->api;
-    const struct instant now = api->host.now(api->host.context);
+    const struct instant now = api_now(api);
     const bool passed = reason == NULL;
     uint64_t delay_ms =
         passed ? CHECK_INTERVAL_MS : (uint64_t)RETRY_MS << extension->failures_count;
@@ -332,7 +331,7 @@ boot_ms_t extensions_deadline(const struct api *api)
 
 void extensions_tick(struct api *api)
 {
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     struct extension *extension = NULL;
     TAILQ_FOREACH (extension, refreshed(api), link)
         if (extension->check == NULL && extension->due_boot_ms <= now_boot_ms)

@@ -39,11 +39,6 @@ struct alerter {
     boot_ms_t scan_boot_ms;    /* When the scan began, or when the next one may. */
 };
 
-static struct instant now_of(const struct alerter *alerter)
-{
-    return alerter->api->host.now(alerter->api->host.context);
-}
-
 static void report(struct api *api, const struct alerts_event *event)
 {
     api->host.report(api->host.context, &(struct event){.kind = EVENT_ALERTS, .alerts = event});
@@ -112,7 +107,7 @@ static void continue_scan(void *state)
     observe(alerter, list);
     problem_scan_free(alerter->scan);
     alerter->scan = NULL;
-    boot_ms_t now_boot_ms = now_of(alerter).boot_ms;
+    boot_ms_t now_boot_ms = api_now(alerter->api).boot_ms;
     uint64_t pause_ms = SCAN_PAUSE_MS + SCAN_PAUSE_FACTOR * (now_boot_ms - alerter->scan_boot_ms);
     alerter->scan_boot_ms =
         now_boot_ms + (pause_ms < SCAN_PAUSE_MS_MAX ? pause_ms : SCAN_PAUSE_MS_MAX);
@@ -121,7 +116,7 @@ static void continue_scan(void *state)
 void api_scan_problems(struct api *api)
 {
     struct alerter *alerter = api->alerter;
-    const boot_ms_t now_boot_ms = now_of(alerter).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(alerter->api).boot_ms;
     if (alerter->scan != NULL || now_boot_ms < alerter->scan_boot_ms)
         return;
     alerter->scan = problem_scan_new(api, "", NULL);
@@ -192,7 +187,7 @@ void alerter_test(struct alerter *alerter, const struct core_object *receiver,
     const struct api_host *host = &alerter->api->host;
     struct buf body = BUF_INIT;
     alerts_write_test(host->cluster_id, host->node_name, alerts_format_of(receiver->body),
-                      now_of(alerter), &body);
+                      api_now(alerter->api), &body);
     send_to_receiver(alerter->api, receiver, bytes_of_buf(&body), done, user);
     buf_fini(&body);
 }

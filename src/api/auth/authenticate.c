@@ -105,7 +105,7 @@ static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYT
                                           ? NULL
                                           : bsearch(&wanted, credentials->users, credentials->count,
                                                     sizeof(credentials->users[0]), compare);
-    if (found == NULL || found->ends_wall_ms <= api->host.now(api->host.context).wall_ms)
+    if (found == NULL || found->ends_wall_ms <= api_now(api).wall_ms)
         return false;
     *user = *found;
     return true;
@@ -213,7 +213,7 @@ static uint64_t bound_hash_of(const json_t *about)
 json_t *access_token_claims(struct api *api, const char *token)
 {
     struct wire_ring_key authority;
-    json_int_t now_wall_s = (json_int_t)(api->host.now(api->host.context).wall_ms / 1000);
+    json_int_t now_wall_s = (json_int_t)(api_now(api).wall_ms / 1000);
     if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
         return NULL;
     json_t *claims = token_open(&authority, token);
@@ -459,7 +459,7 @@ boot_ms_t access_due(const struct api_request *request)
 {
     const struct api *api = request->api;
     wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
-    struct instant now = api->host.now(api->host.context);
+    struct instant now = api_now(api);
     if (!is_revocable(request))
         return BOOT_MS_NEVER;
     if (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms)
@@ -476,8 +476,8 @@ boot_ms_t access_due(const struct api_request *request)
 uint64_t access_begin_recheck(struct api *api)
 {
     struct credentials *credentials = &api->credentials;
-    credentials->is_rechecking = credentials->changed && api->host.now(api->host.context).boot_ms >=
-                                                             credentials->recheck_boot_ms;
+    credentials->is_rechecking =
+        credentials->changed && api_now(api).boot_ms >= credentials->recheck_boot_ms;
     credentials->changed = credentials->changed && !credentials->is_rechecking;
     return rbac_index_charge(api, 0);
 }
@@ -489,7 +489,7 @@ void access_end_recheck(struct api *api, uint64_t began_work_count)
     struct credentials *credentials = &api->credentials;
     if (credentials->is_rechecking &&
         rbac_index_charge(api, 0) - began_work_count > RECHECK_CHEAP_WORK_MAX)
-        credentials->recheck_boot_ms = api->host.now(api->host.context).boot_ms + RECHECK_PAUSE_MS;
+        credentials->recheck_boot_ms = api_now(api).boot_ms + RECHECK_PAUSE_MS;
     credentials->is_rechecking = false;
 }
 
@@ -498,7 +498,7 @@ bool access_lost(struct api_request *request)
 {
     wall_ms_t ends_wall_ms = request->user.ends_wall_ms;
     const struct api *api = request->api;
-    bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
+    bool ended = ends_wall_ms != 0 && ends_wall_ms <= api_now(api).wall_ms;
     if (!is_revocable(request) || (!api->credentials.is_rechecking && !ended))
         return false;
     access_authenticate(request);

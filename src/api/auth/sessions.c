@@ -34,11 +34,6 @@
 #define SALT_BYTES 16
 #define KEY_BYTES  (sizeof(SESSION_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + sizeof(".65535"))
 
-static wall_ms_t now_of(const struct api *api)
-{
-    return api->host.now(api->host.context).wall_ms;
-}
-
 static wall_ms_t end_of(const json_t *slot)
 {
     int64_t ends_wall_ms = field_number(slot, "ends", 0);
@@ -99,7 +94,7 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     if (!core_object(api->host.core, ret_session->key, &object))
         return false;
     ret_session->slot = model_stored_parse(object.body.data, object.body.size_bytes);
-    if (end_of(ret_session->slot) <= now_of(api) || is_revoked(api, ret_session->slot) ||
+    if (end_of(ret_session->slot) <= api_now(api).wall_ms || is_revoked(api, ret_session->slot) ||
         !base64_is_valid(end + 1) || !derive_secret(api, ret_session->slot, secret))
         return false;
     struct buf sealed = BUF_INIT;
@@ -183,7 +178,7 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
     struct api *api = request->api;
     const struct access_user *user = &request->user;
     struct choice choice = {
-        .user = user->name, .now_wall_ms = now_of(api), .oldest_wall_ms = UINT64_MAX};
+        .user = user->name, .now_wall_ms = api_now(api).wall_ms, .oldest_wall_ms = UINT64_MAX};
     const char *tenant = string_has_prefix(user->name, TOKEN_ACCOUNT)
                              ? user->name + strlen(TOKEN_ACCOUNT)
                              : user->namespace_name;
@@ -250,10 +245,11 @@ static void start(struct api_request *request, const char *key, const char *orig
     struct buf sealed = BUF_INIT, token = BUF_INIT;
     api->host.random(api->host.context, salt, sizeof(salt));
     hex_encode(salt, sizeof(salt), salt_text);
-    json_t *slot = json_pack("{s:I, s:b, s:s, s:I, s:s, s:o*}", "ends",
-                             (json_int_t)(now_of(api) + (is_link ? LINK_MS : SESSION_MS)), "link",
-                             (int)is_link, "salt", salt_text, "started", (json_int_t)now_of(api),
-                             "user", request->user.name, "token", join_token);
+    json_t *slot =
+        json_pack("{s:I, s:b, s:s, s:I, s:s, s:o*}", "ends",
+                  (json_int_t)(api_now(api).wall_ms + (is_link ? LINK_MS : SESSION_MS)), "link",
+                  (int)is_link, "salt", salt_text, "started", (json_int_t)api_now(api).wall_ms,
+                  "user", request->user.name, "token", join_token);
     if (derive_secret(api, slot, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));

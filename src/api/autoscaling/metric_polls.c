@@ -265,7 +265,7 @@ boot_ms_t metric_polls_deadline(const struct api *api)
 void metric_polls_tick(struct api *api)
 {
     struct metric_polls *polls = api->metric_polls;
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
     if (now_boot_ms < metric_polls_deadline(api))
         return;

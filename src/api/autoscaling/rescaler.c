@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "auth/authorize.h"
-#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -195,7 +194,7 @@ static void run_round(struct rescaler *rescaler, boot_ms_t now_boot_ms)
 
 void rescaler_note_decision(struct api *api, const char *key)
 {
-    const boot_ms_t soon_boot_ms = api->host.now(api->host.context).boot_ms + SOON_MS;
+    const boot_ms_t soon_boot_ms = api_now(api).boot_ms + SOON_MS;
     char target[MODEL_KEY_TEXT_BYTES_MAX];
     if (model_decision_target(key, target) || soon_boot_ms >= api->rescaler->round_boot_ms)
         return;
@@ -213,7 +212,7 @@ boot_ms_t rescaler_deadline(const struct api *api)
 void rescaler_tick(struct api *api)
 {
     struct rescaler *rescaler = api->rescaler;
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     if (now_boot_ms >= rescaler_deadline(api))
         run_round(rescaler, now_boot_ms);
 }

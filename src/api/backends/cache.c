@@ -7,11 +7,6 @@
 #include "events/events.h"
 #include "leases/leases.h"
 
-static boot_ms_t now_of(const struct cache *cache)
-{
-    return cache->api->host.now(cache->api->host.context).boot_ms;
-}
-
 static const struct backend *const backends[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_EVENT] = &events_backend, [MODEL_KIND_LEASE] = &leases_backend};
 
@@ -84,7 +79,7 @@ static void report(struct cache *cache, struct text_entry *entry, enum effect_ch
 
 static struct text_entry *store(struct cache *cache, const struct text_object *object)
 {
-    struct text_entry *entry = text_table_put(&cache->objects, object, now_of(cache));
+    struct text_entry *entry = text_table_put(&cache->objects, object, api_now(cache->api).boot_ms);
     entry->mark = ++cache->clock;
     return entry;
 }
@@ -138,7 +133,7 @@ void cache_observe(struct cache *cache, const char *key, const struct text_objec
     }
     if (existed && entry->object.version == object->version) {
         entry->object.age_ms = object->age_ms;
-        entry->stored_boot_ms = now_of(cache);
+        entry->stored_boot_ms = api_now(cache->api).boot_ms;
         entry->mark = ++cache->clock;
         if (reports && !entry->reported)
             report(cache, entry, EFFECT_APPEARED);

@@ -26,11 +26,6 @@
 #define CROWDED_KEEP_MS 1000
 #define SWEEP_MS        (CACHE_KEEP_MS / 2)
 
-static boot_ms_t now_of(const struct cache *cache)
-{
-    return cache->api->host.now(cache->api->host.context).boot_ms;
-}
-
 static bool covers(const struct scope *scope, const char *namespace_name)
 {
     return scope->namespace_name[0] == '\0' || strcmp(scope->namespace_name, namespace_name) == 0;
@@ -49,7 +44,7 @@ struct scope *scope_use(struct cache *cache, const char *namespace_name)
         TAILQ_INSERT_TAIL(&cache->scopes, scope, link);
         cache->scopes_count++;
     }
-    scope->used_boot_ms = now_of(cache);
+    scope->used_boot_ms = api_now(cache->api).boot_ms;
     return scope;
 }
 
@@ -140,8 +135,10 @@ static void on_listed(void *user, const struct backend_listing *listing)
     struct scope *scope = cache->fetching;
     if (listing->code == ERROR_NONE)
         observe_listing(cache, scope, listing);
-    uint64_t pause_ms = POLL_MS + POLL_FACTOR * (now_of(cache) - cache->fetch_boot_ms);
-    scope->poll_boot_ms = now_of(cache) + (pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX);
+    uint64_t pause_ms =
+        POLL_MS + POLL_FACTOR * (api_now(cache->api).boot_ms - cache->fetch_boot_ms);
+    scope->poll_boot_ms =
+        api_now(cache->api).boot_ms + (pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX);
     waiters_resume(cache, listing);
     cache->fetching = NULL;
     cache->api->host.wake(cache->api->host.context);
@@ -149,7 +146,7 @@ static void on_listed(void *user, const struct backend_listing *listing)
 
 static void fetch(struct cache *cache, struct scope *scope)
 {
-    boot_ms_t now_boot_ms = now_of(cache);
+    boot_ms_t now_boot_ms = api_now(cache->api).boot_ms;
     bool whole = scope->wanted || scope->completed_boot_ms + COMPLETE_MS <= now_boot_ms;
     scope->wanted = false;
     if (scope->watched)
@@ -181,7 +178,7 @@ static bool is_needed(const struct cache *cache, const struct text_entry *entry,
 {
     struct model_key key;
     const struct scope *scope = NULL;
-    if (entry->stored_boot_ms + keep_ms > now_of(cache))
+    if (entry->stored_boot_ms + keep_ms > api_now(cache->api).boot_ms)
         return true;
     if (entry->object.deleted || !model_key_parse(entry->object.key, &key))
         return false;
@@ -198,7 +195,7 @@ static void sweep(struct cache *cache)
     bool crowded = is_crowded(cache);
     for (struct scope *scope = TAILQ_FIRST(&cache->scopes); scope != NULL; scope = next_scope) {
         next_scope = TAILQ_NEXT(scope, link);
-        if (scope->used_boot_ms + CACHE_KEEP_MS <= now_of(cache) && !scope->wanted &&
+        if (scope->used_boot_ms + CACHE_KEEP_MS <= api_now(cache->api).boot_ms && !scope->wanted &&
             !is_in_use(cache, scope))
             scope_free(cache, scope);
         else
@@ -213,7 +210,7 @@ static void sweep(struct cache *cache)
         change_log_untrack(cache->api->change_log, cache->kind->kind, entry->object.key);
         text_table_remove(&cache->objects, entry);
     }
-    cache->swept_boot_ms = now_of(cache);
+    cache->swept_boot_ms = api_now(cache->api).boot_ms;
 }
 
 /* ---- Scheduling */
@@ -228,7 +225,7 @@ void scopes_tick(struct cache *cache)
     struct scope *scope = NULL;
     if (cache->fetching != NULL)
         return;
-    boot_ms_t now_boot_ms = now_of(cache);
+    boot_ms_t now_boot_ms = api_now(cache->api).boot_ms;
     if (sweep_due(cache) <= now_boot_ms)
         sweep(cache);
     TAILQ_FOREACH (scope, &cache->scopes, link) {

@@ -51,7 +51,7 @@ static void set_identity(struct cache *cache, const struct core_request *request
 {
     static const char *const kept[] = {"uid", "creationTimestamp", "resourceVersion"};
     struct api *api = cache->api;
-    const struct instant now = api->host.now(api->host.context);
+    const struct instant now = api_now(api);
     json_t *metadata = json_object_get(object, "metadata");
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
         json_t *value = json_object_get(json_object_get(live, "metadata"), kept[i]);
@@ -79,8 +79,7 @@ static json_t *next_object(struct cache *cache, const struct core_request *reque
     struct buf text = BUF_INIT;
     int result = 0;
     if (request->verb == CORE_DELETE && has_finalizers(live))
-        model_deletion_mark(before, false, cache->api->host.now(cache->api->host.context).wall_ms,
-                            &text);
+        model_deletion_mark(before, false, api_now(cache->api).wall_ms, &text);
     else if (request->verb == CORE_DELETE)
         buf_append_bytes(&text, before);
     else if (field_at(live, "metadata.deletionTimestamp") != NULL)

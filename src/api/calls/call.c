@@ -67,11 +67,6 @@ struct calls {
     bool may_admit; /* A call has ended since the waiting calls were last examined. */
 };
 
-static boot_ms_t now_boot_ms(const struct api *api)
-{
-    return api->host.now(api->host.context).boot_ms;
-}
-
 static uint16_t *server_active_count(const struct call *call)
 {
     const struct buf *authority = &call->destination.authority;
@@ -158,7 +153,7 @@ static void keep_idle(struct link *link)
     struct calls *calls = link->api->calls;
     if (calls->idle_count == IDLE_LINKS_MAX)
         link_free(take_idle(TAILQ_FIRST(&calls->idle)));
-    link->idle_until_boot_ms = now_boot_ms(link->api) + IDLE_MS;
+    link->idle_until_boot_ms = api_now(link->api).boot_ms + IDLE_MS;
     TAILQ_INSERT_TAIL(&calls->idle, link, entry);
     calls->idle_count++;
 }
@@ -350,7 +345,7 @@ struct call *call_start(struct api *api, const struct call_request *request, cal
 {
     struct call *call = MEM_NEW(struct call);
     call->api = api;
-    call->due_boot_ms = now_boot_ms(api) + request->timeout_ms;
+    call->due_boot_ms = api_now(api).boot_ms + request->timeout_ms;
     call->report = (struct work){.run = report, .state = call};
     call->done = done;
     call->user = user;
@@ -405,7 +400,7 @@ boot_ms_t calls_deadline(const struct api *api)
 void calls_tick(struct api *api)
 {
     struct calls *calls = api->calls;
-    boot_ms_t boot_ms = now_boot_ms(api);
+    boot_ms_t boot_ms = api_now(api).boot_ms;
     struct call *call = NULL;
     while (!TAILQ_EMPTY(&calls->idle) && TAILQ_FIRST(&calls->idle)->idle_until_boot_ms <= boot_ms)
         link_free(take_idle(TAILQ_FIRST(&calls->idle)));

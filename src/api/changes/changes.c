@@ -21,11 +21,6 @@ static int compare(const struct note *a, const struct note *b)
 
 TREE_GENERATE(notes, note, by_key, compare)
 
-static struct instant now_of(const struct api *api)
-{
-    return api->host.now(api->host.context);
-}
-
 /* ---- Notes */
 
 static size_t note_bytes(const struct note *note)
@@ -97,7 +92,7 @@ void notes_clear_kind(struct api *api, enum model_kind kind)
     RB_FOREACH_SAFE (note, notes, &changes->notes, next)
         if (note->report.kind->kind == kind) {
             note_remove(changes, note);
-            change_log_skip(api->change_log, now_of(api), kind);
+            change_log_skip(api->change_log, api_now(api), kind);
         }
 }
 
@@ -117,7 +112,7 @@ static struct note *report(struct api *api, const char *key, enum effect_change 
     if (kind == NULL)
         return NULL;
     if (!changes_are_logged(api, kind->kind)) {
-        change_log_skip(api->change_log, now_of(api), kind->kind);
+        change_log_skip(api->change_log, api_now(api), kind->kind);
         return NULL;
     }
     struct note *note = note_find(changes, key);

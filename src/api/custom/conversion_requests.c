@@ -5,7 +5,6 @@
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
-#include "base/memory.h"
 #include "conversion.h"
 #include "definitions.h"
 #include "kinds/kinds.h"

@@ -371,7 +371,7 @@ const struct model_custom_version *definitions_load(struct api *api,
     struct definition *definition = (struct definition *)kind->custom->definition;
     struct model_custom_version *version =
         &definition->model.versions[kind->custom - definition->model.versions];
-    definition->used_boot_ms = api->host.now(api->host.context).boot_ms;
+    definition->used_boot_ms = api_now(api).boot_ms;
     TAILQ_REMOVE(&api->definitions->all, definition, link);
     TAILQ_INSERT_TAIL(&api->definitions->all, definition, link);
     if (version->schema == NULL) {
@@ -391,7 +391,7 @@ static size_t values_of(const struct definition *definition)
 
 void definitions_tick(struct api *api)
 {
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     struct definition *definition = NULL, *next = NULL;
     size_t values_count = 0;
     if (now_boot_ms < api->definitions->due_boot_ms)

@@ -25,11 +25,6 @@ enum { UNDELIVERED, IN_TRANSIT };
 #define CONCURRENT_DELIVERIES 2
 #define PAUSE_MS_MAX          10000
 
-static boot_ms_t now_of(const struct events *events)
-{
-    return events->api->host.now(events->api->host.context).boot_ms;
-}
-
 /* ---- Holders */
 
 struct ranking {
@@ -79,16 +74,17 @@ struct holders holders_of(struct api *api, const char *namespace_name)
 
 static void deliver_within(struct events *events, uint64_t delay_ms)
 {
-    if (now_of(events) + delay_ms >= events->deliver_boot_ms)
+    if (api_now(events->api).boot_ms + delay_ms >= events->deliver_boot_ms)
         return;
-    events->deliver_boot_ms = now_of(events) + delay_ms;
+    events->deliver_boot_ms = api_now(events->api).boot_ms + delay_ms;
     events->api->host.wake(events->api->host.context);
 }
 
 void events_keep(struct events *events, const struct text_object *event, uint64_t delivered_to)
 {
     if (event_store_merge(&events->store, event,
-                          delivered_to > IN_TRANSIT ? delivered_to : UNDELIVERED, now_of(events)))
+                          delivered_to > IN_TRANSIT ? delivered_to : UNDELIVERED,
+                          api_now(events->api).boot_ms))
         deliver_within(events, DELAY_MS);
 }
 
@@ -106,13 +102,13 @@ static void pause_deliveries(const struct events *events, struct event_namespace
 {
     if (holders->members_count > UNPACED_MEMBERS_MAX && !holders->has_self)
     namespace->paused_until_boot_ms =
-        now_of(events) + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
+        api_now(events->api).boot_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
 }
 
 static uint64_t random_delay_ms(const struct events *events, const struct holders *holders)
 {
     uint64_t span_ms = holders->members_count * SPREAD_MS_PER_MEMBER + 1;
-    return hash64_pair(relay_self(events->api), now_of(events)) %
+    return hash64_pair(relay_self(events->api), api_now(events->api).boot_ms) %
            (span_ms < PAUSE_MS_MAX ? span_ms : PAUSE_MS_MAX);
 }
 
@@ -123,12 +119,12 @@ static void on_delivered(void *user, const struct exchange_result *result)
     struct text_entry *entry = NULL;
     bool failed = result->failures_count > 0;
     events->delivering[0] = '\0';
-    events->deliver_boot_ms = now_of(events) + (failed ? RETRY_MS : 0);
+    events->deliver_boot_ms = api_now(events->api).boot_ms + (failed ? RETRY_MS : 0);
     events->api->host.wake(events->api->host.context);
     if (namespace == NULL)
         return;
     const struct holders holders = holders_of(events->api, namespace->name);
-    uint64_t duration_ms = now_of(events) - events->delivering_since_boot_ms;
+    uint64_t duration_ms = api_now(events->api).boot_ms - events->delivering_since_boot_ms;
     pause_deliveries(events, namespace, &holders,
                      duration_ms * holders.members_count / CONCURRENT_DELIVERIES);
     namespace->undelivered = true;
@@ -143,7 +139,7 @@ static void send_batch(struct events *events, const char *namespace_name,
     struct exchange *exchange = exchange_new(events, "POST", batch);
     memcpy(events->delivering, namespace_name, sizeof(events->delivering));
     events->delivering_identity = holders->identity;
-    events->delivering_since_boot_ms = now_of(events);
+    events->delivering_since_boot_ms = api_now(events->api).boot_ms;
     for (size_t i = 0; i < holders->count; i++) {
         if (holders->nodes[i] == relay_self(events->api))
             continue;
@@ -174,13 +170,13 @@ static void deliver(struct events *events, struct event_namespace *namespace)
     bool alone = holders.count == 1;
     if (namespace->paused_until_boot_ms == 0)
         pause_deliveries(events, namespace, &holders, random_delay_ms(events, &holders));
-    if (namespace->paused_until_boot_ms > now_of(events))
+    if (namespace->paused_until_boot_ms > api_now(events->api).boot_ms)
         return;
     namespace->undelivered = false;
     TAILQ_FOREACH (entry, &namespace->events.by_arrival, by_arrival) {
         if (alone || entry->mark == holders.identity || batch.size_bytes >= BATCH_BYTES_MAX)
             continue;
-        const struct text_object event = text_entry_object(entry, now_of(events));
+        const struct text_object event = text_entry_object(entry, api_now(events->api).boot_ms);
         event_record_write(&event, &batch);
         entry->mark = IN_TRANSIT;
     }
@@ -194,7 +190,7 @@ static void deliver(struct events *events, struct event_namespace *namespace)
 static void deliver_next(struct events *events)
 {
     struct event_namespace *namespace = NULL;
-    boot_ms_t now_boot_ms = now_of(events), due_boot_ms = BOOT_MS_NEVER;
+    boot_ms_t now_boot_ms = api_now(events->api).boot_ms, due_boot_ms = BOOT_MS_NEVER;
     TAILQ_FOREACH (namespace, &events->store.namespaces, link) {
         if (namespace->undelivered && namespace->paused_until_boot_ms < due_boot_ms)
             due_boot_ms = namespace->paused_until_boot_ms;
@@ -227,16 +223,16 @@ static void sweep(struct events *events)
         next = TAILQ_NEXT(namespace, link);
         event_store_drop(&events->store, namespace, is_obsolete, events);
     }
-    events->sweep_boot_ms = now_of(events) + SWEEP_MS;
+    events->sweep_boot_ms = api_now(events->api).boot_ms + SWEEP_MS;
 }
 
 void events_tick(struct api *api)
 {
     struct events *events = api->events;
     exchanges_tick(events);
-    if (events->sweep_boot_ms <= now_of(events))
+    if (events->sweep_boot_ms <= api_now(events->api).boot_ms)
         sweep(events);
-    if (events->delivering[0] == '\0' && events->deliver_boot_ms <= now_of(events))
+    if (events->delivering[0] == '\0' && events->deliver_boot_ms <= api_now(events->api).boot_ms)
         deliver_next(events);
 }
 

@@ -60,8 +60,7 @@ void api_object_event(struct api *api, const struct api_object_event *event)
 {
     struct model_key key;
     char key_text[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *json =
-        event_ring_add(api->events->ring, event, api->host.now(api->host.context).wall_ms);
+    json_t *json = event_ring_add(api->events->ring, event, api_now(api).wall_ms);
     if (model_key_set(&key, MODEL_KIND_EVENT, field_text(json, "metadata.namespace"),
                       field_text(json, "metadata.name"))) {
         const struct text_entry *held =
@@ -99,10 +98,8 @@ static struct operation *operation_new(struct api *api, void (*attempt)(struct o
                                        const char *namespace_name, void *user)
 {
     struct operation *operation = MEM_NEW(struct operation);
-    *operation = (struct operation){.api = api,
-                                    .attempt = attempt,
-                                    .begin_boot_ms = api->host.now(api->host.context).boot_ms,
-                                    .user = user};
+    *operation = (struct operation){
+        .api = api, .attempt = attempt, .begin_boot_ms = api_now(api).boot_ms, .user = user};
     (void)snprintf(operation->namespace_name, sizeof(operation->namespace_name), "%s",
                    namespace_name);
     return operation;
@@ -173,7 +170,7 @@ static void retry(struct operation *operation, const struct exchange_result *res
 {
     struct api *api = operation->api;
     if (api->events->closing || operation->within_ms != 0 ||
-        api->host.now(api->host.context).boot_ms >= operation->begin_boot_ms + PATIENCE_MS) {
+        api_now(api).boot_ms >= operation->begin_boot_ms + PATIENCE_MS) {
         give_up(operation, result);
         return;
     }

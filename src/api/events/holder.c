@@ -8,15 +8,10 @@
 #include "events_internal.h"
 #include "shoal/leases.h"
 
-static boot_ms_t now_of(const struct events *events)
-{
-    return events->api->host.now(events->api->host.context).boot_ms;
-}
-
 bool held_is_obsolete(struct events *events, const char *namespace_name,
                       const struct text_entry *entry)
 {
-    return text_entry_object(entry, now_of(events)).age_ms >= EVENT_KEEP_MS ||
+    return text_entry_object(entry, api_now(events->api).boot_ms).age_ms >= EVENT_KEEP_MS ||
            core_outlived_namespace(events->api->host.core, bytes_of_string(namespace_name),
                                    entry->object.version >> 16);
 }
@@ -25,7 +20,7 @@ static void select_in(struct events *events, struct event_namespace *namespace,
                       const struct held_query *query, size_t bytes_max,
                       struct text_table *ret_events)
 {
-    boot_ms_t now_boot_ms = now_of(events);
+    boot_ms_t now_boot_ms = api_now(events->api).boot_ms;
     size_t size_bytes = 0;
     struct text_entry *entry = NULL;
     TAILQ_FOREACH_REVERSE(entry, &namespace->events.by_arrival, text_arrivals, by_arrival)

@@ -281,7 +281,7 @@ static void follow(struct api *api, const char *key)
     recorder->followed[recorder->followed_count++] = (struct followed){
         .key = mem_strdup(key),
         .pause_ms = PENDING_MS_MIN,
-        .due_boot_ms = api->host.now(api->host.context).boot_ms + PENDING_MS_MIN,
+        .due_boot_ms = api_now(api).boot_ms + PENDING_MS_MIN,
     };
 }
 
@@ -389,7 +389,7 @@ static bool emit_pending(struct api *api, const char *key)
 void recorder_tick(struct api *api)
 {
     struct recorder *recorder = api->recorder;
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    boot_ms_t now_boot_ms = api_now(api).boot_ms;
     for (size_t i = 0; i < recorder->followed_count; i++) {
         struct followed *followed = &recorder->followed[i];
         if (followed->due_boot_ms > now_boot_ms)

@@ -8,6 +8,7 @@
 #include "changes/changes.h"
 #include "implicit.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
@@ -248,10 +249,7 @@ void clusterroles_forget(struct api *api, const char *key)
 
 static bool find_stored(struct api *api, const char *name, struct core_object *ret_object)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    return model_key_set(&key, MODEL_KIND_CLUSTERROLE, "", name) &&
-           core_object(api->host.core, model_key_format(&key, text), ret_object);
+    return lookup_object(api->host.core, &model_kind_clusterrole, "", name, ret_object);
 }
 
 bool clusterroles_resolve(struct api *api, const char *name, struct role *ret_role)

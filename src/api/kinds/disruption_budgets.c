@@ -20,7 +20,7 @@ bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
     (void)model_uid_parse(field_text(pod, "metadata.uid"), uid);
     return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
            field_at(pod, "metadata.deletionTimestamp") == NULL &&
-           !core_is_evicting(api->host.core, api->host.now(api->host.context).boot_ms, uid);
+           !core_is_evicting(api->host.core, api_now(api).boot_ms, uid);
 }
 
 /* ---- Counting pods */

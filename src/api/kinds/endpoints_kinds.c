@@ -12,6 +12,7 @@
 #include "changes/changes.h"
 #include "endpoints.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 
@@ -59,11 +60,8 @@ static size_t generated_endpoints_count(const struct service *service)
 static json_t *find_written(struct api *api, const struct model_kind_info *kind,
                             const char *namespace_name, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
-    return model_key_of(&key, kind, namespace_name, name) &&
-                   core_object(api->host.core, model_key_format(&key, text), &object)
+    return lookup_object(api->host.core, kind, namespace_name, name, &object)
                ? present_object(api, &object, kind)
                : NULL;
 }
@@ -347,7 +345,7 @@ void endpoints_note_api_service(struct api *api)
     const struct service *service = api_service_build(api->host.core, &arena);
     if (service->revision != api->api_service.hash || !api->services_known) {
         api->api_service.hash = service->revision;
-        api->api_service.revision = api->host.now(api->host.context).wall_ms << 16;
+        api->api_service.revision = api_now(api).wall_ms << 16;
         (void)note_service(api, service);
     }
     arena_fini(&arena);

@@ -198,10 +198,7 @@ json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const 
 {
     const struct resource_path path = {&model_kind_serviceaccount, namespace_name, name, NULL};
     struct core_object object;
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name) &&
-        core_object(api->host.core, model_key_format(&key, text), &object))
+    if (lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name, name, &object))
         return present_object(api, &object, path.kind);
     return implicit_exists(api, &path) ? implicit_present(api, &path) : NULL;
 }

@@ -15,6 +15,7 @@
 #include "htpasswd/htpasswd.h"
 #include "ingress_faults.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
@@ -31,10 +32,7 @@
 
 static bool find_class(const struct core *core, const char *name, struct core_object *ret_class)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    return name[0] != '\0' && model_key_set(&key, MODEL_KIND_INGRESSCLASS, "", name) &&
-           core_object(core, model_key_format(&key, text), ret_class);
+    return name[0] != '\0' && lookup_object(core, &model_kind_ingressclass, "", name, ret_class);
 }
 
 bool ingress_is_served(const struct core *core, const char *class_name)

@@ -153,7 +153,7 @@ static json_t *conditions(const struct core *core, const struct core_member *mem
 /* Returns a Node's resourceVersion, which changes with its records and its membership state. */
 static json_t *revision_of(struct api *api, const struct core_member *member)
 {
-    struct instant now = api->host.now(api->host.context);
+    struct instant now = api_now(api);
     uint64_t since = (now.wall_ms - (now.boot_ms - member->since_boot_ms)) << 16;
     return revision_json(member->records_seq > since ? member->records_seq : since);
 }
@@ -174,7 +174,7 @@ json_t *nodes_present(struct api *api, const struct core_member *member)
     const struct wire_member *record = member->record;
     char address_text[ADDRESS_TEXT_BYTES_MAX];
     char id[17];
-    struct instant now = api->host.now(api->host.context);
+    struct instant now = api_now(api);
     uint64_t for_ms = now.boot_ms - member->since_boot_ms;
     (void)address_format_ip(record->address.ip, address_text);
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);

@@ -41,7 +41,7 @@ json_t *priorityclasses_find(struct api *api, const char *namespace_name, const 
     (void)namespace_name;
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         return present_builtin(builtin);
-    return priorityclasses_find_stored(api, name, &object)
+    return lookup_object(api->host.core, &model_kind_priorityclass, "", name, &object)
                ? present_object(api, &object, &model_kind_priorityclass)
                : NULL;
 }
@@ -51,7 +51,7 @@ void priorityclasses_check(struct api_request *request, const char *name)
     struct core_object object;
     struct buf warning = BUF_INIT;
     if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
-        priorityclasses_find_stored(request->api, name, &object))
+        lookup_object(request->api->host.core, &model_kind_priorityclass, "", name, &object))
         return;
     buf_printf(
         &warning,

@@ -12,6 +12,7 @@
 #include "base/json_text.h"
 #include "floating/floating.h"
 #include "kinds.h"
+#include "lookup/lookup.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -510,11 +511,8 @@ static bool check_budget(struct api_request *request, const struct writing *writ
 
 static json_t *stored_service(struct api *api, const struct resource_path *path, const char *name)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
-    if (!model_key_set(&key, MODEL_KIND_SERVICE, path->namespace_name, name) ||
-        !core_object(api->host.core, model_key_format(&key, text), &object))
+    if (!lookup_object(api->host.core, &model_kind_service, path->namespace_name, name, &object))
         return NULL;
     return model_body_parse(object.body);
 }

@@ -35,7 +35,7 @@ static bool visit(void *context, const struct core_object *object)
     if (search->warnings_count == WARNINGS_MAX || !work_has_budget(api))
         return false;
     /* Skip recently written workloads, unless the version's timestamp is far in the future. */
-    wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
+    wall_ms_t now_wall_ms = api_now(api).wall_ms;
     wall_ms_t written_wall_ms = object->version.hlc >> 16;
     if (now_wall_ms < written_wall_ms + PLACING_MS && written_wall_ms < now_wall_ms + PLACING_MS)
         return true;

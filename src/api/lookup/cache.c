@@ -11,11 +11,6 @@
 #include "leases/leases.h"
 #include "model/validation/canonical.h"
 
-static boot_ms_t now_of(const struct cache *cache)
-{
-    return cache->api->host.now(cache->api->host.context).boot_ms;
-}
-
 struct cache *cache_of(struct api *api, const struct model_kind_info *kind)
 {
     for (size_t i = 0; i < api->caches->count; i++)
@@ -27,7 +22,7 @@ struct cache *cache_of(struct api *api, const struct model_kind_info *kind)
 /* Versions have the layout of the core's hybrid clock, so that a watch can resume from one. */
 uint64_t backend_stamp(struct api *api, json_t *object, uint64_t above)
 {
-    uint64_t version = api->host.now(api->host.context).wall_ms << 16;
+    uint64_t version = api_now(api).wall_ms << 16;
     if (version >> 16 == api->caches->last_version >> 16)
         version = api->caches->last_version + 1;
     api->caches->last_version = version;
@@ -62,7 +57,7 @@ static json_t *present_entry(const struct cache *cache, const struct text_entry 
 {
     if (entry == NULL || entry->object.deleted)
         return NULL;
-    const struct text_object object = text_entry_object(entry, now_of(cache));
+    const struct text_object object = text_entry_object(entry, api_now(cache->api).boot_ms);
     return cache_present(cache, &object);
 }
 

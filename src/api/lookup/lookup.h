@@ -13,6 +13,9 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
 size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node);
 
 /* ---- objects.c */
+/* Like `core_object`. Also returns false if the names cannot be those of an object. */
+bool lookup_object(const struct core *core, const struct model_kind_info *kind,
+                   const char *namespace_name, const char *name, struct core_object *ret_object);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
  * stay sealed, so they are not valid base64. */
 json_t *present_body(struct api *api, const struct core_object *object);
@@ -36,7 +39,6 @@ bool secret_holds_token(struct api *api, const json_t *claims);
 /* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
 void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status);
 bool namespace_is_terminating(struct api *api, const char *name);
-bool priorityclasses_find_stored(struct api *api, const char *name, struct core_object *ret_object);
 /* Returns the fields that a pod gets from the PriorityClass `name`, or from the default class. */
 json_t *priorityclasses_pod_fields(struct api *api, const char *name);
 

@@ -16,6 +16,15 @@
 #include "shoal/backups.h"
 #include "shoal/quarantine.h"
 
+bool lookup_object(const struct core *core, const struct model_kind_info *kind,
+                   const char *namespace_name, const char *name, struct core_object *ret_object)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return model_key_of(&key, kind, namespace_name, name) &&
+           core_object(core, model_key_format(&key, text), ret_object);
+}
+
 json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind)
 {
     struct model_key key;
@@ -65,11 +74,8 @@ void present_implied(const struct model_kind_info *kind, json_t *json)
 bool namespace_exists(struct api *api, const char *name)
 {
     struct core_object object;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     return namespace_is_builtin(name) ||
-           (model_key_set(&key, MODEL_KIND_NAMESPACE, "", name) &&
-            core_object(api->host.core, model_key_format(&key, text), &object));
+           (lookup_object(api->host.core, &model_kind_namespace, "", name, &object));
 }
 
 bool quarantine_shows_raw(struct api *api, const struct core_object *object)
@@ -103,13 +109,11 @@ bool secret_holds_token(struct api *api, const json_t *claims)
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
     const char *name = field_text(about, "secret.name");
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
     if (name[0] == '\0')
         return true;
-    return model_key_set(&key, MODEL_KIND_SECRET, field_text(about, "namespace"), name) &&
-           core_object(api->host.core, model_key_format(&key, text), &object) &&
+    return lookup_object(api->host.core, &model_kind_secret, field_text(about, "namespace"), name,
+                         &object) &&
            (json_int_t)(object.created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX;
 }
@@ -135,14 +139,6 @@ bool namespace_is_terminating(struct api *api, const char *name)
     struct core_object object;
     return core_object(api->host.core, key_of(name, text), &object) &&
            model_deletion_of(object.body).marked;
-}
-
-bool priorityclasses_find_stored(struct api *api, const char *name, struct core_object *ret_object)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    return model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, name) &&
-           core_object(api->host.core, model_key_format(&key, text), ret_object);
 }
 
 struct class_search {
@@ -173,7 +169,7 @@ json_t *priorityclasses_pod_fields(struct api *api, const char *name)
     size_t builtin = model_priority_builtin_find(name);
     if (builtin < MODEL_PRIORITY_BUILTINS_COUNT)
         search.priority.value = model_priority_builtins[builtin].value;
-    else if (priorityclasses_find_stored(api, name, &object))
+    else if (lookup_object(api->host.core, &model_kind_priorityclass, "", name, &object))
         search.priority = model_priority_read(object.body);
     else
         core_each_object(api->host.core, model_key_prefix(&model_kind_priorityclass, NULL, prefix),

@@ -4,11 +4,6 @@
 #include "changes/changes.h"
 #include "lookup.h"
 
-static struct instant now_of(const struct api *api)
-{
-    return api->host.now(api->host.context);
-}
-
 uint64_t revision_peer(struct api *api)
 {
     struct core_member self;
@@ -20,7 +15,7 @@ uint64_t revision_peer(struct api *api)
 
 uint64_t revision_now(struct api *api)
 {
-    return change_log_revision(api->change_log, now_of(api), revision_peer(api));
+    return change_log_revision(api->change_log, api_now(api), revision_peer(api));
 }
 
 uint64_t revision_position(struct api *api, uint64_t revision)

@@ -33,24 +33,15 @@ void requests_local(struct api_request *request)
 
 /* ---- All nodes */
 
-static void take(void *state, const json_t *response)
-{
-    (void)json_array_append_new(state, json_deep_copy(response));
-}
-
 static void finish(void *state, struct api_request *request)
 {
     respond_json(request, 200, json_pack("{s:s, s:O}", "kind", "RequestsList", "items", state));
 }
 
-static void release(void *state)
-{
-    json_decref(state);
-}
-
 void requests_list(struct api_request *request)
 {
-    static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+    static const struct gather_handler handler = {
+        .take = gather_append, .finish = finish, .free = gather_decref};
     gather(request, PEER_TARGET("/shoal/v1/requests/here"), local_requests(&request->api->host),
            &handler, json_array());
 }

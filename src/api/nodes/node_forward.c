@@ -77,7 +77,6 @@ static void on_closed(void *context, const struct error *error)
     static const char name[] = "\r\n" HEADER ": ";
     struct forward *forward = context;
     struct api_request *request = forward->request;
-    const struct api_host *host = &request->api->host;
     forward->peer = NULL;
     if (forward->response.size_bytes == 0 || forward->response.overflowed) {
         respond_failure(request, 502, "BadGateway", NULL, "the node is not responding: %s",
@@ -86,7 +85,7 @@ static void on_closed(void *context, const struct error *error)
     }
     const char *header = strstr(buf_text(&forward->response), name);
     forward->incarnation = header != NULL ? strtoull(header + strlen(name), NULL, 10) : 0;
-    forward->until_boot_ms = host->now(host->context).boot_ms + WAIT_MS_MAX;
+    forward->until_boot_ms = api_now(request->api).boot_ms + WAIT_MS_MAX;
     respond_when_known(forward);
 }
 

@@ -120,11 +120,11 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state)
 {
     struct api *api = request->api;
-    struct gather *gather = request_suspend(
-        request, sizeof(*gather),
-        (struct pending){.release = gather_fini,
-                         .due = finish,
-                         .due_boot_ms = api->host.now(api->host.context).boot_ms + GATHER_MS_MAX});
+    struct gather *gather =
+        request_suspend(request, sizeof(*gather),
+                        (struct pending){.release = gather_fini,
+                                         .due = finish,
+                                         .due_boot_ms = api_now(api).boot_ms + GATHER_MS_MAX});
     gather->request = request;
     gather->handler = handler;
     gather->state = state;
@@ -133,4 +133,14 @@ void gather(struct api_request *request, struct peer_target target, json_t *own,
     json_decref(own);
     core_each_member(api->host.core, note_node, gather);
     proceed(gather);
+}
+
+void gather_append(void *state, const json_t *response)
+{
+    (void)json_array_append_new(state, json_deep_copy(response));
+}
+
+void gather_decref(void *state)
+{
+    json_decref(state);
 }

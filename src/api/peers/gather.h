@@ -6,6 +6,10 @@
 #include "api/peer_target.h"
 #include "request/request.h"
 
+/* The functions of a handler whose state is a JSON value. The first appends to an array. */
+void gather_append(void *state, const json_t *response);
+void gather_decref(void *state);
+
 struct gather_handler {
     /* Receives the response of one node, including this one. The JSON is borrowed. */
     void (*take)(void *state, const json_t *response);

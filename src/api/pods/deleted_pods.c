@@ -78,7 +78,7 @@ struct bytes deleted_pods_find(const struct api *api, const struct wire_assignme
 
 void deleted_pods_tick(struct api *api)
 {
-    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    boot_ms_t now_boot_ms = api_now(api).boot_ms;
     struct deleted_pod **link = &api->deleted_pods;
     while (*link != NULL) {
         struct deleted_pod *pod = *link;

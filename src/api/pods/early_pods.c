@@ -58,10 +58,8 @@ bool early_pods_withhold(struct api *api, const struct model_key *key, enum effe
     if (change != EFFECT_APPEARED || count == PODS_MAX || !is_early(api, assignment))
         return false;
     *link = MEM_NEW(struct early_pod);
-    **link =
-        (struct early_pod){.slot = assignment->slot,
-                           .key = *key,
-                           .until_boot_ms = api->host.now(api->host.context).boot_ms + WAIT_MS};
+    **link = (struct early_pod){
+        .slot = assignment->slot, .key = *key, .until_boot_ms = api_now(api).boot_ms + WAIT_MS};
     memcpy((*link)->uid, assignment->pod_uid, sizeof(assignment->pod_uid));
     return true;
 }
@@ -80,7 +78,7 @@ void early_pods_release(struct api *api)
         char text[MODEL_KEY_TEXT_BYTES_MAX];
         struct wire_assignment assignment;
         struct early_pod *pod = *link;
-        if (api->host.now(api->host.context).boot_ms < pod->until_boot_ms &&
+        if (api_now(api).boot_ms < pod->until_boot_ms &&
             (!pods_in_slot(api, &pod->slot, pod->key.name, &assignment) ||
              is_early(api, &assignment))) {
             link = &pod->next;

@@ -39,14 +39,11 @@ static bool wants_token(struct api *api, const char *namespace_name, const json_
 {
     static const char setting[] = "automountServiceAccountToken";
     const char *name = field_text(spec, "serviceAccountName");
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object account;
     if (json_is_boolean(json_object_get(spec, setting)))
         return json_is_true(json_object_get(spec, setting));
-    return !model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name,
-                          name[0] != '\0' ? name : "default") ||
-           !core_object(api->host.core, model_key_format(&key, text), &account) ||
+    return !lookup_object(api->host.core, &model_kind_serviceaccount, namespace_name,
+                          name[0] != '\0' ? name : "default", &account) ||
            !bytes_equal_string(slice_member(account.body, setting), "false");
 }
 

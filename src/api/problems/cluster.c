@@ -56,7 +56,7 @@ bool node_is_down(struct api *api, uint64_t node)
 static void add_down_node(struct problem_scan *scan, const struct core_member *member,
                           struct finding finding)
 {
-    const struct instant now = scan->api->host.now(scan->api->host.context);
+    const struct instant now = api_now(scan->api);
     const uint64_t for_ms = now.boot_ms - member->since_boot_ms;
     char duration[TIMESTAMP_TEXT_BYTES_MAX], message[64];
     struct buf prefix = BUF_INIT;

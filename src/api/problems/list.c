@@ -163,12 +163,10 @@ static json_t *detail_of(json_t *details, const char *message, bool comes_first)
 
 static bool is_composed(const struct problem_scan *scan, const struct finding *finding)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
     if (finding->kind == NULL || finding->kind->is_custom || !is_namespaced(finding) ||
-        !model_key_set(&key, finding->kind->kind, finding->namespace_name, finding->name) ||
-        !core_object(scan->api->host.core, model_key_format(&key, text), &object))
+        !lookup_object(scan->api->host.core, finding->kind, finding->namespace_name, finding->name,
+                       &object))
         return false;
     const struct bytes labels = slice_member(slice_from_member(object.body, "metadata"), "labels");
     return slice_member(labels, MODEL_LABEL_COMPOSE_PROJECT).size_bytes > 0;

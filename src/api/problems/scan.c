@@ -56,7 +56,7 @@ bool scan_may_continue(struct problem_scan *scan)
 
 wall_ms_t scan_now_wall_ms(const struct problem_scan *scan)
 {
-    return scan->api->host.now(scan->api->host.context).wall_ms;
+    return api_now(scan->api).wall_ms;
 }
 
 uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object)

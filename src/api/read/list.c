@@ -204,7 +204,7 @@ static bool reject_expired(struct api_request *request, const struct resource_pa
         return true;
     }
     if (!options->continues || options->revision == 0 ||
-        (options->revision >> 16) + CHANGE_LOG_KEEP_MS >= api->host.now(api->host.context).wall_ms)
+        (options->revision >> 16) + CHANGE_LOG_KEEP_MS >= api_now(api).wall_ms)
         return false;
     buf_append_text(&body,
                     "{\"kind\":\"Status\",\"apiVersion\":\"v1\",\"metadata\":{\"continue\":");

@@ -18,7 +18,7 @@ struct api_request *request_new(struct api *api, const struct api_client *client
     struct api_request *request = MEM_NEW(struct api_request);
     request->api = api;
     request->client = *client;
-    request->began_boot_ms = api->host.now(api->host.context).boot_ms;
+    request->began_boot_ms = api_now(api).boot_ms;
     buf_init(&request->body, API_BODY_BYTES_MAX);
     LIST_INSERT_HEAD(&api->requests, request, link);
     return request;
@@ -47,7 +47,7 @@ void request_start(struct api_request *request)
 {
     struct api *api = request->api;
     ASSERT(request->state == REQUEST_RECEIVING);
-    request->arrived_wall_ms = api->host.now(api->host.context).wall_ms;
+    request->arrived_wall_ms = api_now(api).wall_ms;
 
     request_enter(request, request->pending.body_end != NULL ? REQUEST_RUNNING : REQUEST_QUEUED);
 }

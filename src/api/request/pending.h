@@ -1,4 +1,5 @@
-/* Requests that wait for a callback from the agent, which can outlive the connection. */
+/* Waits for the core: for a write that needs no stages, or for the coordinator's copy of an object.
+ */
 #ifndef SHOAL_API_REQUEST_PENDING_H
 #define SHOAL_API_REQUEST_PENDING_H
 

@@ -7,7 +7,7 @@
 
 static uint64_t now_us(const struct api *api)
 {
-    struct instant now = api->host.now(api->host.context);
+    struct instant now = api_now(api);
     return now.boot_ms * 1000 + now.sub_us;
 }
 

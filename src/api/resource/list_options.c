@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "model/encoding/json_writer.h"
 #include "resource.h"
 

@@ -124,14 +124,11 @@ json_t *present_diagnostics(struct api_request *request, const struct model_kind
                             json_t *item)
 {
     struct api *api = request->api;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object object;
     if (api_kind(kind)->diagnose == NULL ||
         strstr(buf_text(&request->accept), ";shoal=diagnostics") == NULL ||
-        !model_key_of(&key, kind, field_text(item, "metadata.namespace"),
-                      field_text(item, "metadata.name")) ||
-        !core_object(api->host.core, model_key_format(&key, text), &object) ||
+        !lookup_object(api->host.core, kind, field_text(item, "metadata.namespace"),
+                       field_text(item, "metadata.name"), &object) ||
         quarantine_shows_raw(api, &object))
         return item;
     json_t *copy = json_deep_copy(item);

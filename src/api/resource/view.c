@@ -163,7 +163,7 @@ static json_t *value_of(const struct model_column *column, const struct model_ce
 
 static json_t *cells_of(const struct view *view, struct api *api, json_t *item)
 {
-    wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
+    wall_ms_t now_wall_ms = api_now(api).wall_ms;
     struct model_cell cell = {.text = BUF_INIT};
     json_t *cells = json_array();
     if (!view->kind->unnamed)

@@ -191,7 +191,7 @@ boot_ms_t driver_deadline(const struct api *api)
 
 void driver_tick(struct api *api)
 {
-    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    const boot_ms_t now_boot_ms = api_now(api).boot_ms;
     const uint64_t began_work_count = access_begin_recheck(api);
     struct api_request *request = NULL;
     LIST_FOREACH (request, &api->requests, link) {

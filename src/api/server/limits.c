@@ -22,11 +22,6 @@
 #define TENANT_REQUESTS_MAX  384
 #define TENANTS_REQUESTS_MAX (API_CONNECTIONS_REMOTE_MAX - 128)
 
-static boot_ms_t now_of(const struct api_connection *connection)
-{
-    return connection->api->host.now(connection->api->host.context).boot_ms;
-}
-
 static size_t queued_bytes(const struct api_connection *connection)
 {
     return connection->transport.queued_bytes(connection->transport.context);
@@ -42,7 +37,7 @@ static uint64_t moved_bytes(const struct api_connection *connection)
 
 static void record_progress(struct api_connection *connection)
 {
-    connection->checked_boot_ms = now_of(connection);
+    connection->checked_boot_ms = api_now(connection->api).boot_ms;
     connection->checked_bytes = moved_bytes(connection);
 }
 
@@ -93,7 +88,7 @@ bool limits_expired(struct api_connection *connection)
     uint64_t wanted_bytes = queued_bytes(connection) > 0      ? 1
                             : connection->phase == PHASE_BODY ? BODY_BYTES_MIN
                                                               : UINT64_MAX;
-    if (now_of(connection) < limits_due(connection))
+    if (api_now(connection->api).boot_ms < limits_due(connection))
         return false;
     if (advance_bytes < wanted_bytes)
         return true;

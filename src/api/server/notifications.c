@@ -36,11 +36,6 @@
  * assumed to have been partitioned. */
 #define ABSENT_MAX 1024
 
-static struct instant now_of(const struct api *api)
-{
-    return api->host.now(api->host.context);
-}
-
 static uint64_t node_of(struct bytes key)
 {
     uint64_t node = 0;
@@ -115,7 +110,7 @@ static void watch_absence(struct api *api, uint64_t node)
         /* Skip a member that restarted, because it has no clients that could resume a watch
          * here. */
         if (!known || api->absent[at].generation == member.record->generation)
-            change_log_rejoined(api->change_log, now_of(api));
+            change_log_rejoined(api->change_log, api_now(api));
         if (known)
             api->absent[at] = api->absent[--api->absent_count];
     }
@@ -138,7 +133,7 @@ static void note_all(struct api *api, enum model_kind kind, const char *namespac
     if (changes_are_logged(api, kind))
         core_each_object(api->host.core, prefix, note_stored, api);
     else
-        change_log_skip(api->change_log, now_of(api), kind);
+        change_log_skip(api->change_log, api_now(api), kind);
 }
 
 static bool note_floating_service(void *context, const struct service *service)

@@ -27,11 +27,6 @@
 
 static void step(struct write *write);
 
-static boot_ms_t now_boot_ms(const struct write *write)
-{
-    return write->api->host.now(write->api->host.context).boot_ms;
-}
-
 /* What a waiting write has started. */
 struct write_wait {
     struct write *write;
@@ -52,7 +47,7 @@ static struct write_wait *suspend(struct write *write, struct pending pending)
 {
     pending.release = release_wait;
     struct write_wait *wait = request_suspend(write->request, sizeof(*wait), pending);
-    *wait = (struct write_wait){.write = write, .since_boot_ms = now_boot_ms(write)};
+    *wait = (struct write_wait){.write = write, .since_boot_ms = api_now(write->api).boot_ms};
     return wait;
 }
 
@@ -63,7 +58,7 @@ static void take_answer(struct write_wait *wait, json_t *answer)
     struct write *write = wait->write;
     wait->chain = NULL;
     wait->conversion = NULL;
-    write->request->began_boot_ms += now_boot_ms(write) - wait->since_boot_ms;
+    write->request->began_boot_ms += api_now(write->api).boot_ms - wait->since_boot_ms;
     write_answer(write, answer);
     if (json_object_size(write->answers) <= ANSWERS_MAX)
         request_restart(write->request);
@@ -96,7 +91,7 @@ static void await_answer(struct write *write)
 {
     const struct write_question *question = &write->question;
     if (write->answers_deadline_boot_ms == 0)
-        write->answers_deadline_boot_ms = now_boot_ms(write) + ANSWERS_TIMEOUT_MS;
+        write->answers_deadline_boot_ms = api_now(write->api).boot_ms + ANSWERS_TIMEOUT_MS;
     struct write_wait *wait =
         suspend(write, (struct pending){.due = on_answer_overdue,
                                         .due_boot_ms = write->answers_deadline_boot_ms});
@@ -139,7 +134,7 @@ static void poll_quota_turn(void *state)
 {
     struct write *write = ((struct write_wait *)state)->write;
     if (quota_coordinator_is_busy(write))
-        write->request->pending.due_boot_ms = now_boot_ms(write) + QUOTA_POLL_MS;
+        write->request->pending.due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS;
     else
         request_restart(write->request);
 }
@@ -216,9 +211,10 @@ static void step(struct write *write)
         forward_write(write);
         break;
     case WRITE_NEEDS_QUOTA_TURN:
-        (void)suspend(write, (struct pending){.times_out = true,
-                                              .due = poll_quota_turn,
-                                              .due_boot_ms = now_boot_ms(write) + QUOTA_POLL_MS});
+        (void)suspend(write,
+                      (struct pending){.times_out = true,
+                                       .due = poll_quota_turn,
+                                       .due_boot_ms = api_now(write->api).boot_ms + QUOTA_POLL_MS});
         break;
     case WRITE_NEEDS_COMMIT:
         await_commit(write);

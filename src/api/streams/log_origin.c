@@ -16,13 +16,10 @@ struct log_scope log_scope_of(struct api *api, const char *namespace_name)
 {
     struct log_scope scope = {.id = ""};
     struct core_object object;
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     /* A built-in namespace lasts as long as the cluster, whether or not it is stored. */
     if (namespace_is_builtin(namespace_name)) {
         (void)snprintf(scope.id, sizeof(scope.id), "%s", api->host.cluster_id);
-    } else if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name) &&
-               core_object(api->host.core, model_key_format(&key, text), &object)) {
+    } else if (lookup_object(api->host.core, &model_kind_namespace, "", namespace_name, &object)) {
         (void)model_uid_format(object.uid, scope.id);
         scope.created_wall_ms = object.created_wall_ms;
     }

@@ -186,10 +186,9 @@ static const char *protocol_of(const struct api_request *request)
 
 bool logs_read_since(struct api_request *request, wall_ms_t *ret_wall_ms)
 {
-    const struct api_host *host = &request->api->host;
     const char *since = request_query(request, "sinceTime");
     int64_t since_s = number(request, "sinceSeconds", 0);
-    wall_ms_t now_ms = host->now(host->context).wall_ms;
+    wall_ms_t now_ms = api_now(request->api).wall_ms;
     *ret_wall_ms = 0;
     if (since != NULL && !timestamp_parse(since, ret_wall_ms)) {
         respond_failure(request, 400, "BadRequest", NULL,

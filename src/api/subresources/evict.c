@@ -57,8 +57,8 @@ static bool check_budget(struct api_request *request, const json_t *pod, const s
     }
     memcpy(eviction.budget_uid, match->uid, sizeof(eviction.budget_uid));
     (void)model_uid_parse(field_text(pod, "metadata.uid"), eviction.pod_uid);
-    const enum eviction_verdict verdict = core_eviction_verdict(
-        api->host.core, api->host.now(api->host.context).boot_ms, &eviction, dry_run);
+    const enum eviction_verdict verdict =
+        core_eviction_verdict(api->host.core, api_now(api).boot_ms, &eviction, dry_run);
     if (verdict == EVICTION_OVER_BUDGET)
         reject(request, match);
     else if (verdict == EVICTION_TOO_MANY)

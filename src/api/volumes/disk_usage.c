@@ -9,22 +9,13 @@
 
 #define HERE "/shoal/v1/volumes/here"
 
-static void take(void *state, const json_t *response)
-{
-    (void)json_array_append_new(state, json_deep_copy(response));
-}
-
 static void finish(void *state, struct api_request *request)
 {
     respond_json(request, 200, json_pack("{s:s, s:O}", "kind", "VolumeUsageList", "items", state));
 }
 
-static void release(void *state)
-{
-    json_decref(state);
-}
-
-static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+static const struct gather_handler handler = {
+    .take = gather_append, .finish = finish, .free = gather_decref};
 
 static void on_measured(void *user, json_t *volumes)
 {

@@ -137,12 +137,9 @@ static bool find_pvc(struct api_request *request, struct core_object *ret_pvc)
 {
     const char *namespace_name = request_query(request, "namespace");
     const char *name = request_query(request, "claim");
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     if (name != NULL &&
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
-                      namespace_name != NULL ? namespace_name : "default", name) &&
-        core_object(request->api->host.core, model_key_format(&key, text), ret_pvc))
+        lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
+                      namespace_name != NULL ? namespace_name : "default", name, ret_pvc))
         return true;
     respond_not_found(request, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
     return false;
@@ -173,7 +170,7 @@ static void submit_move(struct api_request *request, struct volume_request wante
     (void)snprintf(move->pvc, sizeof(move->pvc), "%s", pvc.key);
     if (copies(move)) {
         request->pending.due = on_progress;
-        request->pending.due_boot_ms = api->host.now(api->host.context).boot_ms + PROGRESS_MS;
+        request->pending.due_boot_ms = api_now(api).boot_ms + PROGRESS_MS;
         api->host.wake(api->host.context);
     }
     const struct core_request core_request = {

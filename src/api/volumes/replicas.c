@@ -113,8 +113,7 @@ static void put_seconds(struct buf *out, uint64_t ms)
 
 static void put_ages(struct samples *samples, const struct model_key *pvc, const json_t *replicas)
 {
-    const struct api_host *host = &samples->api->host;
-    int64_t now_wall_ms = (int64_t)host->now(host->context).wall_ms;
+    int64_t now_wall_ms = (int64_t)api_now(samples->api).wall_ms;
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *replica = json_array_get(replicas, i);
         int64_t instant_wall_ms = field_number(replica, "instantMs", 0);

@@ -50,12 +50,8 @@ static void finish(void *state, struct api_request *request)
                         "the PVC has no volume, or the node with its volume is not responding");
 }
 
-static void release(void *state)
-{
-    json_decref(state);
-}
-
-static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+static const struct gather_handler handler = {
+    .take = take, .finish = finish, .free = gather_decref};
 
 void volumes_snapshots(struct api_request *request)
 {

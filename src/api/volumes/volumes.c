@@ -75,14 +75,11 @@ void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 /* Removes the values that `pvc_enrich` added, if the client only sent them back. */
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     struct core_object pvc;
     struct model_binding binding;
-    bool exists =
-        path->name != NULL &&
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) &&
-        core_object(request->api->host.core, model_key_format(&key, text), &pvc);
+    bool exists = path->name != NULL &&
+                  lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
+                                path->namespace_name, path->name, &pvc);
     if (!exists || !model_deletion_of(pvc.body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
     if (!exists || !binding_find(request->api, &pvc, &binding) ||
@@ -156,14 +153,11 @@ static bool is_held(struct api *api, const char *volume, wall_ms_t *ret_since_wa
 
 static bool has_pvc(struct api *api, const json_t *volume)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object pvc;
     uint8_t uid[16];
-    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
+    return lookup_object(api->host.core, &model_kind_persistentvolumeclaim,
                          field_text(volume, "spec.claimRef.namespace"),
-                         field_text(volume, "spec.claimRef.name")) &&
-           core_object(api->host.core, model_key_format(&key, text), &pvc) &&
+                         field_text(volume, "spec.claimRef.name"), &pvc) &&
            model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
            memcmp(pvc.uid, uid, sizeof(uid)) == 0;
 }

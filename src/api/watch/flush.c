@@ -19,11 +19,6 @@
  * burst. */
 #define UNWATCHED_US_PER_MS 20
 
-static struct instant now_of(const struct api *api)
-{
-    return api->host.now(api->host.context);
-}
-
 static void render(struct api *api, struct note *note)
 {
     render_change(api, &note->report);
@@ -53,7 +48,7 @@ bool changes_flush(struct api *api)
     size_t rendered_count = 0;
     if (RB_EMPTY(&changes->notes))
         return false;
-    earn_unwatched_time(changes, now_of(api).boot_ms);
+    earn_unwatched_time(changes, api_now(api).boot_ms);
     budget_start(api, &changes->budget);
     for (enum queue queue = 0; queue < QUEUES_COUNT; queue++)
         while (!TAILQ_EMPTY(&changes->queues[queue]) &&
@@ -69,7 +64,7 @@ bool changes_flush(struct api *api)
 
 void changes_tick(struct api *api)
 {
-    struct instant now = now_of(api);
+    struct instant now = api_now(api);
     for (size_t kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         struct interest *interest = &api->changes->kinds[kind];
         if (interest->until_boot_ms == 0 || interest->until_boot_ms > now.boot_ms ||
@@ -101,7 +96,7 @@ boot_ms_t changes_deadline(const struct api *api)
 
 void changes_follow(struct api *api, const struct model_kind_info *kind)
 {
-    api->changes->kinds[kind->kind].until_boot_ms = now_of(api).boot_ms + CHANGE_LOG_KEEP_MS;
+    api->changes->kinds[kind->kind].until_boot_ms = api_now(api).boot_ms + CHANGE_LOG_KEEP_MS;
     (void)changes_flush(api);
 }
 
@@ -131,7 +126,7 @@ void changes_watch_closed(struct api *api, const struct model_kind_info *kind)
 {
     struct interest *interest = &api->changes->kinds[kind->kind];
     interest->watches_count--;
-    interest->until_boot_ms = now_of(api).boot_ms + CHANGE_LOG_KEEP_MS;
+    interest->until_boot_ms = api_now(api).boot_ms + CHANGE_LOG_KEEP_MS;
 }
 
 void changes_acknowledged(struct api *api, const struct model_kind_info *kind, const json_t *item)

@@ -91,7 +91,7 @@ static json_t *change_last_state(struct api *api, const struct resource_path *pa
     if (json == NULL)
         json = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", path->kind->api_version, "kind",
                          path->kind->name, "metadata", "name", path->name, "resourceVersion",
-                         revision_json(api->host.now(api->host.context).wall_ms << 16));
+                         revision_json(api_now(api).wall_ms << 16));
     json_t *metadata = json_object_get(json, "metadata");
     if (path->namespace_name[0] != '\0')
         (void)json_object_set_new(metadata, "namespace", json_string(path->namespace_name));
@@ -226,7 +226,7 @@ static void render_key(struct api *api, const struct change_report *report,
         .api = api,
         .report = report,
         .path = {.kind = report->kind, .namespace_name = key->namespace_name, .name = key->name},
-        .now = api->host.now(api->host.context)};
+        .now = api_now(api)};
     struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
     json_t *item = unshare(object_find(api, &rendering.path));

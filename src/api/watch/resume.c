@@ -89,7 +89,7 @@ static bool resume_after_initial_events(struct watch *watch, uint64_t revision)
 static bool resume_with_overlap(struct watch *watch, uint64_t revision)
 {
     const struct api *api = watch->request->api;
-    struct instant now = api->host.now(api->host.context);
+    struct instant now = api_now(api);
     watch->position = change_log_overlap(api->change_log, now, watch->path.kind->kind, revision);
     if (watch->position == 0)
         return false;

@@ -21,11 +21,6 @@
  * CHANGE_LOG_KEEP_MS. */
 #define BOOKMARK_MS 60000
 
-static boot_ms_t now_boot_ms(const struct api *api)
-{
-    return api->host.now(api->host.context).boot_ms;
-}
-
 static void watch_fini(void *state)
 {
     struct watch *watch = state;
@@ -168,7 +163,7 @@ void watch_handle(struct api_request *request, const struct resource_path *path,
                   const struct view *view, const struct list_options *options)
 {
     struct api *api = request->api;
-    boot_ms_t boot_ms = now_boot_ms(api);
+    boot_ms_t boot_ms = api_now(api).boot_ms;
     struct watch *watch = watch_new(request, path, view);
     watch->start = options->initial_events ? WATCH_SENDS_ADDED : WATCH_SENDS_NOTHING;
     watch->marks_initial_end = options->marks_initial_end;
@@ -290,7 +285,7 @@ static void run_timers(struct watch *watch, boot_ms_t boot_ms)
 
 void watches_tick(struct api *api)
 {
-    boot_ms_t boot_ms = now_boot_ms(api);
+    boot_ms_t boot_ms = api_now(api).boot_ms;
     changes_tick(api);
     follow_all(api);
     struct watch *watch = NULL;

@@ -7,7 +7,6 @@
 #include "admission/port_conflicts.h"
 #include "admission/runtime_classes.h"
 #include "auth/authorize.h"
-#include "base/ascii.h"
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"

@@ -171,8 +171,7 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
                           ? delete_grace_s(object, grace_ms != 0 ? (int64_t)grace_ms / 1000 : -1)
                           : 0;
     int64_t generation = field_number(metadata, "generation", 0);
-    field_set_time(metadata, "deletionTimestamp",
-                   api->host.now(api->host.context).wall_ms + (uint64_t)grace_s * 1000);
+    field_set_time(metadata, "deletionTimestamp", api_now(api).wall_ms + (uint64_t)grace_s * 1000);
     if (kind->defines_namespace)
         (void)json_object_set_new(json_object_get(object, "status"), "phase",
                                   json_string("Terminating"));

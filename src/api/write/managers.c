@@ -36,7 +36,7 @@ void author_init(struct api_request *request, const struct resource_path *path,
     json_t *valid = present_text(bytes_of_string(author->manager));
     (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
     json_decref(valid);
-    json_t *time = present_time(request->api->host.now(request->api->host.context).wall_ms);
+    json_t *time = present_time(api_now(request->api).wall_ms);
     const char *subresource = path->subresource != NULL ? path->subresource : "";
     const struct model_legacy_version *old_version = view_old_version(request, path->kind);
     /* Kubernetes records no time for the scale subresource. */

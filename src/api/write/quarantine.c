@@ -68,7 +68,7 @@ void quarantine_guard(struct api_request *request, const struct resource_path *p
         bool named = model_key_of(&key, path->kind, path->namespace_name,
                                   path->name != NULL ? path->name : "(new)");
         core_enter_request(api->host.core, named ? model_key_format(&key, text) : NULL,
-                           api->host.now(api->host.context).wall_ms);
+                           api_now(api).wall_ms);
         handle(request, path);
         core_leave(api->host.core);
     }

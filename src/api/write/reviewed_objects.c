@@ -5,7 +5,6 @@
 #include "admission/default_forms.h"
 #include "admission/defaults.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "field_validation.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"

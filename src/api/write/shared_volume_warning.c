@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "kinds/kinds.h"
+#include "lookup/lookup.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
@@ -98,16 +99,13 @@ static bool is_directory(const struct model_volume *volume)
 /* Returns the access modes of the volume's PVC, or 0 if it has none or that does not exist yet. */
 static model_access_modes_t modes_of(const struct writer_check *check)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object pvc;
     if (check->volume->kind != MODEL_VOLUME_CLAIM)
         return 0;
     if (check->new_claim != NULL)
         return strcmp(check->new_claim, check->volume->claim) == 0 ? check->new_modes : 0;
-    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, check->after.spec.namespace_name,
-                         check->volume->claim) &&
-                   core_object(check->request->api->host.core, model_key_format(&key, text), &pvc)
+    return lookup_object(check->request->api->host.core, &model_kind_persistentvolumeclaim,
+                         check->after.spec.namespace_name, check->volume->claim, &pvc)
                ? model_claim_modes(pvc.body)
                : 0;
 }
@@ -311,13 +309,10 @@ static void check_autoscaler(struct writer_check *check, const char *namespace_n
     json_t *json = model_body_parse(autoscaler);
     const struct model_kind_info *kind =
         model_kind_find(field_text(json, "spec.scaleTargetRef.kind"));
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object target;
     if (kind != NULL && kind->scalable &&
-        model_key_set(&key, kind->kind, namespace_name,
-                      field_text(json, "spec.scaleTargetRef.name")) &&
-        core_object(api->host.core, model_key_format(&key, text), &target) &&
+        lookup_object(api->host.core, kind, namespace_name,
+                      field_text(json, "spec.scaleTargetRef.name"), &target) &&
         writer_load(api, target.body, &check->before) &&
         writer_load(api, target.body, &check->after) && add_autoscaler(&check->after, autoscaler))
         each_written(check, warn_of_replicas);

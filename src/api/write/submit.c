@@ -142,7 +142,7 @@ static void respond_object(struct write *write, struct bytes encoded)
 static void respond_dry_run(struct write *write)
 {
     struct api *api = write->api;
-    struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
+    struct core_object view = {.created_wall_ms = api_now(api).wall_ms};
     bool exists = core_raw_object(api->host.core, write->key, &view);
     const struct bytes body = write->core_request.body;
     bool same = exists && bytes_equal(view.body, body);

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "auth/authorize.h"
-#include "base/bytes.h"
 #include "custom/conversion.h"
 #include "kinds/autoscalers.h"
 #include "kinds/implicit.h"
