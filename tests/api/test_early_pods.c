@@ -185,9 +185,9 @@ START_TEST(the_pod_of_a_lost_node_is_added_when_that_node_restarts)
         ck_assert(core_member(rig.core, PEER_NODE, &peer));
     }
     rig_turn(&rig, 1000);
-    watcher_open(&rig, &watch, PODS, "&fieldSelector=spec.nodeName%3Dn2", "");
-    json_decref(watcher_take(&watch, NULL));
+    watcher_open(&rig, &watch, PODS, "", "");
     hear_from_peer(2, 0);
+    json_decref(watcher_take(&watch, NULL));
     deliver(&adopted);
     json_t *events = watcher_take(&watch, NULL);
     ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "ADDED");

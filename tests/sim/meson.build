@@ -22,6 +22,11 @@ foreach name, options : {
   'history-of-removed-slot': '--no-api --nodes 2 --seed 202612280095 --duration 60 --admission --faults reorder,one-way,bridge,flap,drift,full-disk,crash,restart,mass-start,versions',
   'assignment-before-record': '--no-api --nodes 3 --seed 202612280013 --duration 60 --admission --faults duplicate,reorder,one-way,bridge,flap,stall,clock,drift,slow-disk,power,lost-disk,restart,mass-start',
   'assignment-before-record-retry': '--no-api --nodes 3 --seed 202612280198 --duration 60 --admission --faults loss,duplicate,reorder,one-way,stall,drift,crash,restart,mass-start,versions',
+  'workload-after-its-pod': '--nodes 3 --seed 4 --faults loss,duplicate,reorder,one-way,flap,drift,slow-disk,full-disk,crash,power,lost-disk,mass-start,versions,slow-cpu',
+  'workload-keeps-its-revision': '--nodes 3 --seed 2 --faults partition,one-way,flap,stall,drift,full-disk,crash,power,lost-disk,all-restart,mass-start',
+  'pod-of-restarted-node': '--nodes 3 --seed 14 --faults reorder,one-way,flap,stall,drift,slow-disk,power,lost-disk,all-restart,slow-cpu,slow-sync',
+  'object-with-another-uid': '--nodes 3 --seed 19 --faults reorder,stall,clock,drift,full-disk,crash,restart,all-restart,mass-start,versions,slow-sync',
+  'eviction-during-a-move': '--nodes 2 --seed 24 --duration 3 --faults reorder --writes 0',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach
