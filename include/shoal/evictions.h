@@ -6,10 +6,11 @@
 #include "model/decode/disruption_budget.h"
 #include "shoal/core.h"
 
-/* The eviction of a running pod that exactly one budget selects. */
+/* The eviction of a scheduled pod that exactly one budget selects. */
 struct eviction {
     uint8_t pod_uid[16], budget_uid[16];
     bool is_ready;
+    bool is_starting; /* The pod is not running yet, so no budget protects it. */
     const struct model_budget *budget;
     /* Pods for which `core_is_evicting` is true must not count as healthy. */
     struct model_budget_state state;

@@ -48,12 +48,12 @@ static bool record_pod(void *context, const struct wire_assignment *stored)
     struct wire_assignment other = assignment;
     other.seq = 1;
     wire_put_assignment(&late, &other);
-    other.node_generation = 2;
-    wire_put_assignment(&adopted, &other);
     other = assignment;
     other.pod_uid[0] ^= 1;
     other.pod_name = bytes_of_string("web-second");
     wire_put_assignment(&second, &other);
+    other.node_generation = 2;
+    wire_put_assignment(&adopted, &other);
     assignment.seq++;
     wire_put_assignment(&running, &assignment);
     assignment.seq++;
@@ -177,14 +177,14 @@ START_TEST(the_pod_of_a_lost_node_is_added_when_that_node_restarts)
 {
     struct core_member peer = {.evictable = false};
     deliver(&versions[1]);
-    deliver(&started);
+    deliver(&second);
     rig_hang_up(&watch);
     for (int i = 0; !peer.evictable; i++) {
         ck_assert_int_lt(i, 1000);
         rig_turn(&rig, 100);
         ck_assert(core_member(rig.core, PEER_NODE, &peer));
     }
-    rig_turn(&rig, 1000);
+    rig_skip(&rig, 600000); /* Until the log has forgotten the pod. */
     watcher_open(&rig, &watch, PODS, "", "");
     hear_from_peer(2, 0);
     json_decref(watcher_take(&watch, NULL));

@@ -26,7 +26,7 @@ foreach name, options : {
   'workload-keeps-its-revision': '--nodes 3 --seed 2 --faults partition,one-way,flap,stall,drift,full-disk,crash,power,lost-disk,all-restart,mass-start',
   'pod-of-restarted-node': '--nodes 3 --seed 14 --faults reorder,one-way,flap,stall,drift,slow-disk,power,lost-disk,all-restart,slow-cpu,slow-sync',
   'object-with-another-uid': '--nodes 3 --seed 19 --faults reorder,stall,clock,drift,full-disk,crash,restart,all-restart,mass-start,versions,slow-sync',
-  'eviction-during-a-move': '--nodes 2 --seed 24 --duration 3 --faults reorder --writes 0',
+  'eviction-of-a-starting-pod': '--nodes 2 --seed 24 --duration 3 --faults reorder --writes 0',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

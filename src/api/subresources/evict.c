@@ -41,12 +41,19 @@ static void reject(struct api_request *request, const struct match *match)
     buf_fini(&cause);
 }
 
+static bool is_starting(const json_t *pod)
+{
+    return strcmp(field_text(pod, "status.phase"), "Pending") == 0 &&
+           field_text(pod, "spec.nodeName")[0] != '\0';
+}
+
 /* Returns false if the request was rejected or forwarded to the budget's coordinator. */
 static bool check_budget(struct api_request *request, const json_t *pod, const struct match *match,
                          bool dry_run)
 {
     struct api *api = request->api;
     struct eviction eviction = {.is_ready = budget_pod_is_healthy(api, pod),
+                                .is_starting = is_starting(pod),
                                 .budget = &match->budget,
                                 .state = match->state};
     if (match->count > 1) {
@@ -75,11 +82,13 @@ static bool check_budget(struct api_request *request, const json_t *pod, const s
     return verdict == EVICTION_ALLOWED;
 }
 
-/* Returns true if the pod is not running or is terminating, so evicting it disrupts nothing. */
+/* Returns true if the pod is unscheduled, finished or terminating, so evicting it disrupts
+ * nothing. A pod that is starting may be Ready by now, so its budget's coordinator must know. */
 static bool is_exempt(const json_t *pod)
 {
-    const char *phase = field_text(pod, "status.phase");
-    return strcmp(phase, "Running") != 0 || field_at(pod, "metadata.deletionTimestamp") != NULL;
+    const bool is_running = strcmp(field_text(pod, "status.phase"), "Running") == 0;
+    return (!is_running && !is_starting(pod)) ||
+           field_at(pod, "metadata.deletionTimestamp") != NULL;
 }
 
 static bool budgets_allow(struct api_request *request, const struct resource_path *path,
@@ -87,14 +96,16 @@ static bool budgets_allow(struct api_request *request, const struct resource_pat
 {
     struct match match;
     json_t *pod = pods_find(request->api, path->namespace_name, path->name);
-    bool allowed = true;
-    if (pod != NULL && !is_exempt(pod)) {
+    bool allowed = pod == NULL || is_exempt(pod);
+    if (!allowed) {
         budget_find_match(request->api, pod, &match);
-        if (match.is_incomplete)
+        const bool needs_no_budget = is_starting(pod) && match.count != 1;
+        if (match.is_incomplete && !is_starting(pod))
             defer(request, "a PodDisruptionBudget of this namespace is quarantined; replace "
                            "or delete it");
-        allowed = !match.is_incomplete &&
-                  (match.count == 0 || check_budget(request, pod, &match, dry_run));
+        else
+            allowed =
+                match.count == 0 || needs_no_budget || check_budget(request, pod, &match, dry_run);
         budget_match_fini(&match);
     }
     json_decref(pod);

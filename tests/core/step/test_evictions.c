@@ -80,6 +80,19 @@ START_TEST(an_eviction_may_be_repeated_until_it_is_forgotten)
 }
 END_TEST
 
+START_TEST(a_starting_pod_needs_no_budget_but_is_remembered)
+{
+    const size_t peer = coordinator(0);
+    struct eviction starting = eviction_of(1, 0);
+    starting.is_ready = false;
+    starting.is_starting = true;
+    ck_assert_int_eq(evict((peer + 1) % PEERS, starting), EVICTION_NOT_COORDINATOR);
+    ck_assert_int_eq(evict(peer, starting), EVICTION_ALLOWED);
+    ck_assert(
+        core_is_evicting(c.peers[peer].core, cluster_now(&c, peer).boot_ms, starting.pod_uid));
+}
+END_TEST
+
 START_TEST(the_evictions_in_progress_are_bounded)
 {
     const size_t peer = coordinator(0);
@@ -100,6 +113,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, only_the_coordinator_decides_and_not_right_after_its_start);
     tcase_add_test(tcase, an_eviction_may_be_repeated_until_it_is_forgotten);
+    tcase_add_test(tcase, a_starting_pod_needs_no_budget_but_is_remembered);
     tcase_add_test(tcase, the_evictions_in_progress_are_bounded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -61,6 +61,8 @@ enum eviction_verdict core_eviction_verdict(const struct core *core, boot_ms_t n
     if (core_budget_coordinator(core, eviction->budget_uid) != core->node ||
         !member_find(core->members, core->node, &self))
         return EVICTION_NOT_COORDINATOR;
+    if (eviction->is_starting)
+        return EVICTION_ALLOWED;
     if (now_boot_ms < self.since_boot_ms + COORDINATOR_WARMUP_MS)
         return EVICTION_WARMING_UP;
     /* Allow a repeated eviction, since the pod's node may have missed the first. It is already
@@ -79,8 +81,8 @@ void evictions_note(struct core *core, const struct eviction *eviction)
     struct evictions *evictions = &core->evictions;
     const boot_ms_t now_boot_ms = core->now.boot_ms;
     const size_t first = first_current(evictions, now_boot_ms);
-    if (!eviction->is_ready || core_is_evicting(core, now_boot_ms, eviction->pod_uid) ||
-        is_full(evictions, now_boot_ms))
+    /* A pod that is not Ready is noted too, because it may become Ready before it stops. */
+    if (core_is_evicting(core, now_boot_ms, eviction->pod_uid) || is_full(evictions, now_boot_ms))
         return;
     evictions->count -= first;
     if (first > 0)
