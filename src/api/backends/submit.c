@@ -158,25 +158,6 @@ static void observe_reply(const struct submission *submission, const struct back
 
 /* ---- Requests for one object */
 
-static void respond_write_error(struct api_request *request, const char *key, enum error_code code,
-                                const char *message)
-{
-    const struct model_kind_info *kind = model_key_kind(key);
-    const char *name = strrchr(key, '/') + 1, *group = request->url.group;
-    const char *dot = group[0] != '\0' ? "." : "";
-    if (code == ERROR_NOT_FOUND)
-        respond_not_found(request, kind, name);
-    else if (code == ERROR_EXISTS)
-        respond_failure(request, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
-                        kind->plural, dot, group, name);
-    else if (code == ERROR_CONFLICT)
-        respond_failure(request, 409, "Conflict", NULL,
-                        "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
-                        group, name, message);
-    else
-        respond_error(request, code, message);
-}
-
 static void respond_object(struct api_request *request, const struct submission *submission,
                            const struct text_object *object, const char *result)
 {
@@ -185,13 +166,11 @@ static void respond_object(struct api_request *request, const struct submission 
     if (!submission->dry_run)
         changes_acknowledged(request->api, kind, json);
     respond_header(request, "Shoal-Result", submission->verb == CORE_DELETE ? "deleted" : result);
-    if (submission->verb != CORE_DELETE || !object->deleted) {
-        respond_json(request, submission->existed ? 200 : 201,
-                     view_in_version(view_old_version(request, kind), json));
-        return;
-    }
     json = view_in_version(view_old_version(request, kind), json);
-    respond_json(request, 200, delete_status(json));
+    if (submission->verb == CORE_DELETE && object->deleted)
+        respond_json(request, 200, delete_status(json));
+    else
+        respond_json(request, submission->existed ? 200 : 201, json);
 }
 
 static void respond_reply(struct api_request *request, const struct submission *submission,
@@ -209,7 +188,7 @@ static void respond_reply(struct api_request *request, const struct submission *
         write_read_again(request->write);
         request_restart(request);
     } else {
-        respond_write_error(request, submission->key, reply->code, reply->message);
+        respond_write_failure(request, submission->key, reply->code, reply->message);
     }
 }
 
@@ -269,7 +248,7 @@ void backend_submit(struct api_request *request, const struct model_kind_info *k
     struct error error = ERROR_INIT;
     json_t *live = NULL;
     if (plan(cache, core_request, &write, &live, &error) < 0) {
-        respond_write_error(request, core_request->key, error.code, error.message);
+        respond_write_failure(request, core_request->key, error.code, error.message);
     } else if (core_request->verb == CORE_DELETE || admits(request, cache, live, write.object)) {
         write.unconditional = request->method == HTTP1_PUT && core_request->precondition_hlc == 0;
         commit(request, cache, core_request, &write, live);

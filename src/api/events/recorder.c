@@ -218,8 +218,8 @@ int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
 {
     if (!kind->scalable || kind->is_custom)
         return -1;
-    json_t *json = model_outline_parse(body);
-    int64_t replicas = field_number(json, "spec.replicas", -1);
+    json_t *json = slice_parse(slice_member(slice_from_member(body, "spec"), "replicas"));
+    const int64_t replicas = json_is_integer(json) ? json_integer_value(json) : -1;
     json_decref(json);
     return replicas;
 }

@@ -202,3 +202,29 @@ json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
     return json_pack("{s:s, s:s, s:{}, s:s, s:o}", "kind", "Status", "apiVersion", "v1", "metadata",
                      "status", "Success", "details", details);
 }
+
+json_t *created_status(json_t *pod)
+{
+    json_decref(pod);
+    return json_pack("{s:s, s:s, s:{}, s:s, s:i}", "kind", "Status", "apiVersion", "v1", "metadata",
+                     "status", "Success", "code", 201);
+}
+
+void respond_write_failure(struct api_request *request, const char *key, enum error_code code,
+                           const char *message)
+{
+    const struct model_kind_info *kind = request->subject.kind;
+    const char *name = strrchr(key, '/') + 1, *group = request->url.group;
+    const char *dot = group[0] != '\0' ? "." : "";
+    if (code == ERROR_NOT_FOUND)
+        respond_not_found(request, kind, name);
+    else if (code == ERROR_EXISTS)
+        respond_failure(request, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
+                        kind->plural, dot, group, name);
+    else if (code == ERROR_CONFLICT)
+        respond_failure(request, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
+                        group, name, message);
+    else
+        respond_error(request, code, message);
+}

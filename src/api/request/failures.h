@@ -1,4 +1,4 @@
-/* Less common parts of Status objects. server.h declares the functions that most handlers use. */
+/* Less common parts of Status objects. request.h declares the functions that most handlers use. */
 #ifndef SHOAL_API_REQUEST_FAILURES_H
 #define SHOAL_API_REQUEST_FAILURES_H
 
@@ -17,6 +17,11 @@ void respond_bad_option(struct api_request *request, const char *name, const cha
 /* Responds with 422 for one field, where Kubernetes does not name the request's kind but `kind`. */
 void respond_invalid_field(struct api_request *request, const char *kind, const char *name,
                            const char *field, const char *problem);
+/* Responds with the failure of a write of `key`, in Kubernetes' wording. */
+void respond_write_failure(struct api_request *request, const char *key, enum error_code code,
+                           const char *message);
+/* Returns the response to a Binding or an Eviction: a Status with the code 201. Releases `pod`. */
+json_t *created_status(json_t *pod);
 /* Returns the response to a deletion: a Status that identifies the object, or the object itself if
  * it waits for finalizers. Takes ownership of `object`. */
 json_t *delete_status(json_t *object);

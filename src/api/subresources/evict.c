@@ -6,6 +6,7 @@
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "request/failures.h"
 #include "shoal/evictions.h"
 #include "subresources.h"
 #include "write/delete.h"
@@ -15,13 +16,6 @@
 #include <string.h>
 
 #define COORDINATOR_NAME "the coordinator of the pod's disruption budget"
-
-static json_t *success(json_t *object)
-{
-    json_decref(object);
-    return json_pack("{s:s, s:s, s:{}, s:s, s:i}", "kind", "Status", "apiVersion", "v1", "metadata",
-                     "status", "Success", "code", 201);
-}
 
 /* Responds with 429 and the same message as Kubernetes, because clients check that message before
  * they retry. */
@@ -136,7 +130,7 @@ static bool forwards_early(struct api_request *request, const struct resource_pa
 
 static bool read_eviction(struct write *write)
 {
-    write->present = success;
+    write->present = created_status;
     return write_keep(&write->body, body_document(write->request));
 }
 

@@ -14,6 +14,7 @@
 #include "model/pod/mirror.h"
 #include "pods/mirrors.h"
 #include "quarantine.h"
+#include "request/failures.h"
 
 /* Checks the preconditions of the first write against the assignment, and turns it into a creation.
  * Sends an error response and returns false on failure. */
@@ -142,13 +143,6 @@ bool pods_write(struct write *write)
 
 /* ---- Deferred scheduling */
 
-json_t *present_binding(json_t *pod)
-{
-    json_decref(pod);
-    return json_pack("{s:s, s:s, s:{}, s:s, s:i}", "kind", "Status", "apiVersion", "v1", "metadata",
-                     "status", "Success", "code", 201);
-}
-
 /* Returns why the pod, as clients see it, cannot be bound, or NULL. */
 static const char *binding_conflict(const json_t *pod)
 {
@@ -171,7 +165,7 @@ static bool is_of_workload(struct api *api, const struct resource_path *path)
 
 static bool read_binding(struct write *write)
 {
-    write->present = present_binding;
+    write->present = created_status;
     if (!write_keep(&write->body, body_document(write->request)))
         return false;
     admit_complete(write->request, write->body);

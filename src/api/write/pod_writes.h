@@ -9,7 +9,5 @@ bool pods_write(struct write *write);
 
 /* The binding subresource, with which another scheduler assigns a Pod to a node. */
 void binding_handle(struct api_request *request, const struct resource_path *path);
-/* Replaces the bound Pod by the response, a Status with the code 201. */
-json_t *present_binding(json_t *pod);
 
 #endif

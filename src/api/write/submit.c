@@ -17,7 +17,6 @@
 #include "model/object/generation.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
-#include "pod_writes.h"
 #include "quarantine.h"
 #include "quota_coordinator.h"
 #include "request/failures.h"
@@ -38,83 +37,66 @@ static json_t *find_presented(const struct write *write)
     return kind->find(write->api, key.namespace_name, key.name);
 }
 
-/* Adds the current object's computed fields to the result of a dry run. */
-static void add_computed_fields(const struct write *write, json_t *json)
+/* Completes `json`, the deleted object, which it consumes. */
+static json_t *show_deleted(const struct write *write, json_t *json)
 {
-    struct model_key key;
-    if (model_key_parse(write->key, &key))
-        computed_fields_add(write->api,
-                            &(struct resource_path){.kind = write->path.kind,
-                                                    .namespace_name = key.namespace_name,
-                                                    .name = key.name},
-                            json);
-}
-
-/* An eviction deletes the pod, but to the client it creates an Eviction. */
-static bool is_eviction(const struct write *write)
-{
-    return write->core_request.verb == CORE_DELETE && write->request->method == HTTP1_POST &&
-           write->present != NULL;
-}
-
-/* Takes ownership of `json`, the deleted object. */
-static void respond_deleted(struct write *write, json_t *json)
-{
-    struct api_request *request = write->request;
     /* A pod's object lacks its node and status. It is better only if it is newer. */
-    if (write->response != NULL && field_at(json, "metadata.deletionTimestamp") == NULL) {
-        json_decref(json);
-        json = json_incref(write->response);
-    } else if (write->response != NULL) {
+    if (write->response != NULL && field_at(json, "metadata.deletionTimestamp") == NULL)
+        (void)write_keep(&json, json_incref(write->response));
+    else if (write->response != NULL)
         (void)json_object_set(json, "status", json_object_get(write->response, "status"));
-    }
     if (write->core_request.dry_run || !write->path.kind->defines_namespace)
-        delete_show_started(request->api, write->path.kind, write->core_request.grace_ms, json);
-    respond_header(request, "Shoal-Result", "deleted");
-    json = view_in_version(view_old_version(request, write->path.kind), json);
-    if (write->present != NULL)
-        json = write->path.kind->is_custom ? delete_status_of(write->path.kind, json)
-                                           : write->present(json);
-    conversion_respond(request, write->path.kind, is_eviction(write) ? 201 : 200, json,
-                       respond_json);
+        delete_show_started(write->api, write->path.kind, write->core_request.grace_ms, json);
+    return json;
 }
 
-static void respond_result(struct write *write, const char *result, int status,
-                           const struct core_object *object)
+/* Takes ownership of `json`, the object that results. `result` is the header Shoal-Result. */
+static void respond_result(const struct write *write, const char *result, int status, json_t *json)
 {
+    const struct model_kind_info *kind = write->path.kind;
+    const bool deletes = write->core_request.verb == CORE_DELETE;
+    respond_header(write->request, "Shoal-Result", deletes ? "deleted" : result);
+    json = view_in_version(view_old_version(write->request, kind),
+                           deletes ? show_deleted(write, json) : json);
+    if (write->present != NULL)
+        json = deletes && kind->is_custom ? delete_status_of(kind, json) : write->present(json);
+    conversion_respond(write->request, kind,
+                       write->present == created_status ? 201
+                       : deletes                        ? 200
+                                                        : status,
+                       json, respond_json);
+}
+
+static void respond_object(const struct write *write, const struct core_object *object,
+                           bool is_same)
+{
+    const bool dry_run = write->core_request.dry_run;
+    const bool deletes = write->core_request.verb == CORE_DELETE;
+    const bool is_created = write->core_request.base_hlc == 0 && !write->is_first_store;
     json_t *json = find_presented(write);
-    if (write->is_first_store) {
-        result = "configured";
-        status = 200;
-    } else if (write->present == present_binding) {
-        status = 201;
-    }
     if (json == NULL)
         json = present_object(write->api, object, write->path.kind);
-    if (write->core_request.dry_run && write->core_request.verb != CORE_DELETE)
-        add_computed_fields(write, json);
-    if (write->core_request.dry_run && status == 201)
+    if (dry_run && !deletes)
+        computed_fields_add(write->api, &write->path, json);
+    if (dry_run && is_created)
         (void)json_object_del(json_object_get(json, "metadata"), "resourceVersion");
-    if (write->core_request.verb != CORE_DELETE && !write->core_request.dry_run)
+    if (!dry_run && !deletes)
         quarantine_warn(write->request, json);
-    if (!write->core_request.dry_run)
+    if (!dry_run)
         changes_acknowledged(write->api, write->path.kind, json);
-    if (write->core_request.verb == CORE_DELETE) {
-        respond_deleted(write, json);
-        return;
-    }
-    respond_header(write->request, "Shoal-Result", result);
-    json = view_in_version(view_old_version(write->request, write->path.kind), json);
-    conversion_respond(write->request, write->path.kind, status,
-                       write->present != NULL ? write->present(json) : json, respond_json);
+    respond_result(write,
+                   is_created ? "created"
+                   : is_same  ? "unchanged"
+                              : "configured",
+                   is_created ? 201 : 200, json);
 }
 
-static void respond_object(struct write *write, struct bytes encoded)
+static void respond_stored(const struct write *write)
 {
     struct wire_arena arena;
     struct wire_object object;
     wire_arena_init(&arena, (size_t)1 << 20);
-    if (wire_object_decode(encoded, &arena, &object) != WIRE_OK) {
+    if (wire_object_decode(write->outcome->object, &arena, &object) != WIRE_OK) {
         respond_success(write->request);
     } else {
         struct core_object view = {
@@ -125,27 +107,21 @@ static void respond_object(struct write *write, struct bytes encoded)
             .body = object.body,
         };
         memcpy(view.uid, object.uid, sizeof(view.uid));
-        const bool existed = write->core_request.base_hlc != 0;
-        bool same = existed && object.version.hlc == write->core_request.base_hlc;
         if (write->core_request.verb != CORE_DELETE && !quarantine_shows_raw(write->api, &view))
             record_user_write(write->api, write->path.kind, &view, write->replicas_before);
-        respond_result(write,
-                       !existed ? "created"
-                       : same   ? "unchanged"
-                                : "configured",
-                       existed ? 200 : 201, &view);
+        respond_object(write, &view, object.version.hlc == write->core_request.base_hlc);
     }
     wire_arena_fini(&arena);
 }
 
 /* Responds to a dry run with the result that the write would have had on the current object. */
-static void respond_dry_run(struct write *write)
+static void respond_dry_run(const struct write *write)
 {
     struct api *api = write->api;
     struct core_object view = {.created_wall_ms = api_now(api).wall_ms};
-    bool exists = core_raw_object(api->host.core, write->key, &view);
+    const bool exists = core_raw_object(api->host.core, write->key, &view);
     const struct bytes body = write->core_request.body;
-    bool same = exists && bytes_equal(view.body, body);
+    const bool is_same = exists && bytes_equal(view.body, body);
     view.key = write->key;
     if (!exists)
         memcpy(view.uid, write->core_request.new_uid, sizeof(view.uid));
@@ -153,11 +129,7 @@ static void respond_dry_run(struct write *write)
         view.generation += !exists || model_changed(view.body, body);
         view.body = body;
     }
-    respond_result(write,
-                   !exists ? "created"
-                   : same  ? "unchanged"
-                           : "configured",
-                   exists ? 200 : 201, &view);
+    respond_object(write, &view, is_same);
 }
 
 static bool respond_committed(struct write *write)
@@ -167,36 +139,17 @@ static bool respond_committed(struct write *write)
     if (write->core_request.dry_run)
         respond_dry_run(write);
     else if (write->outcome->object.size_bytes > 0)
-        respond_object(write, write->outcome->object);
-    else if (is_eviction(write))
-        respond_json(write->request, 201, write->present(NULL));
-    else if (write->response != NULL)
-        respond_deleted(write, NULL);
+        respond_stored(write);
+    else if (write->response != NULL) /* The deleted pod had no object. */
+        respond_result(write, "deleted", 200, NULL);
+    else if (write->present == created_status)
+        respond_json(write->request, 201, created_status(NULL));
     else
         respond_success(write->request);
     return true;
 }
 
 /* ---- The commit */
-
-/* Responds with an error in Kubernetes' wording. For a conflict, appends the core's message. */
-static void respond_write_failure(struct write *write, enum error_code code, const char *message)
-{
-    const struct model_kind_info *kind = write->path.kind;
-    const char *name = strrchr(write->key, '/') + 1;
-    const char *dot = kind->group[0] != '\0' ? "." : "";
-    if (code == ERROR_NOT_FOUND)
-        respond_not_found(write->request, kind, name);
-    else if (code == ERROR_EXISTS)
-        respond_failure(write->request, 409, "AlreadyExists", NULL, "%s%s%s \"%s\" already exists",
-                        kind->plural, dot, kind->group, name);
-    else if (code == ERROR_CONFLICT)
-        respond_failure(write->request, 409, "Conflict", NULL,
-                        "Operation cannot be fulfilled on %s%s%s \"%s\": %s", kind->plural, dot,
-                        kind->group, name, message);
-    else
-        respond_error(write->request, code, message);
-}
 
 /* Returns the version of `key` on this node, or 0 if there is no such object. */
 static uint64_t current_hlc(const struct api *api, const char *key)
@@ -230,17 +183,6 @@ static void add_companion(struct write *write, const struct core_object *current
         return;
     request->companion_hlc = current_hlc(write->api, write->companion_key);
     request->companion_key = write->companion_key;
-}
-
-static json_t *find_deleted_pod(const struct write *write)
-{
-    struct model_key key;
-    if (write->core_request.verb != CORE_DELETE || !write->path.kind->standalone ||
-        is_eviction(write) || !model_key_parse(write->key, &key))
-        return NULL;
-    return object_find(write->api, &(struct resource_path){.kind = write->path.kind,
-                                                           .namespace_name = key.namespace_name,
-                                                           .name = key.name});
 }
 
 static bool seal_body(struct write *write)
@@ -278,8 +220,9 @@ static bool record_base(struct write *write)
         (kind->standalone ? model_pod_given_uid(request->body, pod_uid)
                           : request->verb == CORE_APPLY &&
                                 implicit_is_writable(write->api, &write->request->subject));
-    if (write->respond == NULL)
-        write->response = find_deleted_pod(write);
+    if (request->verb == CORE_DELETE && kind->standalone && write->respond == NULL &&
+        write->present == NULL)
+        write->response = object_find(write->api, &write->path);
     if (!request->dry_run)
         access_log(write->request, http1_method_str(write->request->method), write->key);
     if (request->commit == CORE_COMMIT_LOCAL)
@@ -298,7 +241,7 @@ static bool commit(struct write *write)
     if (was_outdated(write, outcome->code))
         return write_needs(write, WRITE_NEEDS_REREAD);
     if (outcome->code != ERROR_NONE)
-        respond_write_failure(write, outcome->code, outcome->message);
+        respond_write_failure(write->request, write->key, outcome->code, outcome->message);
     else if (outcome->message[0] != '\0')
         respond_warning(write->request, outcome->message);
     return outcome->code == ERROR_NONE;
