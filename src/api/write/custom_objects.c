@@ -1,7 +1,6 @@
 /* Writes custom objects with the schema of their definition. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "custom/custom.h"
 #include "model/custom/object.h"
@@ -14,25 +13,23 @@
 #include "shoal/quarantine.h"
 #include "write.h"
 
-/* Sets `*ret_object` to the object in the request's version, or to NULL if it does not exist. */
-static bool find_current(struct api_request *request, const struct resource_path *path,
-                         json_t **ret_object)
+/* Sets the write's `converted`, unless it is set or the object does not exist. */
+static bool find_current(struct write *write)
 {
-    *ret_object = path->name != NULL ? object_find(request->api, path) : NULL;
-    if (conversion_require(request, path->kind, ret_object))
+    if (write->converted != NULL || write->path.name == NULL)
         return true;
-    json_decref(*ret_object);
-    *ret_object = NULL;
-    return false;
+    write->converted = object_find(write->api, &write->path);
+    return conversion_require(write->request, write->path.kind, &write->converted) ||
+           write_keep(&write->converted, NULL);
 }
 
 bool custom_live(struct api_request *request, const struct resource_path *path, json_t **stored)
 {
-    json_t *current = NULL;
     if (path->kind->custom == NULL || *stored == NULL || path->name == NULL)
         return true;
-    if (!find_current(request, path, &current))
+    if (!find_current(request->write))
         return false;
+    json_t *current = json_deep_copy(request->write->converted);
     if (path->kind->custom->has_status)
         (void)json_object_del(current, "status");
     /* An apply would attribute a new default to the original applier, and conflict with it. */
@@ -52,14 +49,10 @@ bool custom_live(struct api_request *request, const struct resource_path *path, 
 bool custom_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     const struct definition *definition = definition_of(path->kind);
-    json_t *current = NULL;
     (void)json;
-    if (!definition->is_terminating && definition->model.webhook == NULL)
-        return true;
-    if (!find_current(request, path, &current))
+    if (!find_current(request->write))
         return false;
-    const bool is_allowed = current != NULL || !definition->is_terminating;
-    json_decref(current);
+    const bool is_allowed = request->write->converted != NULL || !definition->is_terminating;
     if (!is_allowed)
         respond_failure(request, 403, "Forbidden", NULL,
                         "create not allowed while custom resource definition is terminating");
@@ -70,16 +63,12 @@ int custom_load(struct api_request *request, const struct resource_path *path, j
                 enum model_unknown unknown, struct model_object *ret_object,
                 struct model_issues *ret_issues)
 {
-    json_t *old = NULL;
-    const bool is_converted = find_current(request, path, &old);
-    ASSERT(is_converted);
-    const struct model_custom_write write = {definitions_load(request->api, path->kind), json, old,
-                                             unknown, write_skips_schema(request)};
-    int result =
-        model_custom_load(&write, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
-                          ret_object, ret_issues);
-    json_decref(old);
-    return result;
+
+    const struct model_custom_write write = {definitions_load(request->api, path->kind), json,
+                                             request->write->converted, unknown,
+                                             write_skips_schema(request)};
+    return model_custom_load(&write, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
+                             ret_object, ret_issues);
 }
 
 static bool differs_outside_metadata(json_t *a, json_t *b)
@@ -139,11 +128,9 @@ bool custom_store(struct api_request *request, const struct resource_path *path,
                   struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *old = NULL;
+    json_t *old = request->write->converted;
     if (path->kind->custom == NULL)
         return true;
-    if (!find_current(request, path, &old))
-        return false;
     json_t *body = model_stored_parse(object->canonical, object->size_bytes);
     if (path->kind->custom->has_status)
         (void)json_object_set(body, "status", json_object_get(old, "status"));
@@ -155,6 +142,5 @@ bool custom_store(struct api_request *request, const struct resource_path *path,
         is_ready = set_body(request, body, object);
     }
     json_decref(body);
-    json_decref(old);
     return is_ready;
 }

@@ -104,6 +104,7 @@ struct write {
 
     /* These last until the write returns to WRITE_READING. */
     json_t *current;       /* The object as clients read it. */
+    json_t *converted;     /* A custom object in the version of the URL, once it is needed. */
     json_t *body;          /* What the client sends to a subresource, such as a Scale. */
     json_t *document;      /* The object as the client wants it. */
     json_t *config, *live; /* For a server-side apply: the body, and the stored object. */
