@@ -355,6 +355,33 @@ START_TEST(a_revoked_or_expired_credential_is_rejected_and_its_watches_close)
 }
 END_TEST
 
+/* A client can take hours to send a body. `_i` is 0 for a revocation, and 1 for an expiry. */
+START_TEST(a_request_does_not_outlast_its_credential_by_withholding_its_body)
+{
+    static const char body[] = "{\"name\":\"eve\",\"role\":\"admin\",\"ttlSeconds\":60}";
+    char token[65], head[256];
+    struct rig_connection slow;
+    give("bob", "admin", "", token);
+    (void)snprintf(head, sizeof(head),
+                   "POST " ACCESS
+                   " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n",
+                   token, strlen(body));
+    rig_connect_as(&rig, &slow, RIG_GUARDED);
+    rig_put(&slow, head, strlen(head));
+    again("POST", ACCESS "/bob/token", NULL, 200);
+    ck_assert(!slow.aborted);
+    if (_i == 0)
+        again("DELETE", ACCESS "/bob", NULL, 200);
+    rig_skip(&rig, _i == 0 ? 2000 : 62000);
+    if (!slow.aborted)
+        rig_put(&slow, body, strlen(body));
+    rig_turn(&rig, 10);
+    again("GET", ACCESS, NULL, 200);
+    ck_assert_msg(strstr(response.text, "\"eve\"") == NULL, "%s", response.text);
+    ck_assert(slow.aborted);
+}
+END_TEST
+
 /* The API proxy reuses a channel until a response announces that it closes. */
 START_TEST(a_reused_channel_closes_when_its_credential_is_revoked)
 {
@@ -598,6 +625,8 @@ int main(void)
     tcase_add_test(tcase, anonymous_clients_get_only_health_and_version);
     tcase_add_test(tcase, roles_are_enforced_on_every_path);
     tcase_add_loop_test(tcase, a_reused_channel_closes_when_its_credential_is_revoked, 0, 2);
+    tcase_add_loop_test(tcase, a_request_does_not_outlast_its_credential_by_withholding_its_body, 0,
+                        2);
     tcase_add_test(tcase, a_response_before_the_end_of_the_body_announces_the_close);
     tcase_add_test(tcase, a_streamed_response_to_head_announces_the_close);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);

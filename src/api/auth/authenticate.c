@@ -133,7 +133,7 @@ void credentials_on_change(struct api *api, struct bytes key)
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     const struct api_request *at = NULL;
     LIST_FOREACH (at, &api->requests, link)
-        if (request_is_running(at) && at->user.bound_hash == hash)
+        if (at->state < REQUEST_RESPONDED && at->user.bound_hash == hash)
             api->credentials.changed = true;
 }
 
@@ -447,11 +447,12 @@ void access_authenticate(struct api_request *request)
 /* The longest delay of a revocation. It is several times what the most expensive pass takes. */
 #define RECHECK_PAUSE_MS 500
 
-/* Logging out and using a login link end the request's own token, and still need a response. */
+/* A request is authenticated when its headers arrive, and its body can follow hours later. Logging
+ * out and using a login link end the request's own token, and still need a response. */
 static bool is_revocable(const struct api_request *request)
 {
     const struct route *route = request->route;
-    return request_is_running(request) && request->client.needs_auth &&
+    return request->state < REQUEST_RESPONDED && request->client.needs_auth &&
            (route == NULL || (route->handle != session_create && route->handle != session_delete));
 }
 
