@@ -348,6 +348,24 @@ START_TEST(a_write_resumes_where_it_stopped_or_where_validation_began)
     buf_fini(&trace);
 }
 
+static void cancel_with_reply(void *state)
+{
+    ck_assert_ptr_null(request_resume(*(struct api_request **)state));
+}
+
+/* Canceling a volume move steps the core, which can deliver the reply at once. */
+START_TEST(a_reply_during_a_timeout_does_not_resume_the_request)
+{
+    struct api_request *request = request_new(rig.api, &(struct api_client){.local = true});
+    request->on_response = ignore_response;
+    request_enter(request, REQUEST_RUNNING);
+    struct api_request **state =
+        request_suspend(request, sizeof(request), (struct pending){.release = cancel_with_reply});
+    *state = request_await(request, true);
+    rig_skip(&rig, REQUEST_TIMEOUT_MS + 1000);
+    ck_assert(LIST_EMPTY(&rig.api->requests));
+}
+
 START_TEST(a_write_cannot_commit_without_validation_and_review)
 {
     static const struct write_stage stages[][3] = {
@@ -384,6 +402,7 @@ int main(void)
         tcase_add_loop_test(tcase, changes[i], 0, 2);
     tcase_add_loop_test(tcase, a_write_resumes_where_it_stopped_or_where_validation_began, 0,
                         sizeof(resumptions) / sizeof(resumptions[0]));
+    tcase_add_test(tcase, a_reply_during_a_timeout_does_not_resume_the_request);
     tcase_add_loop_test_raise_signal(tcase, a_write_cannot_commit_without_validation_and_review,
                                      SIGABRT, 0, 2);
     suite_add_tcase(suite, tcase);

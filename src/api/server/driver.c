@@ -195,11 +195,9 @@ void driver_tick(struct api *api)
     const uint64_t began_work_count = access_begin_recheck(api);
     struct api_request *request = NULL;
     LIST_FOREACH (request, &api->requests, link) {
-        if (now_boot_ms >= timeout_of(request)) {
-            request_drop_pending(request);
+        if (now_boot_ms >= timeout_of(request))
             respond_failure(request, 504, "Timeout", NULL, "the request timed out after %d s",
                             REQUEST_TIMEOUT_MS / 1000);
-        }
         if (now_boot_ms >= due_of(request))
             request->pending.due(request->pending.state);
         if (access_lost(request))
