@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "os/clock.h"
 
 #define WINDOW_NS UINT64_C(30000000000)
@@ -14,11 +15,6 @@ uint64_t iterations_cpu_us(void)
     return clock_ns(CLOCK_THREAD_CPUTIME_ID) / 1000;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void note(struct iterations *iterations, uint64_t now_ns, uint64_t busy_us, uint64_t cpu_us)
 {
     if (now_ns - iterations->window_ns > WINDOW_NS) {
@@ -28,8 +24,8 @@ static void note(struct iterations *iterations, uint64_t now_ns, uint64_t busy_u
         iterations->longest_us[0] = iterations->longest_cpu_us[0] = 0;
     }
     iterations->stalls_count += cpu_us > STALL_CPU_US;
-    iterations->longest_us[0] = larger(iterations->longest_us[0], busy_us);
-    iterations->longest_cpu_us[0] = larger(iterations->longest_cpu_us[0], cpu_us);
+    iterations->longest_us[0] = max_u64(iterations->longest_us[0], busy_us);
+    iterations->longest_cpu_us[0] = max_u64(iterations->longest_cpu_us[0], cpu_us);
 }
 
 uint64_t iterations_current_cpu_us(const struct iterations *iterations)
@@ -40,12 +36,12 @@ uint64_t iterations_current_cpu_us(const struct iterations *iterations)
 
 uint64_t iterations_longest_us(const struct iterations *iterations)
 {
-    return larger(iterations->longest_us[0], iterations->longest_us[1]);
+    return max_u64(iterations->longest_us[0], iterations->longest_us[1]);
 }
 
 uint64_t iterations_longest_cpu_us(const struct iterations *iterations)
 {
-    return larger(iterations->longest_cpu_us[0], iterations->longest_cpu_us[1]);
+    return max_u64(iterations->longest_cpu_us[0], iterations->longest_cpu_us[1]);
 }
 
 /* libuv calls this before it polls. All callbacks since the previous call form one iteration. */

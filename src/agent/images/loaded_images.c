@@ -317,11 +317,6 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
     host_submit(agent, &request, reply, user);
 }
 
-static void on_adopted(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)user, (void)code, (void)message, (void)object; /* The next pass tries again. */
-}
-
 void loaded_adopt(struct agent *agent, const char *name)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -338,7 +333,7 @@ void loaded_adopt(struct agent *agent, const char *name)
                                            .key = key,
                                            .body = bytes_of_string(text),
                                            .precondition_hlc = object.version.hlc},
-                    on_adopted, NULL);
+                    NULL, NULL); /* If it fails, the next pass tries again. */
     free(text);
     json_decref(json);
 }

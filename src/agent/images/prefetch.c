@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "images_internal.h"
 #include "os/space.h"
 #include "prefetch_list.h"
@@ -66,11 +67,6 @@ static uint64_t surplus(uint64_t amount, uint64_t reserved)
     return amount > reserved ? amount - reserved : 0;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A disk that cannot be measured has no space. */
 static struct free_space measure_disk(const struct agent_options *options)
 {
@@ -85,7 +81,7 @@ static struct free_space measure_disk(const struct agent_options *options)
             options->prefetch_bytes + info.total_bytes / 100 * options->prefetch_percent,
         .spare_bytes = spare_bytes,
         /* Each file takes a block, however small it is. */
-        .spare_files = smaller(surplus(free_files, info.total_files / 100 * FREE_PERCENT_MIN),
+        .spare_files = min_u64(surplus(free_files, info.total_files / 100 * FREE_PERCENT_MIN),
                                spare_bytes / info.block_bytes),
         .is_low = !space_keeps_bytes(&info, FREE_PERCENT_LOW, 0) ||
                   !space_keeps_files(&info, FREE_PERCENT_LOW),
@@ -114,8 +110,8 @@ static void run(void *context)
 
 static void back_off(struct prefetch_image *image)
 {
-    uint64_t pause_ms = (uint64_t)RETRY_FIRST_MS << smaller(image->attempts_count++, 16);
-    image->retry_boot_ms = agent_now().boot_ms + smaller(pause_ms, RETRY_MS_MAX);
+    uint64_t pause_ms = (uint64_t)RETRY_FIRST_MS << min_u64(image->attempts_count++, 16);
+    image->retry_boot_ms = agent_now().boot_ms + min_u64(pause_ms, RETRY_MS_MAX);
 }
 
 /* Delays the next attempt, in case the image is still missing. If it did not fit, estimates its
@@ -271,7 +267,7 @@ static void review(struct prefetch *prefetch)
     }
     const struct prefetch_space space = {
         .used_bytes = stats->used_bytes,
-        .room_bytes = smaller(surplus(disk.budget_bytes, stats->used_bytes), disk.spare_bytes),
+        .room_bytes = min_u64(surplus(disk.budget_bytes, stats->used_bytes), disk.spare_bytes),
         .is_exceeded = disk.is_low || stats->used_bytes > disk.budget_bytes};
     if (agent_now().boot_ms >= prefetch->next_job_boot_ms) {
         settle_stored(prefetch, &digests, space.is_exceeded);
@@ -295,7 +291,7 @@ static bool scan(struct prefetch *prefetch)
     if (prefetch->is_scanning)
         return false;
     uint64_t pause_ms = PAUSE_MS_MIN + PAUSE_FACTOR * (now_boot_ms - prefetch->scan_boot_ms);
-    prefetch->scan_boot_ms = now_boot_ms + smaller(pause_ms, PAUSE_MS_MAX);
+    prefetch->scan_boot_ms = now_boot_ms + min_u64(pause_ms, PAUSE_MS_MAX);
     prefetch->has_scanned = true;
     return true;
 }

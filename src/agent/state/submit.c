@@ -61,7 +61,8 @@ void host_submit(void *context, const struct core_request *request,
     struct error error = ERROR_INIT;
     if (cannot_store(agent, request, &error)) {
         agent->submits->pending = submit->next;
-        reply(user, error.code, error.message, (struct bytes){.data = NULL});
+        if (reply != NULL)
+            reply(user, error.code, error.message, (struct bytes){.data = NULL});
         mem_free(submit);
         return;
     }
@@ -101,8 +102,9 @@ void host_deliver(struct agent *agent)
     while (agent->submits->replied != NULL) {
         struct pending_submit *submit = agent->submits->replied;
         agent->submits->replied = submit->next;
-        submit->reply(submit->user, submit->code, buf_text(&submit->message),
-                      (struct bytes){submit->object.data, submit->object.size_bytes});
+        if (submit->reply != NULL)
+            submit->reply(submit->user, submit->code, buf_text(&submit->message),
+                          (struct bytes){submit->object.data, submit->object.size_bytes});
         free_submit(submit);
     }
     agent->submits->delivering = false;

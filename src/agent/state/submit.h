@@ -10,7 +10,7 @@ void submits_init(struct agent *agent);
 /* Drops pending requests without a reply. */
 void submits_free(struct agent *agent);
 
-/* Submits a request to the core. `context` is the agent. */
+/* Submits a request to the core. `context` is the agent. `reply` may be NULL. */
 void host_submit(void *context, const struct core_request *request,
                  void (*reply)(void *user, enum error_code code, const char *message,
                                struct bytes object),

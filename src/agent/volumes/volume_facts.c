@@ -155,12 +155,6 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
     json_decref(json);
 }
 
-static void on_retained(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    /* Ignore errors; the next reconciliation tries again. */
-    (void)user, (void)code, (void)message, (void)object;
-}
-
 /* Sets Retain on the PersistentVolume too, because a move does not transfer the manifest. */
 static void publish_retain(struct agent *agent, const char *name)
 {
@@ -181,7 +175,7 @@ static void publish_retain(struct agent *agent, const char *name)
                                        .body = {(const uint8_t *)body, size_bytes},
                                        .precondition_hlc = object.version.hlc,
                                        .ack = CORE_ACK_LOCAL},
-                on_retained, NULL);
+                NULL, NULL); /* If it fails, the next review tries again. */
     mem_free(body);
     json_decref(json);
 }

@@ -5,16 +5,12 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/minmax.h"
 #include "model/units/timestamp.h"
-
-static uint64_t at_most(uint64_t value, uint64_t limit)
-{
-    return value < limit ? value : limit;
-}
 
 static uint64_t lifetime_of(struct validity validity)
 {
-    return validity.end_wall_ms - at_most(validity.begin_wall_ms, validity.end_wall_ms);
+    return validity.end_wall_ms - min_u64(validity.begin_wall_ms, validity.end_wall_ms);
 }
 
 wall_ms_t schedule_renewal(struct validity validity, const struct model_acme_request *request)
@@ -25,17 +21,17 @@ wall_ms_t schedule_renewal(struct validity validity, const struct model_acme_req
         before_ms = request->renew_before_ms;
     else if (request->renew_before_percent > 0)
         before_ms = lifetime_ms * request->renew_before_percent / 100;
-    return validity.end_wall_ms - at_most(before_ms, lifetime_ms * 2 / 3);
+    return validity.end_wall_ms - min_u64(before_ms, lifetime_ms * 2 / 3);
 }
 
 wall_ms_t schedule_warning(struct validity validity)
 {
-    return validity.end_wall_ms - at_most(lifetime_of(validity) / 6, 14 * DAY_MS);
+    return validity.end_wall_ms - min_u64(lifetime_of(validity) / 6, 14 * DAY_MS);
 }
 
 static uint64_t doubled(uint64_t first_ms, uint64_t times, uint64_t limit_ms)
 {
-    return at_most(first_ms << at_most(times, 16), limit_ms);
+    return min_u64(first_ms << min_u64(times, 16), limit_ms);
 }
 
 uint64_t schedule_poll_ms(uint64_t count)
@@ -74,8 +70,8 @@ wall_ms_t schedule_retry_after(const char *text, wall_ms_t now_wall_ms)
 {
     wall_ms_t wall_ms = 0;
     if (is_digit(text[0]))
-        return now_wall_ms + at_most(strtoull(text, NULL, 10), WEEK_MS / SECOND_MS) * SECOND_MS;
-    return parse_http_date(text, &wall_ms) ? at_most(wall_ms, now_wall_ms + WEEK_MS) : 0;
+        return now_wall_ms + min_u64(strtoull(text, NULL, 10), WEEK_MS / SECOND_MS) * SECOND_MS;
+    return parse_http_date(text, &wall_ms) ? min_u64(wall_ms, now_wall_ms + WEEK_MS) : 0;
 }
 
 wall_ms_t bucket_take(struct bucket *bucket, wall_ms_t now_wall_ms)
@@ -87,7 +83,7 @@ wall_ms_t bucket_take(struct bucket *bucket, wall_ms_t now_wall_ms)
     if (full_wall_ms < now_wall_ms || full_wall_ms > now_wall_ms + 2 * bucket->period_ms)
         full_wall_ms = now_wall_ms;
     if (bucket->previous_limit != 0) /* Keep the number of missing tokens. */
-        full_wall_ms = now_wall_ms + at_most((full_wall_ms - now_wall_ms) * bucket->previous_limit /
+        full_wall_ms = now_wall_ms + min_u64((full_wall_ms - now_wall_ms) * bucket->previous_limit /
                                                  bucket->limit,
                                              bucket->period_ms);
     full_wall_ms += bucket->period_ms / bucket->limit;

@@ -454,6 +454,14 @@ struct control_pod *pods_after(const struct control *control, const uint8_t uid[
 struct control_pod *workload_pods_first(const struct control_workload *workload);
 struct control_pod *workload_pods_after(const struct control_workload *workload,
                                         const uint8_t uid[static 16]);
+/* The body may free or add pods, because the loop continues from a copy of the UID. */
+#define WORKLOAD_PODS_FOREACH(pod, workload)                                                       \
+    for (struct control_pod *pod = workload_pods_first(workload), pod##_last;                      \
+         pod != NULL && memcpy(pod##_last.uid, pod->uid, sizeof(pod->uid)) != NULL;                \
+         pod = workload_pods_after(workload, pod##_last.uid))
+/* Returns the pod's published assignment, or NULL. It is valid until the store changes. */
+const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx,
+                                             const struct control_pod *pod);
 void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_assignment *assignment);
@@ -545,6 +553,7 @@ void workload_remove(struct control *control, struct control_workload *workload)
 /* Reports that an autoscaler's decision for the workload with this key has changed. */
 void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
 bool workload_has_pods(const struct control_workload *workload);
+struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal);
 
 /* ---- templates/owners.c */
 /* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name

@@ -1,6 +1,7 @@
 /* The acceptor role of CASPaxos (2.2). Every promise and acceptance is persisted before it is sent.
  * Section numbers refer to proto/registers.md. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "register_internal.h"
 
 /* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
@@ -39,11 +40,6 @@ static bool votes(const struct registers *registers, uint64_t epoch)
            register_roster_has(&registers->roster, registers->config.node);
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Rejects a ballot at or below the floor, and returns true if it did. The floor stands in for the
  * promises of freed records (6.2). */
 static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
@@ -52,7 +48,7 @@ static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64
     if (ballot->counter > registers->floor)
         return false;
     struct ballot above = {.counter =
-                               later(registers->floor, registers->counter_seen) + FLOOR_HEADROOM,
+                               max_u64(registers->floor, registers->counter_seen) + FLOOR_HEADROOM,
                            .node = registers->config.node};
     reject(registers, to, operation, WIRE_REGISTER_REJECTION_PROMISED, ballot, &above);
     return true;
@@ -84,7 +80,7 @@ static void promise(struct registers *registers, uint64_t to,
         promise.has_value = wire.has_value;
         promise.value = wire.value;
         promise.age_ms = wire.has_value ? registers->now.boot_ms - record->since_boot_ms : 0;
-        sequence = later(sequence, record->sequence);
+        sequence = max_u64(sequence, record->sequence);
     }
     wire_put_register_promise(&payload, &promise);
     send_when_persisted(registers, to, sequence, &payload);
@@ -149,7 +145,7 @@ static void confirm(struct registers *registers, uint64_t to,
         .operation = accept->operation, .epoch = accept->epoch, .ballot = accept->ballot};
     struct buf payload = BUF_INIT;
     wire_put_register_accepted(&payload, &accepted);
-    send_when_persisted(registers, to, later(sequence, registers->roster_sequence), &payload);
+    send_when_persisted(registers, to, max_u64(sequence, registers->roster_sequence), &payload);
     buf_fini(&payload);
 }
 
@@ -241,7 +237,7 @@ void acceptor_list(struct registers *registers, uint64_t from,
     }
     page.records_count = fill_page(registers, list->after, records);
     for (size_t i = 0; i < page.records_count; i++)
-        sequence = later(sequence, acceptor_find(registers, records[i].key)->sequence);
+        sequence = max_u64(sequence, acceptor_find(registers, records[i].key)->sequence);
     wire_put_register_page(&payload, &page);
     send_when_persisted(registers, from, sequence, &payload);
     buf_fini(&payload);

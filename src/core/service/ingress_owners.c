@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "services_internal.h"
 
 static int compare_ages(const struct ingress_record *a, const struct ingress_record *b)
@@ -97,16 +98,11 @@ static int compare_by_namespace(const void *left, const void *right)
     return order != 0 ? order : compare_ages(*a, *b);
 }
 
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
 static struct ingress_usage largest_of(struct ingress_usage a, struct ingress_usage b)
 {
-    return (struct ingress_usage){larger(a.routes_count, b.routes_count),
-                                  larger(a.certificates_count, b.certificates_count),
-                                  larger(a.size_bytes, b.size_bytes)};
+    return (struct ingress_usage){max_u64(a.routes_count, b.routes_count),
+                                  max_u64(a.certificates_count, b.certificates_count),
+                                  max_u64(a.size_bytes, b.size_bytes)};
 }
 
 static void settle_budgets(struct ingress_table *table)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "services_internal.h"
 
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port)
@@ -20,11 +21,6 @@ uint64_t services_node_ports_of(const struct model_service *spec)
     return count;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void services_measure_limits(const struct services *services, struct limits *limits)
 {
     const struct ingress_usage *ingresses = &services->ingresses.largest;
@@ -37,8 +33,8 @@ void services_measure_limits(const struct services *services, struct limits *lim
         ports += own_ports;
         ports_all += own_ports;
         demand += entry->demand;
-        ports_largest = larger(ports_largest, ports);
-        demand_largest = larger(demand_largest, demand);
+        ports_largest = max_u64(ports_largest, ports);
+        demand_largest = max_u64(demand_largest, demand);
     }
     limits->of[LIMIT_NAMESPACE_NODE_PORTS] =
         limit_share(ports_largest, ports_all, SERVICES_NODE_PORTS_COUNT);

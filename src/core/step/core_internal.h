@@ -435,6 +435,8 @@ void swim_start(struct core *core);
 void swim_moved(struct core *core, const struct address *address);
 void swim_pod_subnet(struct core *core, struct bytes subnet);
 void swim_flush(struct core *core);
+/* Replaces and announces this node's member record. */
+void swim_update_self(struct core *core, const struct wire_member *record);
 
 /* ---- replication/bootstrap.c */
 /* Notes a record that is read from the disk. */

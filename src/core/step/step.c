@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "controllers/canaries.h"
 #include "controllers/volume_moves.h"
@@ -543,11 +544,6 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     core->effects = core->control_output.effects = NULL;
 }
 
-static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
-{
-    return a < b ? a : b;
-}
-
 boot_ms_t core_deadline(const struct core *core)
 {
     if (!core->started)
@@ -556,27 +552,27 @@ boot_ms_t core_deadline(const struct core *core)
         core->member_output.count > 0)
         return core->now.boot_ms;
     boot_ms_t deadline = member_deadline(core->members);
-    deadline = earlier(deadline, gossip_deadline(core->gossip));
-    deadline = earlier(deadline, gossip_deadline(core->batch_queue));
-    deadline = earlier(deadline, batches_deadline(core->batches));
-    deadline = earlier(deadline, store_deadline(core->store));
+    deadline = min_u64(deadline, gossip_deadline(core->gossip));
+    deadline = min_u64(deadline, gossip_deadline(core->batch_queue));
+    deadline = min_u64(deadline, batches_deadline(core->batches));
+    deadline = min_u64(deadline, store_deadline(core->store));
     if (may_decide(core))
-        deadline = earlier(deadline, control_deadline(core->control));
-    deadline = earlier(deadline, cluster_controllers_deadline(core));
-    deadline = earlier(deadline, submissions_deadline(core));
-    deadline = earlier(deadline, control_bindings_deadline(core->control));
-    deadline = earlier(deadline, registers_deadline(core->registers));
-    deadline = earlier(deadline, rounds_deadline(core));
-    deadline = earlier(deadline, archive_deadline(core));
-    deadline = earlier(deadline, clocks_deadline(core));
-    deadline = earlier(deadline, core->services_due_boot_ms);
-    deadline = earlier(deadline, core->assignments_complete_boot_ms);
-    deadline = earlier(deadline, acks_deadline(core));
-    deadline = earlier(deadline, leaving_deadline(core));
-    deadline = earlier(deadline, shutdown_deadline(core));
-    deadline = earlier(deadline, deferred_deadline(core));
-    deadline = earlier(deadline, commits_deadline(core));
-    deadline = earlier(deadline, withdrawals_deadline(core));
-    deadline = earlier(deadline, keys_deadline(core));
-    return earlier(deadline, swim_hold_deadline(core));
+        deadline = min_u64(deadline, control_deadline(core->control));
+    deadline = min_u64(deadline, cluster_controllers_deadline(core));
+    deadline = min_u64(deadline, submissions_deadline(core));
+    deadline = min_u64(deadline, control_bindings_deadline(core->control));
+    deadline = min_u64(deadline, registers_deadline(core->registers));
+    deadline = min_u64(deadline, rounds_deadline(core));
+    deadline = min_u64(deadline, archive_deadline(core));
+    deadline = min_u64(deadline, clocks_deadline(core));
+    deadline = min_u64(deadline, core->services_due_boot_ms);
+    deadline = min_u64(deadline, core->assignments_complete_boot_ms);
+    deadline = min_u64(deadline, acks_deadline(core));
+    deadline = min_u64(deadline, leaving_deadline(core));
+    deadline = min_u64(deadline, shutdown_deadline(core));
+    deadline = min_u64(deadline, deferred_deadline(core));
+    deadline = min_u64(deadline, commits_deadline(core));
+    deadline = min_u64(deadline, withdrawals_deadline(core));
+    deadline = min_u64(deadline, keys_deadline(core));
+    return min_u64(deadline, swim_hold_deadline(core));
 }

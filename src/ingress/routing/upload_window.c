@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
+
 /* A window grows if half of it is delivered within this time, and shrinks otherwise. It exceeds the
  * round-trip time of a satellite link. */
 #define PERIOD_MS 1000
@@ -13,11 +15,6 @@
 const size_t upload_pool_bytes_max[UPLOAD_LEVELS_COUNT] = {[UPLOAD_CONNECTION] = (size_t)4 << 20,
                                                            [UPLOAD_NAMESPACE] = (size_t)16 << 20,
                                                            [UPLOAD_TOTAL] = (size_t)24 << 20};
-
-static size_t min_size(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 void upload_window_init(struct upload_window *window, uint64_t now_ms)
 {
@@ -33,8 +30,8 @@ void upload_window_note(struct upload_window *window, size_t size_bytes, uint64_
                                    ? window->wanted_bytes / 2
                                    : UPLOAD_WINDOW_BYTES_MIN;
     else if (window->period_bytes >= window->wanted_bytes / 2)
-        window->wanted_bytes = min_size(GROWTH_FACTOR * window->wanted_bytes,
-                                        upload_pool_bytes_max[UPLOAD_CONNECTION]);
+        window->wanted_bytes =
+            min_u64(GROWTH_FACTOR * window->wanted_bytes, upload_pool_bytes_max[UPLOAD_CONNECTION]);
     else
         return;
     window->period_start_ms = now_ms;
@@ -63,8 +60,8 @@ static size_t allowance(const struct upload_window *window)
     for (size_t i = 0; i < UPLOAD_LEVELS_COUNT && window->pools[i] != NULL; i++) {
         const struct upload_pool *pool = window->pools[i];
         size_t others_bytes = pool->charged_bytes - window->charged_bytes;
-        size_bytes = min_size(size_bytes, upload_pool_bytes_max[i] / pool->uploads_count);
-        size_bytes = min_size(size_bytes, upload_pool_bytes_max[i] - others_bytes);
+        size_bytes = min_u64(size_bytes, upload_pool_bytes_max[i] / pool->uploads_count);
+        size_bytes = min_u64(size_bytes, upload_pool_bytes_max[i] - others_bytes);
     }
     return size_bytes;
 }
@@ -85,8 +82,8 @@ size_t upload_window_refill(struct upload_window *window,
         return size_bytes - promised_bytes;
     }
     /* A promise cannot be taken back, so a window shrinks only as the body is delivered. */
-    charge(window, min_size(window->charged_bytes,
-                            promised_bytes - min_size(promised_bytes, UPLOAD_WINDOW_BYTES_MIN)));
+    charge(window, min_u64(window->charged_bytes,
+                           promised_bytes - min_u64(promised_bytes, UPLOAD_WINDOW_BYTES_MIN)));
     if (window->wanted_bytes == UPLOAD_WINDOW_BYTES_MIN && window->charged_bytes == 0)
         upload_window_release(window);
     return 0;

@@ -2,13 +2,9 @@
 #include "estimate.h"
 
 #include "base/ascii.h"
+#include "base/minmax.h"
 
 static struct cel_estimate estimate(struct cel_estimator *estimator, const struct cel_node *node);
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* Go computes this in floating point, and rounds up. */
 static uint64_t scaled(uint64_t size, double factor)
@@ -35,8 +31,8 @@ static void unite_entries(const struct cel_estimate *a, const struct cel_estimat
                           struct cel_estimate *result)
 {
     result->has_entries = a->has_entries && b->has_entries;
-    result->key_size = larger(a->key_size, b->key_size);
-    result->value_size = larger(a->value_size, b->value_size);
+    result->key_size = max_u64(a->key_size, b->key_size);
+    result->value_size = max_u64(a->value_size, b->value_size);
 }
 
 /* ---- Calls. These functions return the cost without that of the operands. */
@@ -189,7 +185,7 @@ static void estimate_call(struct cel_estimator *estimator, const struct cel_node
         result->place = (struct cel_place){CEL_PLACE_NONE, NULL};
     }
     for (const struct cel_candidate *at = node->candidates; at != NULL; at = at->next)
-        cost = larger(cost, cost_of_overload(&call, at));
+        cost = max_u64(cost, cost_of_overload(&call, at));
     result->cost = cel_sum(result->cost, cost);
 }
 
@@ -227,7 +223,7 @@ static void estimate_collection(struct cel_estimator *estimator, const struct ce
     for (const struct cel_node *operand = node->first; operand != NULL; operand = operand->next) {
         const struct cel_estimate entry = estimate(estimator, operand);
         uint64_t *size = is_map && index++ % 2 == 0 ? &result->key_size : &result->value_size;
-        *size = larger(*size, entry.size);
+        *size = max_u64(*size, entry.size);
         result->cost = cel_sum(result->cost, entry.cost);
     }
 }
@@ -237,8 +233,8 @@ static void estimate_conditional(struct cel_estimator *estimator, const struct c
 {
     const struct cel_estimate a = estimate(estimator, node->first->next);
     const struct cel_estimate b = estimate(estimator, node->last);
-    result->cost = cel_sum(estimate(estimator, node->first).cost, larger(a.cost, b.cost));
-    result->size = larger(a.size, b.size);
+    result->cost = cel_sum(estimate(estimator, node->first).cost, max_u64(a.cost, b.cost));
+    result->size = max_u64(a.size, b.size);
     unite_entries(&a, &b, result);
 }
 

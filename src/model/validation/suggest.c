@@ -3,16 +3,13 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 #define ROW (MODEL_WORD_CHARS_MAX + 2)
 
 static char lower(char c)
 {
     return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Computes the optimal string alignment distance, which needs only three rows of the matrix. */
@@ -29,10 +26,10 @@ size_t model_edit_distance(const char *a, const char *b)
         row[0] = i;
         for (size_t j = 1; j <= b_count; j++) {
             size_t change = lower(a[i - 1]) == lower(b[j - 1]) ? 0 : 1;
-            row[j] = least(least(above[j], row[j - 1]) + 1, above[j - 1] + change);
+            row[j] = min_u64(min_u64(above[j], row[j - 1]) + 1, above[j - 1] + change);
             if (i > 1 && j > 1 && lower(a[i - 1]) == lower(b[j - 2]) &&
                 lower(a[i - 2]) == lower(b[j - 1]))
-                row[j] = least(row[j], above2[j - 2] + 1);
+                row[j] = min_u64(row[j], above2[j - 2] + 1);
         }
     }
     return rows[a_count % 3][b_count];

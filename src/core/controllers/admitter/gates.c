@@ -57,10 +57,9 @@ static bool note_occupied(void *context, const struct store_assignment_brief *as
 static void free_name(const struct reconcile_context *ctx, const struct control_workload *workload,
                       uint32_t ordinal, const char *key, struct bytes earlier)
 {
-    struct wire_slot slot = {.ordinal = ordinal};
+    struct wire_slot slot = workload_slot(workload, ordinal);
     struct model_mirror mirror;
     bool is_occupied = false;
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
     store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_occupied, &is_occupied);
     if (!is_occupied && !ctx->view->is_minority && model_pod_mirror_read(earlier, &mirror) &&
         memcmp(mirror.workload_uid, workload->uid, sizeof(workload->uid)) == 0 &&

@@ -187,8 +187,7 @@ static bool leave_out(void *context, const struct store_assignment_brief *assign
 void affinity_exclude_slot(const struct control_view *view, const struct control_workload *workload,
                            uint32_t ordinal, struct affinity *affinity)
 {
-    struct wire_slot slot = {.ordinal = ordinal};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    struct wire_slot slot = workload_slot(workload, ordinal);
     ASSERT(affinity->excluded_count == 0);
     for (size_t i = 0; i < affinity->count; i++) {
         const struct affinity_rule *rule = &affinity->rules[i];

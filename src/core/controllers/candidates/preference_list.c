@@ -47,8 +47,7 @@ static struct decliners decliners_of(const struct reconcile_context *ctx,
 {
     struct decliners decliners = {
         .ctx = ctx, .generation = workload->generation, .first_until_boot_ms = BOOT_MS_NEVER};
-    struct wire_slot slot = {.ordinal = ordinal};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    struct wire_slot slot = workload_slot(workload, ordinal);
     store_each_decline_of_slot(ctx->view->store, ctx->view->now, &slot, note_decliner, &decliners);
     return decliners;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "kinds/job.h"
 #include "model/encoding/json_field.h"
 #include "state/index_ranges.h"
@@ -92,11 +93,6 @@ struct job_run job_run_of(const struct workload_view *workload)
 }
 
 /* ---- Desired actions */
-
-static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
-{
-    return a < b ? a : b;
-}
 
 static boot_ms_t retry_at(const struct slot_outcome *outcome)
 {
@@ -226,13 +222,13 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         actions[i].fill = actions[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
         actions[i].stop = why_stop(workload, slot, too_many);
         if (pauses && !over)
-            next_boot_ms = earlier(next_boot_ms, retry_boot_ms);
+            next_boot_ms = min_u64(next_boot_ms, retry_boot_ms);
         if (too_many && slot->own.present && actions[i].stop == NULL)
-            next_boot_ms = earlier(next_boot_ms, workload->now.boot_ms + SURPLUS_MS);
+            next_boot_ms = min_u64(next_boot_ms, workload->now.boot_ms + SURPLUS_MS);
         before += !over;
     }
     if (spec->gang && !none)
-        next_boot_ms = earlier(next_boot_ms, apply_gang_phase(workload, actions));
+        next_boot_ms = min_u64(next_boot_ms, apply_gang_phase(workload, actions));
     return next_boot_ms;
 }
 

@@ -66,10 +66,8 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
 
 void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    for (; pod != NULL; pod = workload_pods_after(workload, pod->uid)) {
-        const struct wire_assignment *assignment =
-            store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         if (pod->drained_boot_ms == BOOT_MS_NEVER || assignment == NULL)
             continue;
         if (pod->drained_boot_ms <= ctx->view->now.boot_ms)

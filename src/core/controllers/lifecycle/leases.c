@@ -341,8 +341,7 @@ static void request_if_due(const struct reconcile_context *ctx, struct control_l
 
 static void reconcile_pod(const struct reconcile_context *ctx, struct control_pod *pod)
 {
-    const struct wire_assignment *assignment =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     if (assignment == NULL)
         return;
     bool started = pod->state != POD_ASSIGNED;
@@ -375,14 +374,10 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
 
 void leases_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         bool begun = pod->state != POD_ASSIGNED ||
                      (pod->sequence == 0 && pod->intent_until_boot_ms <= ctx->view->now.boot_ms);
         if (begun && !pod_is_finished(pod) && (workload->leased || pod->lease != NULL))
             reconcile_pod(ctx, pod);
-        pod = workload_pods_after(workload, uid);
     }
 }

@@ -56,8 +56,7 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
     if (pod_is_stopping(pod))
         return;
     pod->replace = replace;
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
     if (pod->state == POD_ASSIGNED || now == NULL) {
         pod_gone(ctx, pod);
         return;

@@ -10,8 +10,7 @@
 /* Returns true if a later pod of the same slot also failed on this node. */
 static bool is_superseded(const struct control_workload *workload, const struct control_pod *pod)
 {
-    for (const struct control_pod *other = workload_pods_first(workload); other != NULL;
-         other = workload_pods_after(workload, other->uid))
+    WORKLOAD_PODS_FOREACH (other, workload)
         if (other != pod && other->ordinal == pod->ordinal && other->state == POD_FINISHED &&
             other->finished_boot_ms > pod->finished_boot_ms)
             return true;
@@ -20,10 +19,7 @@ static bool is_superseded(const struct control_workload *workload, const struct 
 
 void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_RETENTION_MS;
         bool failed = pod->state == POD_FINISHED && !workload->controller->failed_keeps_slot;
         /* With stable names, remove the pod now, because its replacement needs the name. */
@@ -34,6 +30,5 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
             pod_stop(ctx, pod, "cleaning up the failed pod", false);
         else if (failed && !workload->controller->runs_to_completion)
             workload_schedule(ctx->control, workload, until_boot_ms);
-        pod = workload_pods_after(workload, uid);
     }
 }

@@ -64,8 +64,7 @@ static void release(const struct reconcile_context *ctx, struct control_pod *pod
 static void orphan_unstored(const struct reconcile_context *ctx, struct control_pod *pod,
                             const char *key)
 {
-    const struct wire_assignment *assignment =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     struct buf mirror = BUF_INIT;
     if (store_raw_object(ctx->view->store, key) == NULL &&
         control_pod_mirror(ctx->control, ctx->view, assignment, &mirror))

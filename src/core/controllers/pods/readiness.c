@@ -84,12 +84,10 @@ void readiness_key_changed(struct control *control, const char *key, boot_ms_t n
 
 void readiness_reconcile(const struct reconcile_context *ctx, struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    for (; pod != NULL; pod = workload_pods_after(workload, pod->uid)) {
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         if (pod->gates != GATES_UNKNOWN || !pod->containers_ready || pod_is_stopping(pod))
             continue;
-        const struct wire_assignment *now =
-            store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+        const struct wire_assignment *now = pod_assignment(ctx, pod);
         if (now == NULL)
             continue;
         struct wire_assignment assignment = *now;

@@ -1,5 +1,4 @@
 /* Recovers the pods that this node had before it or its agent restarted (proto/placement.md 7). */
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -139,17 +138,12 @@ static void stop_superseded(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
                             const struct wire_assignment *newer)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        const struct wire_assignment *assignment =
-            store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         if (assignment != NULL && assignment->slot.ordinal == newer->slot.ordinal &&
             assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
             assignment->object_generation < newer->object_generation)
             pod_stop(ctx, pod, "superseded by a newer pod", false);
-        pod = workload_pods_after(workload, uid);
     }
 }
 

@@ -47,8 +47,7 @@ static bool has_verdict(const struct store *store, const struct control_workload
 static void explain_wait(const struct reconcile_context *ctx, const struct control_pod *pod,
                          uint64_t holder)
 {
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
     struct buf text = BUF_INIT;
     buf_append_text(&text, "it must not run twice, so it waits for unreachable node ");
     why_name_node(ctx->view, holder, &text);
@@ -71,8 +70,7 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
     memcpy(permit->pod_uid, pod->uid, sizeof(permit->pod_uid));
     if (!permit_write(ctx, pod->workload, permit))
         return;
-    struct wire_assignment assignment =
-        *store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
     assignment.reason = assignment.message = bytes_of_string("");
     pod->once.is_permitted = true;
     pod_await_disk(ctx->control, pod, pod_publish(ctx, &assignment, NULL, 0));
@@ -295,13 +293,10 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
 static void stop_others(const struct reconcile_context *ctx,
                         const struct control_workload *workload, const uint8_t *kept_uid)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
-        if (!pod_is_finished(pod) && (kept_uid == NULL || memcmp(kept_uid, uid, sizeof(uid)) != 0))
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        if (!pod_is_finished(pod) &&
+            (kept_uid == NULL || memcmp(kept_uid, pod->uid, sizeof(pod->uid)) != 0))
             pod_stop(ctx, pod, "the Pod has already run or failed and will not run again", false);
-        pod = workload_pods_after(workload, uid);
     }
 }
 

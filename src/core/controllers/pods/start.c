@@ -12,8 +12,7 @@
 void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
                struct control_pod *pod)
 {
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
     struct version version;
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
         return; /* Retried when the workload object arrives. */
@@ -36,7 +35,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
         version_fini(&version);
         return;
     }
-    now = store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     pod_set_state(pod, POD_STARTED);
@@ -69,8 +68,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
 void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
                 struct control_workload *workload)
 {
-    struct wire_assignment assignment =
-        *store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    struct wire_assignment assignment = *pod_assignment(ctx, pod);
     bool had_lease = pod->lease != NULL;
     lease_detach(ctx->control, pod);
     if (had_lease)

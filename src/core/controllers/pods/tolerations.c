@@ -2,7 +2,6 @@
  * Kubernetes, the time starts when the pod first meets such a taint, and starts again after a
  * restart of the agent. Pods that do not tolerate a taint at all move (reconcile/replace_pods.c).
  */
-#include <string.h>
 
 #include "control_internal.h"
 #include "placement/eligibility.h"
@@ -17,10 +16,7 @@ void tolerations_reconcile(const struct reconcile_context *ctx, struct control_w
         ctx->view->repelled ? member_of(ctx->view, ctx->control->config.node) : NULL;
     int64_t seconds = self != NULL ? place_toleration_seconds(workload->spec, self->record)
                                    : MODEL_TOLERATE_FOREVER;
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         if (seconds > TOLERATION_S_MAX || !pod_is_active(pod)) {
             pod->tainted_boot_ms = 0;
         } else {
@@ -32,6 +28,5 @@ void tolerations_reconcile(const struct reconcile_context *ctx, struct control_w
             else
                 workload_schedule(ctx->control, workload, due_boot_ms);
         }
-        pod = workload_pods_after(workload, uid);
     }
 }

@@ -47,14 +47,10 @@ bool control_evict_awaited(struct control *control, const struct control_view *v
 static void stop_deleted(const struct reconcile_context *ctx,
                          const struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         if (!pod_is_stopping(pod) &&
-            unreachable_was_deleted(ctx->view->store, workload, pod->ordinal, uid))
+            unreachable_was_deleted(ctx->view->store, workload, pod->ordinal, pod->uid))
             pod_disrupt(ctx, pod, "the pod was deleted");
-        pod = workload_pods_after(workload, uid);
     }
 }
 
@@ -97,9 +93,8 @@ static bool is_wanted(const struct reconcile_context *ctx, const struct control_
 {
     const struct controller *controller = workload->controller;
     const struct model_workload *spec = workload->spec;
-    struct wire_slot slot = {.ordinal = unreachable_pod->ordinal};
+    struct wire_slot slot = workload_slot(workload, unreachable_pod->ordinal);
     bool is_replaced = false;
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
     store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_started, &is_replaced);
     if (is_replaced || unreachable_pod->pod_info.state == WIRE_ASSIGNMENT_STATE_STOPPING ||
         unreachable_was_deleted(ctx->view->store, workload, unreachable_pod->ordinal,

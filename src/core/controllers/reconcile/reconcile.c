@@ -9,10 +9,7 @@
 static void stop_unwanted(const struct reconcile_context *ctx,
                           const struct control_workload *workload)
 {
-    struct control_pod *pod = workload_pods_first(workload);
-    while (pod != NULL) {
-        uint8_t uid[16];
-        memcpy(uid, pod->uid, sizeof(uid));
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         if (workload->deleted)
             pod_stop(ctx, pod, "the workload was deleted", false);
         else if (workload->spec_valid && pod->ordinal >= workload->slots_count)
@@ -20,7 +17,6 @@ static void stop_unwanted(const struct reconcile_context *ctx,
                      workload->spec->terminating ? "the workload was deleted"
                                                  : "the workload was scaled down",
                      false);
-        pod = workload_pods_after(workload, uid);
     }
 }
 

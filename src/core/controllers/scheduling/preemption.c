@@ -127,8 +127,7 @@ static bool lacks_only_capacity(const struct reconcile_context *ctx,
                                 const struct control_workload *workload, uint32_t ordinal,
                                 uint64_t node, bool *ret_declined)
 {
-    struct wire_slot slot = {.ordinal = ordinal};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    struct wire_slot slot = workload_slot(workload, ordinal);
     struct bytes reason = why_declined(ctx->view, workload, &slot, node);
     size_t prefix_bytes = strlen(PLACE_SHORTAGE_PREFIX);
     *ret_declined = reason.size_bytes > 0;
@@ -185,9 +184,8 @@ static bool note_assignment(void *context, const struct store_assignment_brief *
 static bool is_assigned(const struct reconcile_context *ctx,
                         const struct control_workload *workload, uint32_t ordinal)
 {
-    struct wire_slot slot = {.ordinal = ordinal};
+    struct wire_slot slot = workload_slot(workload, ordinal);
     bool assigned = false;
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
     store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_assignment, &assigned);
     return assigned;
 }

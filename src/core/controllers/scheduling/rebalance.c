@@ -226,8 +226,7 @@ static bool is_good_target(const struct reconcile_context *ctx, struct control_w
 void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
                     uint64_t node)
 {
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
     if (now == NULL || now->wants_move == moves)
         return;
     struct wire_assignment assignment = *now;
@@ -249,8 +248,7 @@ static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *p
 {
     struct control_workload *workload = pod->workload;
     const uint64_t node = loads->least->node;
-    const struct wire_assignment *assignment =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     if (!pod_is_active(pod) || pod->offered_boot_ms != 0 || !workload->settled ||
         assignment == NULL || !assignment->ready)
         return false;

@@ -16,8 +16,7 @@
 static uint32_t count_resting_pods(const struct control_workload *workload)
 {
     uint32_t count = 0;
-    for (const struct control_pod *pod = workload_pods_first(workload); pod != NULL;
-         pod = workload_pods_after(workload, pod->uid)) {
+    WORKLOAD_PODS_FOREACH (pod, workload) {
         if (!pod_is_active(pod) || pod->offered_boot_ms != 0 ||
             pod->ordinal >= workload->slots_count)
             return 0;

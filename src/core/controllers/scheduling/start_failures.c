@@ -34,8 +34,7 @@ static uint64_t pause_ms(uint32_t rejections_count)
 static void move(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct control_pod *pod)
 {
-    const struct wire_assignment *assignment =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     decline_with_message(ctx, workload, pod->ordinal,
                          assignment != NULL ? assignment->message : (struct bytes){.data = NULL},
                          REJECTED_HOLD_MS);

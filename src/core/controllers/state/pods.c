@@ -113,6 +113,12 @@ void pod_set_workload(struct control_pod *pod, struct control_workload *workload
     pod->workload = workload;
 }
 
+const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx,
+                                             const struct control_pod *pod)
+{
+    return store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+}
+
 uint64_t pod_publish(const struct reconcile_context *ctx, struct wire_assignment *assignment,
                      const uint64_t *notify_first, size_t notify_first_count)
 {

@@ -118,8 +118,7 @@ void history_persist(const struct reconcile_context *ctx, struct control_workloa
 
 void history_delete(const struct reconcile_context *ctx, const struct control_workload *workload)
 {
-    struct wire_slot slot = {.ordinal = 0};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    struct wire_slot slot = workload_slot(workload, 0);
     for (; slot.ordinal < workload->slots_allocated_count; slot.ordinal++)
         if (workload->slots[slot.ordinal].history_persisted)
             ctx->output->persist_history(ctx->output->context, &slot, NULL);

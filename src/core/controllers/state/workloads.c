@@ -44,6 +44,13 @@ struct control_workload *workload_find(const struct control *control, const uint
     return RB_FIND(control_workloads, &workloads, &key);
 }
 
+struct wire_slot workload_slot(const struct control_workload *workload, uint32_t ordinal)
+{
+    struct wire_slot slot = {.ordinal = ordinal};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    return slot;
+}
+
 void workload_schedule(struct control *control, struct control_workload *workload,
                        boot_ms_t boot_ms)
 {

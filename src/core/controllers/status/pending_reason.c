@@ -194,10 +194,9 @@ const char *why_node(const struct control *control, const struct control_view *v
                      uint64_t node, char *text, size_t text_bytes_max)
 {
     struct buf why = BUF_INIT;
-    struct wire_slot slot = {.ordinal = 0};
+    struct wire_slot slot = workload_slot(workload, 0);
     const struct control_member *member = member_of(view, node);
     struct version version = {.spec = NULL};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
     if (pod_info->present) {
         describe_assignment(view, pod_info, &why);
     } else if (member != NULL && !admission_why(control, view, workload, 0, node, &why) &&

@@ -132,8 +132,7 @@ void control_on_register_response(struct control *control,
 static void report_waiting(const struct reconcile_context *ctx, const struct control_pod *pod,
                            const char *reason, const char *message)
 {
-    const struct wire_assignment *now =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
     if (now == NULL || (now->message.size_bytes == strlen(message) &&
                         memcmp(now->message.data, message, strlen(message)) == 0))
         return;
@@ -412,8 +411,7 @@ static bool waits_for_predecessor(const struct reconcile_context *ctx,
                                   const struct control_pod *pod, const struct model_workload *spec)
 {
     struct predecessor predecessor = {.self = ctx->control->config.node};
-    struct wire_slot slot = {.ordinal = pod->ordinal};
-    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    struct wire_slot slot = workload_slot(workload, pod->ordinal);
     if (spec->strategy.recreate)
         store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_terminating,
                                             &predecessor);

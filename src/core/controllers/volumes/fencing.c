@@ -93,8 +93,7 @@ static bool has_stopping_sidecar(const struct reconcile_context *ctx, const stru
 {
     if (ctx->view->now.boot_ms > pod->finished_boot_ms + pod->grace_ms + SIDECAR_SLACK_MS)
         return false;
-    const struct wire_assignment *assignment =
-        store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
+    const struct wire_assignment *assignment = pod_assignment(ctx, pod);
     for (size_t i = 0; assignment != NULL && i < assignment->containers_count; i++)
         if (assignment->containers[i].state == WIRE_CONTAINER_STATE_RUNNING)
             return true;

@@ -34,8 +34,7 @@ static void set_taint(struct core *core, const char *effect)
     record.taints = taints;
     record.taints_count = count;
     record.unschedulable = record.unschedulable || core->leave.step == LEAVE_MOVING;
-    member_update_self(core->members, core->now, &record, &core->member_output);
-    swim_flush(core);
+    swim_update_self(core, &record);
     core->candidates_stale = true;
     records_mark_node(core, core->node);
 }

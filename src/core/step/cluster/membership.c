@@ -142,6 +142,12 @@ static void member_changed(struct core *core, const struct member_output_item *i
         effects_mark_warning(core->effects);
 }
 
+void swim_update_self(struct core *core, const struct wire_member *record)
+{
+    member_update_self(core->members, core->now, record, &core->member_output);
+    swim_flush(core);
+}
+
 void swim_moved(struct core *core, const struct address *address)
 {
     struct member_view self;
@@ -150,8 +156,7 @@ void swim_moved(struct core *core, const struct address *address)
     struct wire_member record = *self.record;
     record.address.port = address->port;
     memcpy(record.address.ip, address->ip, sizeof(record.address.ip));
-    member_update_self(core->members, core->now, &record, &core->member_output);
-    swim_flush(core);
+    swim_update_self(core, &record);
 }
 
 void swim_pod_subnet(struct core *core, struct bytes subnet)
@@ -161,8 +166,7 @@ void swim_pod_subnet(struct core *core, struct bytes subnet)
         return;
     struct wire_member record = *self.record;
     record.pod_subnet = subnet;
-    member_update_self(core->members, core->now, &record, &core->member_output);
-    swim_flush(core);
+    swim_update_self(core, &record);
 }
 
 static void member_evictable(struct core *core, uint64_t node)

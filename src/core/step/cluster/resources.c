@@ -74,8 +74,7 @@ void resources_publish(struct core *core)
         record.capacity.devices_count = combine(&devices, written, all);
         if (!has_same_devices(&record.capacity, &self.record->capacity)) {
             control_set_devices(core->control, &record.capacity);
-            member_update_self(core->members, core->now, &record, &core->member_output);
-            swim_flush(core);
+            swim_update_self(core, &record);
             core->members_changed = true;
         }
     }
@@ -99,8 +98,7 @@ void swim_set_metadata(struct core *core, struct bytes encoded)
         record.taints_count = updated.taints_count;
         record.unschedulable = updated.unschedulable;
         resources_note_devices(core, &updated.capacity);
-        member_update_self(core->members, core->now, &record, &core->member_output);
-        swim_flush(core);
+        swim_update_self(core, &record);
         /* Membership reports no change of this node's own record. */
         core->members_changed = true;
         /* Local pods may have to be evicted, or no longer. */

@@ -14,8 +14,7 @@ static void cordon_self(struct core *core)
         return;
     struct wire_member record = *self.record;
     record.unschedulable = true;
-    member_update_self(core->members, core->now, &record, &core->member_output);
-    swim_flush(core);
+    swim_update_self(core, &record);
     core->candidates_stale = true;
     records_mark_node(core, core->node);
 }

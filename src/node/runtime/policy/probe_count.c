@@ -1,5 +1,7 @@
 #include "probe_count.h"
 
+#include "base/minmax.h"
+
 /* A retry waits for a fraction of the time that has passed. The delay that it adds to a start is
  * then proportional to that start, and the number of retries is logarithmic. An exec probe starts
  * a process at the container's expense, so it is retried less often. */
@@ -9,16 +11,12 @@
 #define EXEC_DIVISOR         4
 #define EXEC_IDLE_FACTOR     4 /* Retries of a slow command run for at most a fifth of the time. */
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 uint64_t probe_retry_delay_ms(bool is_exec, uint64_t waited_ms, uint64_t took_ms)
 {
     if (!is_exec)
-        return larger(NETWORK_DELAY_MS_MIN, waited_ms / NETWORK_DIVISOR);
-    return larger(larger(EXEC_DELAY_MS_MIN, waited_ms / EXEC_DIVISOR), took_ms * EXEC_IDLE_FACTOR);
+        return max_u64(NETWORK_DELAY_MS_MIN, waited_ms / NETWORK_DIVISOR);
+    return max_u64(max_u64(EXEC_DELAY_MS_MIN, waited_ms / EXEC_DIVISOR),
+                   took_ms * EXEC_IDLE_FACTOR);
 }
 
 enum probe_verdict probe_count_add(struct probe_count *count, bool success,
