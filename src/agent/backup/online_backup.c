@@ -59,7 +59,7 @@ static void backup_begin(void *context, bool with_keys,
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
                    (unsigned long long)++agent->state->backups_created_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
-    pool_submit(agent->loop, POOL_DISK, copy_in_worker, copy_done, backup);
+    pool_submit(agent->loop, POOL_BACKUPS, copy_in_worker, copy_done, backup);
 }
 
 static int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,

@@ -18,7 +18,8 @@ enum pool_queue {
     POOL_BACKGROUND, /* Disk work of the runtime that no pod waits for. One low-priority thread. */
     POOL_NETWORK,    /* Reads and changes the kernel's network configuration. */
     POOL_NET_PROBES, /* Waits for replies from the network. */
-    POOL_DISK,       /* Measures, copies and cleans the agent's directories. */
+    POOL_DISK,       /* Measures and cleans the agent's directories. */
+    POOL_BACKUPS,    /* Copies the cluster state for a backup. One thread. */
     POOL_CRYPTO,     /* Encrypts and decrypts bulk transfers. */
     POOL_QUEUES_COUNT,
 };
