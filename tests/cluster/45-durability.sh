@@ -175,7 +175,7 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     expect_match "namespaces on m1" 'kept.*later' "$(namespaces_on m1 | tr '\n' ' ')"
     expect_no_match "namespaces everywhere" doomed "$(for name in $(cluster_names); do namespaces_on "$name"; done)"
     # A backup without keys restores as a different node of the cluster.
-    machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: open-sesame}}'
+    machine_exec m1 shoal apply --ack all -f - <<<'{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: open-sesame}}'
     expect_soon 5 "m2 has the Secret" machine_exec m2 shoal get secret db
     machine_exec m2 shoal state save /var/lib/shoal/open
     cp -- "$(machine_dir m2)/disk/var-lib-shoal/open" "$(machine_dir "$spare")/disk/var-lib-shoal/open"
