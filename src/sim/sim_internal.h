@@ -141,6 +141,7 @@ struct sim_node {
     uint8_t shown[16][16]; /* The UID that this node reports for each workload. */
     bool is_shown[16];
     uint64_t used_cpu_milli, used_memory_bytes;
+    bool resumes_with_input;  /* After this stall, it reads its sockets before its timers. */
     struct sim_event *parked; /* Events that arrived while the agent was paused or busy. */
     size_t parked_count, parked_capacity;
 };

@@ -269,6 +269,19 @@ START_TEST(a_stale_register_does_not_undo_a_move)
 }
 END_TEST
 
+/* A node that stalls after its write to the register can publish it after a later one. */
+START_TEST(a_late_binding_does_not_undo_a_move)
+{
+    const uint64_t source = _i == 0 ? RIG_NODE : OTHER_NODE;
+    const uint64_t destination = _i == 0 ? OTHER_NODE : RIG_NODE;
+    bind_claim();
+    rebind(destination, 0);
+    publish(source, 0);
+    pass(3);
+    ck_assert_uint_eq(look()->node, destination);
+}
+END_TEST
+
 /* Fails without the revision comparison in model_binding_is_current(). */
 START_TEST(registers_are_restored_after_a_reset)
 {
@@ -713,6 +726,7 @@ int main(void)
     tcase_add_test(tcase, a_busy_node_tells_the_client_to_try_again);
     tcase_add_test(tcase, a_copy_whose_client_has_left_binds_nothing);
     tcase_add_loop_test(tcase, a_copy_does_not_overwrite_a_later_binding, 0, 3);
+    tcase_add_loop_test(tcase, a_late_binding_does_not_undo_a_move, 0, 2);
     tcase_add_test(tcase, registers_are_restored_after_a_reset);
     tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
     tcase_add_test(tcase, the_agent_refuses_to_leave_with_the_replica_of_a_node_that_is_down);

@@ -8,6 +8,7 @@ foreach nodes : ['1', '2', '3']
 endforeach
 test('sim/admission', sim_run, args: ['--admission', '--nodes', '4', '--duration', '20', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/replicas', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '200', '--no-faults', '--quiet'], suite: 'sim', timeout: 300)
+test('sim/moves', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '300', '--faults', 'partition,stall,crash,power', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
@@ -20,6 +21,8 @@ foreach name, options : {
   'pod-failed-after-partition': '--no-api --nodes 4 --seed 8000971 --duration 150 --run-once --faults loss,reorder,one-way,bridge,flap,stall,clock,full-disk,power',
   'back-off-with-affinity': '--no-api --nodes 5 --seed 8000744 --duration 30 --faults reorder,one-way,bridge,flap,stall,drift,full-disk,lost-disk,mass-start',
   'history-of-removed-slot': '--no-api --nodes 2 --seed 202612280095 --duration 60 --admission --faults reorder,one-way,bridge,flap,drift,full-disk,crash,restart,mass-start,versions',
+  'failover-overtaken-by-move': '--no-api --nodes 3 --seed 3 --duration 20 --no-faults --replicas',
+  'binding-published-late': '--no-api --nodes 3 --seed 4 --duration 20 --no-faults --replicas',
   'assignment-before-record': '--no-api --nodes 3 --seed 202612280013 --duration 60 --admission --faults duplicate,reorder,one-way,bridge,flap,stall,clock,drift,slow-disk,power,lost-disk,restart,mass-start',
   'assignment-before-record-retry': '--no-api --nodes 3 --seed 202612280198 --duration 60 --admission --faults loss,duplicate,reorder,one-way,stall,drift,crash,restart,mass-start,versions',
   'workload-after-its-pod': '--nodes 3 --seed 4 --faults loss,duplicate,reorder,one-way,flap,drift,slow-disk,full-disk,crash,power,lost-disk,mass-start,versions,slow-cpu',

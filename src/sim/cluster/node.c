@@ -373,6 +373,9 @@ static void resume(struct sim *sim, struct sim_node *node)
     node->stalled = false;
     sim_trace(sim, "m%u resumes", node->index);
     node->wake_at_ms = BOOT_MS_NEVER;
+    if (node->resumes_with_input)
+        deliver_parked(sim, node);
+    node->resumes_with_input = false;
     node_step(sim, node, &(struct event){.kind = EVENT_TIMER});
     deliver_parked(sim, node);
 }

@@ -65,8 +65,9 @@ static void fail_step(struct sim *sim, struct sim_move *move)
 static void stall_writer(struct sim *sim, struct sim_node *node)
 {
     struct prng *prng = &sim->replicas->moves_prng;
-    if (sim_run_until(sim, sim->now_ms + prng_below(prng, 40)))
-        fault_stall(sim, node, prng_between(prng, 1000, 8000));
+    (void)sim_run_until(sim, sim->now_ms + prng_below(prng, 40));
+    node->resumes_with_input = true;
+    fault_stall(sim, node, prng_between(prng, 1000, 8000));
 }
 
 static void submit_step(struct sim *sim, struct sim_move *move)

@@ -44,7 +44,7 @@ bool replicas_await(struct sim *sim, bool (*holds)(struct sim *sim), uint64_t wa
     return !sim->result->broken;
 }
 
-static void boot_later(struct sim *sim, const struct sim_node *node, uint64_t in_ms)
+void replicas_boot_later(struct sim *sim, const struct sim_node *node, uint64_t in_ms)
 {
     sim_schedule(sim, &(struct sim_event){.kind = SIM_BOOT,
                                           .to = node->index,
@@ -56,8 +56,8 @@ static void boot_later(struct sim *sim, const struct sim_node *node, uint64_t in
 /* ---- Users */
 
 /* Volume 1 has no settings, and follows volume 0. Volume 3 has none either. */
-static void apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
-                        bool automatic)
+void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
+                          bool automatic)
 {
     char settings[160] = "", text[512];
     if (volume % 2 == 0)
@@ -79,7 +79,7 @@ static void create_all(struct sim *sim, struct sim_node *node)
 {
     struct core_object claim;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
-        apply_claim(sim, node, volume, 1, true);
+        replicas_apply_claim(sim, node, volume, 1, true);
         if (requests_await(sim) && core_object(node->core, replicas_claim_keys[volume], &claim))
             memcpy(sim->replicas->uids[volume], claim.uid, sizeof(claim.uid));
     }
@@ -129,11 +129,11 @@ static bool is_off(struct sim *sim, const struct sim_node *observer, size_t volu
                                                   sim->now_ms + REQUEST_MS_MAX);
 }
 
-static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
+bool replicas_fail_over(struct sim *sim, struct sim_node *node, size_t volume, uint64_t to)
 {
     struct error error = ERROR_INIT;
     uint64_t id = 0;
-    json_t *plan = core_failover_plan(node->core, replicas_claim_keys[volume], 0, &error);
+    json_t *plan = core_failover_plan(node->core, replicas_claim_keys[volume], to, &error);
     (void)model_node_id_parse(field_text(plan, "node"), SIZE_MAX, &id);
     struct sim_node *target = node_with_id(sim, id);
     if (target != NULL && target->core != NULL && !target->stalled) {
@@ -151,6 +151,7 @@ static void fail_over(struct sim *sim, struct sim_node *node, size_t volume)
             move_copies_hurry(sim, volume);
     }
     json_decref(plan);
+    return error.code == ERROR_NONE;
 }
 
 static void set_cordoned(struct sim *sim, struct sim_node *node, bool cordoned)
@@ -200,7 +201,7 @@ void replicas_attack(struct sim *sim, struct sim_node *node)
         sim->side[node->index] = 1;
     } else {
         node_power_off(sim, node);
-        boot_later(sim, node, for_ms);
+        replicas_boot_later(sim, node, for_ms);
         sim->replicas->nodes[node->index].off_until_ms = sim->now_ms + for_ms;
         sim->replicas->nodes[node->index].returns_isolated = choice == 3;
     }
@@ -224,7 +225,7 @@ static void act(struct sim *sim, bool administers)
         sim->replicas->nodes[node->index].full_until_ms = sim->now_ms + prng_below(prng, 120000);
     } else if (choice >= 7 && choice < 12 && responds) {
         uint32_t replicas = prng_below(prng, 4) == 0 ? 2 : 1;
-        apply_claim(sim, node, volume, replicas, prng_below(prng, 3) > 0);
+        replicas_apply_claim(sim, node, volume, replicas, prng_below(prng, 3) > 0);
     } else if (choice == 12 && prng_below(prng, 2) == 0) {
         sim_trace(sim, "volumes cannot be captured");
         sim->replicas->captures_fail_until_ms = sim->now_ms + prng_below(prng, 120000);
@@ -234,7 +235,7 @@ static void act(struct sim *sim, bool administers)
     } else if (choice >= 14 && choice < 19) {
         uncordon_all(sim);
     } else if (choice >= 70 && responds && administers) {
-        fail_over(sim, node, volume);
+        (void)replicas_fail_over(sim, node, volume, 0);
     }
 }
 
@@ -311,7 +312,7 @@ static bool check_failover(struct sim *sim)
     const struct sim_node *successor = replica_disks_writer(sim, volume);
     if (sim->replicas->nodes[successor->index].copies[volume].instant_wall_ms < newest_wall_ms)
         sim_break(sim, "invariant 53: m%u did not have the newest replica", successor->index);
-    boot_later(sim, writer, 1000);
+    replicas_boot_later(sim, writer, 1000);
     return replicas_run_for(sim, 10000) &&
            replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
                           "invariant 54: replicas are not replaced");
@@ -333,7 +334,7 @@ static bool check_withheld(struct sim *sim, struct sim_node *writer, const char 
     else if (!sim->result->broken && sim->replicas->withheld_count == 0)
         sim_break(sim, "invariant 144: no Event says that a replica %s", replica);
     sim->replicas->captures_fail_until_ms = 0;
-    boot_later(sim, writer, 1000);
+    replicas_boot_later(sim, writer, 1000);
     return replicas_run_for(sim, 30000) &&
            replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
                           "invariant 54: the pods do not run again");
@@ -381,7 +382,7 @@ static bool check_drain(struct sim *sim)
     if (sim->replicas->nodes[successor->index].copies[2].instant_wall_ms < stopped_wall_ms)
         sim_break(sim, "invariant 144: m%u lacks writes from before the drain", successor->index);
     sim->replicas->captures_fail_until_ms = 0;
-    boot_later(sim, writer, 1000);
+    replicas_boot_later(sim, writer, 1000);
     return replicas_run_for(sim, 10000);
 }
 
@@ -403,7 +404,7 @@ static void settle(struct sim *sim)
     if (!has_run || !replicas_run_for(sim, 60000) || durability_lost_disks(sim))
         return;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++)
-        apply_claim(sim, node, volume, 2, true);
+        replicas_apply_claim(sim, node, volume, 2, true);
     bool checks =
         moves_check(sim) && replicas_run_for(sim, 20000) &&
         replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
@@ -412,6 +413,10 @@ static void settle(struct sim *sim)
         checks = check_failover(sim);
     if (checks && sim->options.nodes >= 3 && check_old_replica(sim) && check_unfinished_drain(sim))
         (void)check_drain(sim);
+    if (checks && sim->options.nodes >= 3 && !sim->result->broken &&
+        replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
+                       "invariant 54: replicas are not replaced"))
+        moves_check_overtaken_failover(sim);
     if (sim->result->broken)
         return;
     request_delete(sim, node, REPLICAS_DEPLOYMENT);
@@ -434,7 +439,7 @@ void replicas_run(struct sim *sim)
     replicas.moves_pause_ms = prng_below(&replicas.moves_prng, 4) == 0 ? 200000 : 8000;
     sim->replicas = &replicas;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
-        boot_later(sim, &sim->nodes[i], i == 0 ? 0 : 1000);
+        replicas_boot_later(sim, &sim->nodes[i], i == 0 ? 0 : 1000);
     if (replicas_run_for(sim, 30000))
         create_all(sim, &sim->nodes[0]);
     if (replicas_await(sim, has_one_replica, SETTLE_MS_MAX,

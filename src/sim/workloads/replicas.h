@@ -84,6 +84,12 @@ struct sim_replicas {
 bool replicas_run_for(struct sim *sim, uint64_t duration_ms);
 bool replicas_await(struct sim *sim, bool (*holds)(struct sim *sim), uint64_t wait_ms_max,
                     const char *failure);
+void replicas_boot_later(struct sim *sim, const struct sim_node *node, uint64_t in_ms);
+void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
+                          bool automatic);
+/* Asks `node` for a failover to `to`, or to the best node if that is 0. Returns false if the
+ * request is rejected. */
+bool replicas_fail_over(struct sim *sim, struct sim_node *node, size_t volume, uint64_t to);
 /* Stalls, crashes, isolates or powers off the node, for long enough to be replaced. */
 void replicas_attack(struct sim *sim, struct sim_node *node);
 
@@ -100,6 +106,8 @@ bool moves_have_ended(struct sim *sim);
 /* ---- move_checks.c */
 /* Runs moves after the faults have ended. Returns false once an invariant is broken. */
 bool moves_check(struct sim *sim);
+/* Needs three nodes, and two replicas of volume 2. */
+void moves_check_overtaken_failover(struct sim *sim);
 
 /* ---- cluster/move_copies.c */
 /* Makes the copies that have received the volume end soon, so that they race with a failover. */

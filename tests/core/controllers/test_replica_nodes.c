@@ -368,6 +368,25 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
 }
 END_TEST
 
+/* The administrator has said that node 2 is off, but a move may have completed since. */
+START_TEST(a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    struct model_binding *binding = &volume->claim.binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    binding->node = _i == 0 ? 2 : 3;
+    binding->leased = false;
+    ck_assert(model_binding_key(volume->claim.key, binding->claim_uid, key));
+    (void)put(key, model_binding_encode(binding));
+    volume->replica = (struct local_replica){.exists = true, .is_verified = true};
+    volume->requested_until_boot_ms = BOOT_MS_NEVER;
+    volume->off_node = 2;
+    written[0] = '\0';
+    ck_assert(failover_reconcile(&ctx, volume));
+    ck_assert((strstr(written, "promoting") != NULL) == (_i == 0));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_nodes");
@@ -388,6 +407,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
                         sizeof(loss_examples) / sizeof(loss_examples[0]));
     tcase_add_loop_test(tcase, a_replica_of_replaced_data_is_withheld_until_it_is_refreshed, 0, 4);
+    tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
+                        2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

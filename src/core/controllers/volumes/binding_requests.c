@@ -163,6 +163,7 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
     if (request.has_value && model_binding_is_current(&request.value, binding)) {
         bool has_written = request.result == CONTROL_REGISTER_WRITTEN;
         *binding = request.value;
+        volume->is_doubted = false;
         volume->sequence = request.sequence;
         volume->age_ms = has_written ? 0 : request.age_ms;
         volume->read_boot_ms = request.sent_boot_ms;

@@ -104,7 +104,8 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
 {
     const struct control_view *view = ctx->view;
     const struct local_replica *replica = &volume->replica;
-    bool is_off = volume->node_is_off && !volume->claim.binding.leased;
+    /* A move may have brought the volume to a node that is up since the request. */
+    bool is_off = volume->off_node == volume->claim.binding.node && !volume->claim.binding.leased;
     bool is_fenced = fencing_has_expired(volume) || (is_off && volume->sequence != 0);
     if (!replica->exists || replica->is_damaged)
         return "the replica is missing or damaged";
@@ -120,8 +121,8 @@ static const char *prepare(const struct reconcile_context *ctx, struct tracked_v
         return "no majority of the voters is reachable (see shoal lease list)";
     if (!is_fenced)
         return volume->claim.binding.leased ? "the lease of the volume's node has not expired"
-               : volume->node_is_off        ? "the binding is being read"
-                                     : "the volume has no lease, so --node-is-off is required";
+               : is_off                     ? "the binding is being read"
+                        : "the volume has no lease, so --node-is-off is required";
     return NULL;
 }
 
@@ -129,7 +130,7 @@ static void take(const struct reconcile_context *ctx, struct tracked_volume *vol
 {
     struct model_binding binding = volume->claim.binding;
     ASSERT(volume->replica.is_verified && volume->sequence != 0);
-    ASSERT(fencing_has_expired(volume) || (volume->node_is_off && !binding.leased));
+    ASSERT(fencing_has_expired(volume) || (volume->off_node == binding.node && !binding.leased));
     binding_set_node(ctx->view, &binding, ctx->control->config.node);
     binding.moved_from = binding.moved_digest = 0;
     binding.epoch = ++binding.revision;
@@ -210,7 +211,7 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
     bool is_here = binding->node == ctx->control->config.node;
     bool is_wanted = is_requested(view, volume) || is_committed(view, volume);
     if (!is_wanted) { /* The administrator's word does not outlast the request. */
-        volume->node_is_off = false;
+        volume->off_node = 0;
         volume->promised_wall_ms = 0;
     }
     if (is_wanted || is_here)

@@ -111,7 +111,8 @@ static int check_claim(const struct control *control, const struct group_volume 
 {
     const struct model_binding *binding = &volume->binding;
     const struct tracked_volume *tracked = tracked_find(control, volume->key, binding->claim_uid);
-    if (claim == NULL || field_number(claim, "epoch", -1) != binding->epoch)
+    if (claim == NULL || field_number(claim, "epoch", -1) != binding->epoch ||
+        strcmp(field_text(claim, "from"), binding->node_name) != 0)
         return error_set(
             error, ERROR_CONFLICT,
             "PVC %.100s has changed meanwhile and is on node %s; run the command again",
@@ -174,7 +175,7 @@ void failover_take_request(struct control *control, const struct control_view *v
         if (binding->node != control->config.node) {
             volume->requested_until_boot_ms = view->now.boot_ms + REQUEST_MS;
             volume->promised_wall_ms = (wall_ms_t)field_number(claim, "instantMs", 0);
-            volume->node_is_off = request->node_is_off;
+            volume->off_node = request->node_is_off ? binding->node : 0;
         }
     }
     group_free(group);

@@ -70,6 +70,8 @@ struct tracked_volume {
     int64_t written_boot_ms;
     uint32_t stored_idle_id;
     bool lacks_majority; /* The last request had no definite result. */
+    bool is_doubted;     /* The VolumeBinding went back to a lower revision, so the register must be
+                            read. */
 
     /* ---- fencing.c */
     enum tenure tenure;
@@ -88,9 +90,9 @@ struct tracked_volume {
     enum failover_phase failover;
     boot_ms_t requested_until_boot_ms; /* An administrator asks for a failover to this node. */
     wall_ms_t promised_wall_ms;        /* The instant that the administrator agreed to. */
-    bool node_is_off;
-    boot_ms_t committed_until_boot_ms;       /* Part of the group has failed over to this node. */
-    const char *waits_for;                   /* What the failover waits for; a literal or NULL. */
+    uint64_t off_node;                 /* The node that the administrator says is off, or 0. */
+    boot_ms_t committed_until_boot_ms; /* Part of the group has failed over to this node. */
+    const char *waits_for;             /* What the failover waits for; a literal or NULL. */
     char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
 };
 RB_HEAD(tracked_volumes, tracked_volume);

@@ -58,6 +58,35 @@ static bool note_pvc(void *context, const struct store_object *pvc)
     return true;
 }
 
+struct rollback {
+    char self[17];
+    struct bytes current;
+    bool is_found;
+};
+
+static bool find_later_revision(void *context, const struct store_object *version)
+{
+    struct rollback *rollback = context;
+    struct model_binding current, earlier;
+    rollback->is_found = (model_json_contains(rollback->current, rollback->self, 0) ||
+                          model_json_contains(version->body, rollback->self, 0)) &&
+                         model_binding_read(rollback->current, &current) &&
+                         model_binding_read(version->body, &earlier) &&
+                         earlier.revision > current.revision;
+    return !rollback->is_found;
+}
+
+/* Returns true if a VolumeBinding has replaced a higher revision, and either names this node. Its
+ * writer has then stalled between the register and the store, and may have undone a move. */
+static bool is_rolled_back(const struct store *store, const struct store_object *binding,
+                           uint64_t self)
+{
+    struct rollback rollback = {.current = binding->body};
+    (void)snprintf(rollback.self, sizeof(rollback.self), "%016" PRIx64, self);
+    store_each_version(store, binding->key, find_later_revision, &rollback);
+    return rollback.is_found;
+}
+
 void replication_object_written(struct control *control, const struct store *store,
                                 const struct store_object *object)
 {
@@ -73,12 +102,17 @@ void replication_object_written(struct control *control, const struct store *sto
         control->replication->changes_due_boot_ms = 0; /* A copy may have become pointless. */
     if (kind == &model_kind_volumebinding && model_json_contains(object->body, MOVE_MARK, 7))
         control->replication->expiry.due_boot_ms = 0;
+    const bool is_doubted =
+        kind == &model_kind_volumebinding && is_rolled_back(store, object, control->config.node);
     if (kind == &model_kind_volumebinding || kind == &model_kind_volumereplication ||
         kind == &model_kind_volumereplica)
         object =
             model_owners_of(object->body, owners) > 0 ? store_object(store, owners[0].key) : NULL;
-    if (object != NULL && model_key_kind(object->key) == &model_kind_persistentvolumeclaim)
-        (void)note_pvc(&change, object);
+    if (object == NULL || model_key_kind(object->key) != &model_kind_persistentvolumeclaim)
+        return;
+    if (is_doubted)
+        tracked_ensure(control, object->key, object->uid)->is_doubted = true;
+    (void)note_pvc(&change, object);
 }
 
 void control_volume_event(struct control *control, const struct control_view *view,
@@ -151,7 +185,7 @@ static bool is_needed(const struct reconcile_context *ctx, const struct tracked_
         fencing_has_pods(ctx->control, volume))
         return true;
     return volume->claim_state == CLAIM_BOUND &&
-           concerns(store, store_object(store, volume->claim.key), self);
+           (volume->is_doubted || concerns(store, store_object(store, volume->claim.key), self));
 }
 
 static void reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -163,6 +197,9 @@ static void reconcile(const struct reconcile_context *ctx, struct tracked_volume
     bool has_written = binding_request_finish(ctx, volume);
     load(ctx, volume);
     fencing_reconcile(ctx, volume, has_written);
+    if (volume->is_doubted && volume->claim_state == CLAIM_BOUND &&
+        now_boot_ms >= volume->request.sent_boot_ms + VOLUME_TICK_MS)
+        binding_request_read(ctx, volume);
     replica_nodes_reconcile(ctx, volume);
     if (!ctx->control->replication->is_loaded)
         return;
