@@ -1,5 +1,6 @@
 /* Tests where a write resumes, and that it notices what has changed while it waited. */
 #include <check.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "status/status.h"
 #include "write/stages.h"
 
 #define MERGE       "Content-Type: application/merge-patch+json\r\n"
@@ -168,6 +170,34 @@ START_TEST(a_changed_status_fails_a_precondition)
           "{\"status\":{\"conditions\":[{\"type\":\"A\",\"status\":\"True\"}]}}");
     resume(409, "");
     free(object);
+}
+
+/* Stores a status with one condition, and the same resourceVersion each time. So does a status from
+ * another node that arrives after a later version of its object. */
+static void store_status(const char *type)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], body[256];
+    GET(WORKLOADS "/a", 200);
+    (void)snprintf(body, sizeof(body),
+                   "{\"after\":%" PRIu64 ",\"object\":\"deployments/team/a\",\"status\":"
+                   "{\"conditions\":[{\"status\":\"True\",\"type\":\"%s\"}]}}",
+                   RIG_WALL_0 + 60000, type);
+    rig_store(&rig, status_key(response.json, key), body);
+}
+
+START_TEST(a_status_patch_keeps_a_status_that_arrived_late)
+{
+    POST(WORKLOADS, DEPLOYMENT("a", 0));
+    store_status("First");
+    suspend(_i, "PATCH", WORKLOADS "/a/status", "Content-Type: application/json-patch+json\r\n",
+            "[{\"op\":\"add\",\"path\":\"/status/conditions/-\","
+            "\"value\":{\"type\":\"Ours\",\"status\":\"True\"}}]");
+    store_status("Theirs");
+    resume(200, "");
+    GET(WORKLOADS "/a", 200);
+    const json_t *conditions = field_at(response.json, "status.conditions");
+    ck_assert_ptr_nonnull(field_find(conditions, "type", "Ours"));
+    ck_assert_ptr_nonnull(field_find(conditions, "type", "Theirs"));
 }
 
 /* The status of a Node says how long the node has been up. */
@@ -383,6 +413,7 @@ int main(void)
         an_apply_is_merged_into_the_changed_object,
         scaling_keeps_a_change_of_the_workload,
         a_changed_status_fails_a_precondition,
+        a_status_patch_keeps_a_status_that_arrived_late,
         the_passing_of_time_is_no_change,
         a_deleted_account_gets_no_token,
         a_user_who_has_lost_access_writes_nothing,

@@ -15,6 +15,7 @@
 #include "kinds/kinds.h"
 #include "request/pending.h"
 #include "shoal/quarantine.h"
+#include "status/status.h"
 #include "write/quota_coordinator.h"
 
 /* A write fails with 504 if it still waits for an answer this long after it first did, as in
@@ -165,22 +166,26 @@ static void await_commit(struct write *write)
 
 /* Returns a digest of what the stages before validation depend on: the object, its definition, the
  * rights of users, and the mutating webhooks. A computed status can differ on every read, so it
- * counts only if it changes the resourceVersion. */
+ * counts only if it changes the resourceVersion. A stored status always counts, because one that
+ * arrives after a later version of its object does not change it. */
 static struct write_digest facts_of(const struct write *write)
 {
     const struct definition *definition = write->request->definition;
     struct api *api = write->api;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    struct core_object stored = {.key = NULL};
+    struct core_object stored = {.key = NULL}, status = {.key = NULL};
     const bool has_key = write_path_key(write, &key);
     if (has_key)
         (void)core_raw_object(api->host.core, model_key_format(&key, text), &stored);
     json_t *found = has_key ? object_find(api, &write->path) : NULL, *object = json_copy(found);
+    if (found != NULL && status_may_be_stored(write->path.kind))
+        (void)core_object(api->host.core, status_key(found, text), &status);
     (void)json_object_del(object, "status");
     json_decref(found);
     return write_digest_of(json_pack(
-        "[o?, I, I, I, I]", object, (json_int_t)stored.version.hlc,
+        "[o?, I, I, I, I, I]", object, (json_int_t)stored.version.hlc,
+        (json_int_t)status.version.hlc,
         (json_int_t)(definition != NULL ? definition->spec_hash : 0),
         (json_int_t)api->credentials.changes_count,
         (json_int_t)admission_fingerprint(api, &model_kind_mutatingwebhookconfiguration)));
