@@ -21,7 +21,7 @@ foreach name, options : {
   'pod-failed-after-partition': '--no-api --nodes 4 --seed 8000971 --duration 150 --run-once --faults loss,reorder,one-way,bridge,flap,stall,clock,full-disk,power',
   'back-off-with-affinity': '--no-api --nodes 5 --seed 8000744 --duration 30 --faults reorder,one-way,bridge,flap,stall,drift,full-disk,lost-disk,mass-start',
   'history-of-removed-slot': '--no-api --nodes 2 --seed 202612280095 --duration 60 --admission --faults reorder,one-way,bridge,flap,drift,full-disk,crash,restart,mass-start,versions',
-  'failover-overtaken-by-move': '--no-api --nodes 3 --seed 3 --duration 20 --no-faults --replicas',
+  'failover-overtaken-by-move': '--no-api --nodes 3 --seed 1 --duration 20 --no-faults --replicas',
   'binding-published-late': '--no-api --nodes 3 --seed 4 --duration 20 --no-faults --replicas',
   'assignment-before-record': '--no-api --nodes 3 --seed 202612280013 --duration 60 --admission --faults duplicate,reorder,one-way,bridge,flap,stall,clock,drift,slow-disk,power,lost-disk,restart,mass-start',
   'assignment-before-record-retry': '--no-api --nodes 3 --seed 202612280198 --duration 60 --admission --faults loss,duplicate,reorder,one-way,stall,drift,crash,restart,mass-start,versions',
