@@ -1,10 +1,10 @@
 /* Finds the candidate nodes for a workload and counts its replicas on each. Replicas are spread
  * over nodes first, then over zones, then by load (proto/placement.md 1). */
 
+#include "candidates/candidates.h"
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "candidates/candidates.h"
 #include "control_internal.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's
