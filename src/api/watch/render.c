@@ -123,9 +123,10 @@ static uint64_t revision_for(const struct rendering *rendering, enum change_type
     const struct model_kind_info *kind = rendering->report->kind;
     /* A workload's revision stays the same if its pods' changes arrive out of order. */
     bool counts_pods = model_kind_is_workload(kind) && !kind->standalone;
-    bool is_new = known != NULL
-                      ? own > known->revision
-                      : rendering->report->written || (!counts_pods && own + LATE >= above);
+    bool is_recent = own + LATE >= above, is_written = rendering->report->written;
+    bool is_new = counts_pods ? is_written && is_recent : is_written || is_recent;
+    if (known != NULL)
+        is_new = own > known->revision && (is_recent || !counts_pods);
     if (type == CHANGE_ADDED || (type == CHANGE_MODIFIED && is_new))
         return own;
     if (known != NULL && known->revision > above)

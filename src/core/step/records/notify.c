@@ -49,6 +49,8 @@ static void notify_object(struct core *core, const struct store_change *change)
 {
     const bool is_same = change->object != NULL && change->before != NULL &&
                          memcmp(change->object->uid, change->before->uid, 16) == 0;
+    if (change->object == NULL && !change->visible)
+        return; /* A write has lost to a deletion that readers already know. */
     if (change->object == NULL || (change->before != NULL && !is_same))
         notify_vanished(core, change);
     if (change->object != NULL)
@@ -77,8 +79,8 @@ void notify_change(struct core *core, const struct store_change *change)
         notify_assignment(core, change->assignment,
                           change->assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED
                               ? EFFECT_VANISHED
-                          : change->verdict == STORE_NEW || change->was_stale ? EFFECT_APPEARED
-                                                                              : EFFECT_CHANGED);
+                          : change->verdict == STORE_NEW || change->was_hidden ? EFFECT_APPEARED
+                                                                               : EFFECT_CHANGED);
     else if (change->type == WIRE_MESSAGE_NODE_STATUS && change->node_status != NULL)
         effects_notify(core->effects, EFFECT_TABLE_ASSIGNMENT, EFFECT_CHANGED,
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});

@@ -133,7 +133,7 @@ enum store_verdict incoming_keep(struct incoming *incoming, uint32_t id, struct 
     if (is_new) {
         id = record_add(store, &incoming->key, incoming->node);
     } else {
-        incoming->change->was_stale = record_is_stale(store, record_at(store, id));
+        incoming->change->was_hidden = !was_shown || record_is_stale(store, record_at(store, id));
         was_counted = record_in_digest(record_at(store, id));
         record_detach(store, id);
         record_free_blob(store, record_at(store, id));

@@ -102,7 +102,7 @@ struct store_change {
     const struct store_object *loser;
 
     /* For T2 records: the caller's record, borrowed. */
-    bool was_stale; /* Readers did not see the record that it replaces. */
+    bool was_hidden; /* Readers did not see the record that it replaces. */
     const struct wire_assignment *assignment;
     const struct wire_decline *decline;
     const struct wire_node_status *node_status;
