@@ -599,8 +599,8 @@ bool sim_wants_fast(uint32_t workload);
 bool sim_is_fast(uint32_t node);
 void check_constraints(struct sim *sim, const struct sim_node *node,
                        const struct wire_assignment *assignment);
-/* Returns true if a Deployment is in backoff because several nodes died soon after starting its
- * pods. */
+/* Returns true if a Deployment or DaemonSet is in backoff because several nodes died soon after
+ * starting its pods. */
 bool sim_backs_off(const struct sim *sim);
 #define SIM_BACK_OFF_MS_MAX 300000
 /* Checks the reasons that a random node gives for a random workload's pending slots. */

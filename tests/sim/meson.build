@@ -30,6 +30,10 @@ foreach name, options : {
   'pod-of-restarted-node': '--nodes 3 --seed 14 --faults reorder,one-way,flap,stall,drift,slow-disk,power,lost-disk,all-restart,slow-cpu,slow-sync',
   'object-with-another-uid': '--nodes 3 --seed 19 --faults reorder,stall,clock,drift,full-disk,crash,restart,all-restart,mass-start,versions,slow-sync',
   'eviction-of-a-starting-pod': '--nodes 2 --seed 24 --duration 3 --faults reorder --writes 0',
+  'quota-on-a-restarted-node': '--nodes 3 --seed 100 --duration 40 --faults all',
+  'write-loses-to-a-deletion': '--nodes 3 --seed 114 --duration 40 --faults all',
+  'revision-of-a-hidden-change': '--nodes 3 --seed 121 --duration 40 --faults all',
+  'released-pod-is-adopted': '--nodes 3 --seed 102 --duration 40 --faults all',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
 endforeach

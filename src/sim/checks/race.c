@@ -116,6 +116,7 @@ bool race_round(struct race *race)
     inject_race_fault(race, victim, for_ms);
     (void)run_race(race, sim->now_ms + for_ms, false);
     end_race_fault(sim, victim);
+    race->observe(race); /* A restarted node has a view of its own for a few milliseconds. */
     if (!run_race(race, sim->now_ms + ROUND_MS_MAX, true))
         sim_break(sim, "invariant %u: a client makes no progress", race->invariant);
     for (size_t i = 0; i < race->clients_count; i++)

@@ -84,6 +84,16 @@ static bool find_back_off(void *context, const struct core_object *object)
     return !search->found;
 }
 
+/* The pods of a DaemonSet all have slot 0, so the reason for slot 1 is that of a missing pod. */
+static bool find_daemon_back_off(void *context, const struct core_object *object)
+{
+    struct back_off_search *search = context;
+    char text[512];
+    search->found = strstr(core_why_pending(search->core, object->uid, 1, text, sizeof(text)),
+                           "back-off") != NULL;
+    return !search->found;
+}
+
 bool sim_backs_off(const struct sim *sim)
 {
     struct back_off_search search = {.found = false};
@@ -91,6 +101,8 @@ bool sim_backs_off(const struct sim *sim)
         search.core = sim->nodes[i].core;
         if (search.core != NULL)
             core_each_object(search.core, "deployments.apps/", find_back_off, &search);
+        if (search.core != NULL && !search.found)
+            core_each_object(search.core, "daemonsets.apps/", find_daemon_back_off, &search);
     }
     return search.found;
 }

@@ -47,10 +47,13 @@ static void request(struct sim *sim, struct sim_node *node, const char *key, con
         return;
     }
     sim_trace(sim, "user %s %s at m%u", text != NULL ? "applies" : "deletes", key, node->index);
-    if (text != NULL)
-        request_write(sim, node, CORE_APPLY, key, text);
+    const struct user_write write = {
+        .verb = text != NULL ? CORE_APPLY : CORE_DELETE, .key = key, .manifest = text};
+    /* After the faults, the purpose is to create duplicates, which coordinators would prevent. */
+    if (sim->quiet)
+        request_to_core(sim, node, &write);
     else
-        request_delete(sim, node, key);
+        request_to_api(sim, node, &write);
 }
 
 static void apply_pvc(struct sim *sim, struct sim_node *node)
@@ -235,6 +238,12 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
     return false;
 }
 
+static bool is_being_deleted(const struct core *core, const char *key)
+{
+    struct core_object object;
+    return core_object(core, key, &object) && model_deletion_of(object.body).marked;
+}
+
 static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
 {
     struct core_object set;
@@ -247,7 +256,12 @@ static bool set_is_settled(struct sim *sim, uint32_t observer, char *reason)
     ASSERT(model_workload_decode(set.body, &spec, &error) == 0);
     for (uint32_t i = 0; i < spec.replicas && settled; i++) {
         (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
-        settled = is_settled(sim, observer, key, 1, true, reason);
+        /* The Deployment cannot replace its pods while its PVC is being deleted. Once their
+         * template has left the history, they protect every deleted PVC on their node
+         * (pvc_protection.c). */
+        const struct core *core = sim->nodes[observer].core;
+        settled = (is_being_deleted(core, key) && is_being_deleted(core, PVC_KEY)) ||
+                  is_settled(sim, observer, key, 1, true, reason);
     }
     model_workload_fini(&spec);
     return settled;
