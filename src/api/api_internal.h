@@ -45,6 +45,7 @@ struct api {
     LIST_HEAD(, api_request) requests;
     TAILQ_HEAD(, api_request) ready; /* Requests that the server has to look at. */
     bool is_flushing;                /* The server is taking requests from `ready`. */
+    bool flushes_next;               /* The server does so before it returns to the host. */
     struct watches watches;
     size_t watches_count;
     struct budget watches_budget;

@@ -29,7 +29,7 @@ void request_make_ready(struct api_request *request)
     struct api *api = request->api;
     if (request->is_ready || request->state == REQUEST_ENDED)
         return;
-    const bool wakes = TAILQ_EMPTY(&api->ready) && !api->is_flushing;
+    const bool wakes = TAILQ_EMPTY(&api->ready) && !api->is_flushing && !api->flushes_next;
     request->is_ready = true;
     TAILQ_INSERT_TAIL(&api->ready, request, ready_link);
     if (wakes)

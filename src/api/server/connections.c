@@ -63,6 +63,8 @@ void api_connection_data(struct api_connection *connection, struct bytes data)
         return;
     struct api_request *request = connection->request;
     connection->received_bytes += data.size_bytes;
+    /* A request that completes at once need not wake the host, which would compute the deadline. */
+    api->flushes_next = true;
     if (request != NULL && request->state == REQUEST_RUNNING && request->pending.input != NULL &&
         connection->input.size_bytes == 0) {
         request->pending.input(request->pending.state, data);

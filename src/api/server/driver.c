@@ -131,6 +131,7 @@ static void serve(struct api_connection *connection)
         finish(connection);
         return;
     }
+    request->api->host.wake(request->api->host.context); /* It may have a new deadline. */
     set_paused(connection, request->pauses_input);
     if (request->state == REQUEST_RUNNING)
         continue_stream(request);
@@ -143,6 +144,7 @@ void api_flush(struct api *api)
 {
     ASSERT(!api->is_flushing);
     api->is_flushing = true;
+    api->flushes_next = false;
     while (!TAILQ_EMPTY(&api->ready)) {
         struct api_request *request = TAILQ_FIRST(&api->ready);
         if (request->state == REQUEST_QUEUED && !request->work.waits)
