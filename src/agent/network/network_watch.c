@@ -202,8 +202,7 @@ static void back_off(struct network_watch *watch)
 static bool may_tunnel(const struct agent *agent, const struct core_member *member)
 {
     const char *zone = agent->options->zone != NULL ? agent->options->zone : "";
-    struct bytes other = member->record->zone;
-    return other.size_bytes == strlen(zone) && memcmp(other.data, zone, other.size_bytes) == 0;
+    return bytes_equal_string(member->record->zone, zone);
 }
 
 /* Returns false for the ranges of RFC 1918, 6598 (overlays such as Tailscale), 3927 and loopback.
