@@ -85,8 +85,10 @@ static bool is_second_pod(struct tally *tally, const json_t *pod)
     const json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
     const json_t *annotations = field_at(pod, "metadata.annotations");
     const char *slot = json_text(json_object_get(annotations, "shoal.dev/slot"));
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
     char replica[128];
-    if (slot[0] == '\0' || strcmp(field_text(owner, "kind"), "ReplicaSet") != 0)
+    if (slot[0] == '\0' || kind == NULL || !kind->scalable)
         return false;
     (void)snprintf(replica, sizeof(replica), "%s/%s/%s", field_text(owner, "uid"),
                    json_text(json_object_get(annotations, MODEL_ANNOTATION_WORKLOAD)), slot);
