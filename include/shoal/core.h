@@ -407,7 +407,6 @@ struct core_member {
     boot_ms_t since_boot_ms;      /* When the member entered this status. */
     boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */
     uint32_t rtt_us;              /* Smoothed; 0 if unknown. */
-    uint32_t distance_us;         /* Estimated from network coordinates; 0 if unknown. */
     bool name_shared;             /* Another live member has the same name. */
     /* The nodes that suspect this member. Set while it is suspect, and for a time after it is
      * declared dead. */
@@ -436,7 +435,6 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
 /* Returns true if all members support this wire schema version. Dead members count; those that left
  * do not. Use it to keep a feature off until all agents understand it. O(n). */
 bool core_all_support(const struct core *core, uint16_t schema);
-struct wire_coordinate core_coordinate(const struct core *core);
 
 /* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
 #define CORE_BAN_PREFIX "bans.shoal.dev//"

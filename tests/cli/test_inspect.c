@@ -353,8 +353,8 @@ START_TEST(test_gossip_status)
     EXPECT_HAS(run.out, "clusterId: 0123456789abcdef\n");
     fake_run_fini(&run);
     run = FAKE_RUN(script, "gossip", "status", "-o", "wide");
-    EXPECT_HAS(run.out, "HEARD   DISTANCE   GENERATION   RECORD   AGREED   SOFTWARE   ACCUSERS\n");
-    EXPECT_HAS(run.out, "3.2 s   1.52 ms    7            9.0 s    1.5 s    shoal/1?   m1\n");
+    EXPECT_HAS(run.out, "HEARD   GENERATION   RECORD   AGREED   SOFTWARE   ACCUSERS\n");
+    EXPECT_HAS(run.out, "3.2 s   7            9.0 s    1.5 s    shoal/1?   m1\n");
     fake_run_fini(&run);
 }
 END_TEST

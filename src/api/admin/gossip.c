@@ -63,9 +63,6 @@ static bool add_member(void *context, const struct core_member *member)
         add_ago(json, "newestRecordMsAgo",
                 now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);
     (void)json_object_set_new(json, "evictable", json_boolean(member->evictable));
-    if (member->distance_us != 0)
-        (void)json_object_set_new(json, "distanceUs",
-                                  json_integer((json_int_t)member->distance_us));
     if (member->name_shared)
         (void)json_object_set_new(json, "nameShared", json_true());
     (void)json_array_append_new(members->items, json);
@@ -131,15 +128,6 @@ static json_t *protocol_of(const struct core_stats *stats)
     return protocol;
 }
 
-static json_t *coordinate_json(const struct wire_coordinate *coordinate)
-{
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "xUs", (json_int_t)coordinate->x_us, "yUs",
-                     (json_int_t)coordinate->y_us, "zUs", (json_int_t)coordinate->z_us, "heightUs",
-                     (json_int_t)coordinate->height_us, "adjustmentUs",
-                     (json_int_t)coordinate->adjustment_us, "errorPpm",
-                     (json_int_t)coordinate->error_ppm);
-}
-
 static json_t *clock_of(const struct core *core)
 {
     struct core_clocks clocks;
@@ -179,18 +167,16 @@ void gossip_handle(struct api_request *request)
     host->keys->each(host->context, add_key, keys);
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
     (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
-    struct wire_coordinate coordinate = core_coordinate(host->core);
     respond_json(
         request, 200,
-        json_pack(
-            "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
-            " s:o*, s:b}",
-            "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
-            "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-            "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
-            "hasState", (int)core_has_synchronized(host->core), "members", members.items,
-            "protocol", protocol_of(&stats), "net", net, "rejected", rejected_of(host, &stats),
-            "keys", keys, "coordinate", coordinate_json(&coordinate), "clock", clock_of(host->core),
-            "limits", limits_of(host), "backup", offsite_summary(api), "shimOutdated",
-            (int)host->node->has_outdated_shim(host->context)));
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o,"
+                  " s:o*, s:b}",
+                  "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
+                  "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
+                  "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
+                  "hasState", (int)core_has_synchronized(host->core), "members", members.items,
+                  "protocol", protocol_of(&stats), "net", net, "rejected",
+                  rejected_of(host, &stats), "keys", keys, "clock", clock_of(host->core), "limits",
+                  limits_of(host), "backup", offsite_summary(api), "shimOutdated",
+                  (int)host->node->has_outdated_shim(host->context)));
 }

@@ -35,9 +35,9 @@ static void add_state(const json_t *member, struct table *table)
 }
 
 /* Adds a round-trip time in milliseconds, or "-" for the local node and unknown values. */
-static void add_rtt(const json_t *member, const char *field, struct table *table)
+static void add_rtt(const json_t *member, struct table *table)
 {
-    long long rtt_us = (long long)field_number(member, field, 0);
+    long long rtt_us = (long long)field_number(member, "rttUs", 0);
     if (rtt_us <= 0)
         table_cell(table, TONE_NONE, "-");
     else if (rtt_us < 10000)
@@ -85,7 +85,6 @@ static int by_name(const void *left, const void *right)
 static void add_wide(const json_t *member, struct table *table)
 {
     struct buf software = BUF_INIT;
-    add_rtt(member, "distanceUs", table);
     table_cell(table, TONE_NONE, "%lld", (long long)field_number(member, "generation", 0));
     add_ago(member, "newestRecordMsAgo", table);
     add_ago(member, "digestEqualMsAgo", table);
@@ -105,7 +104,7 @@ static void add_member(const json_t *members, const json_t *member, bool wide, s
     add_state(member, table);
     table_cell(table, TONE_NONE, "%s", duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, text));
     table_cell(table, TONE_NONE, "%lld", (long long)field_number(member, "incarnation", 0));
-    add_rtt(member, "rttUs", table);
+    add_rtt(member, table);
     add_ago(member, "lastHeardMsAgo", table);
     if (wide)
         add_wide(member, table);
@@ -114,7 +113,7 @@ static void add_member(const json_t *members, const json_t *member, bool wide, s
 
 static void add_columns(struct table *table, bool wide)
 {
-    static const char *const more[] = {"DISTANCE", "GENERATION", "RECORD", "AGREED", "SOFTWARE"};
+    static const char *const more[] = {"GENERATION", "RECORD", "AGREED", "SOFTWARE"};
     TABLE_COLUMNS(table, "NAME", "ID", "ADDRESS", "STATE", "FOR", "INCARNATION", "RTT", "HEARD");
     for (size_t i = 0; wide && i < sizeof(more) / sizeof(more[0]); i++)
         table_column(table, more[i]);
@@ -276,10 +275,8 @@ const struct cli_command command_gossip_status = {
         "time,\n"
         "last contact and, while it is suspect, its accusers. Nodes with the same state have the\n"
         "same digest. Rejected packets are counted by reason.\n"
-        "-o wide adds the distance (round trip estimated from network coordinates), the "
-        "generation\n"
-        "(start time), the age of its newest record, when its digest last matched, and its "
-        "version.\n"
+        "-o wide adds the generation (start time), the age of its newest record, when its digest\n"
+        "last matched, and its version.\n"
         "Prometheus can scrape the same values from /metrics.",
     .examples = "shoal gossip status\n"
                 "shoal gossip status -w\n"

@@ -23,7 +23,6 @@ membership_lib = static_library('membership', combine ? units : files(
     'timing.c',
     'transition.c',
     'view.c',
-    'vivaldi.c',
     'watch.c',
   ),
   include_directories: membership_inc, dependencies: [base_dep, effect_dep, wire_dep, seal_values_dep], c_args: core_args)

@@ -211,7 +211,6 @@ void probe_round(struct member_table *table, struct member_output *output)
         return;
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_PROBE);
     table->stats.probes_sent++;
-    table->probes_count++;
     probe_step(table, inquiry, output);
 }
 

@@ -121,9 +121,6 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
         ack.incarnation = own->incarnation;
         ack.view = table->roster.view_hash;
     }
-    ack.has_coordinate = ping->wants_coordinate;
-    if (ping->wants_coordinate)
-        ack.coordinate = coordinate_to_wire(&table->coordinate.own);
     uint8_t proof[SIGNER_SIGNATURE_BYTES];
     if (ping->challenge != 0)
         sign_ack(table, ping->challenge, proof, &ack);
@@ -153,20 +150,13 @@ static bool is_our_ping(const struct inquiry *inquiry, uint32_t seq)
            seq - inquiry->seq_first <= inquiry->seq_last - inquiry->seq_first;
 }
 
-static void take_round_trip(struct member_table *table, struct peer *peer,
-                            const struct inquiry *inquiry, const struct wire_ack *ack)
+static void take_round_trip(const struct member_table *table, struct peer *peer,
+                            const struct inquiry *inquiry)
 {
     uint64_t sent_us = inquiry->ping_sent_ms * 1000 + inquiry->ping_sent_sub_us;
     uint64_t now_us = table->now_ms * 1000 + table->now_sub_us;
     uint32_t rtt_us = now_us > sent_us ? (uint32_t)(now_us - sent_us) : 1;
-    uint32_t median_us = coordinate_median_us(peer->samples_us[1], peer->samples_us[0], rtt_us);
     peer_rtt_sample(peer, rtt_us);
-    peer->samples_us[1] = peer->samples_us[0];
-    peer->samples_us[0] = rtt_us;
-    if (!ack->has_coordinate)
-        return;
-    peer->coordinate = coordinate_from_wire(&ack->coordinate);
-    coordinate_update(&table->coordinate, &peer->coordinate, median_us, &table->prng);
 }
 
 static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
@@ -180,7 +170,7 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
     entry->peer->knows_us = ack->view_matches;
     clock_unmute(table, inquiry->ping_sent_ms);
     if (via == MEMBER_VIA_DATAGRAM && ack->seq == inquiry->seq_last)
-        take_round_trip(table, entry->peer, inquiry, ack);
+        take_round_trip(table, entry->peer, inquiry);
     if (probed && via == MEMBER_VIA_DATAGRAM)
         clock_health(table, -1);
     note_alive(table, slot, true, output);

@@ -11,7 +11,6 @@
 #include "base/time.h"
 #include "membership/status.h"
 #include "record.h"
-#include "vivaldi.h"
 
 #define SLOT_NONE UINT32_MAX
 
@@ -29,9 +28,6 @@ struct peer {
     boot_ms_t flapped_ms; /* Protocol time at which the entry's `flaps` was last raised. */
     uint32_t srtt_us;     /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
-    uint32_t samples_us[2]; /* The last two RTT samples, for a median filter. */
-    /* The member's last reported coordinate; `error` is 0 if unknown. */
-    struct coordinate coordinate;
     uint8_t unacked; /* Consecutive failed probes. */
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };

@@ -49,20 +49,6 @@ static void put_introduction(struct member_table *table, const struct inquiry *i
     (void)accuse_put(table, inquiry->slot, buf);
 }
 
-/* A coordinate with a larger error is uncertain. While either side's coordinate is uncertain, every
- * probe requests one. Otherwise few do, because it adds 20 bytes to the ack. */
-#define UNSURE_ABOVE 16384u /* 0.25 in fixed point. */
-#define LOCATE_EVERY 8u
-
-static bool wants_coordinate(const struct member_table *table, const struct inquiry *inquiry)
-{
-    const struct entry *entry = &table->roster.entries[inquiry->slot];
-    if (inquiry->kind != INQUIRY_PROBE)
-        return false;
-    return entry->peer->coordinate.error == 0 || table->coordinate.own.error > UNSURE_ABOVE ||
-           table->probes_count % LOCATE_EVERY == 1;
-}
-
 static bool knows_us(const struct entry *entry)
 {
     return entry->status == MEMBER_ALIVE && entry->peer != NULL && entry->peer->knows_us;
@@ -78,7 +64,6 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
         .generation = knows_us(entry) ? 0 : self_value(table)->generation,
         .suspected = inquiry->kind == INQUIRY_SUSPECT || entry->status == MEMBER_DEAD,
         .view = table->roster.view_hash,
-        .wants_coordinate = via == MEMBER_VIA_DATAGRAM && wants_coordinate(table, inquiry),
     };
     struct buf *buf = send_begin(table);
     put_introduction(table, inquiry, buf);

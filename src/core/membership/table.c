@@ -21,7 +21,6 @@ struct member_table *member_table_new(const struct member_config *config, struct
     roster_init(&table->roster, config->shared);
     buf_init(&table->scratch, 0);
     RB_INIT(&table->inquiries);
-    coordinate_state_init(&table->coordinate);
     uint32_t slot =
         roster_add(&table->roster, record_new_signed(config->shared, &self, &table->signer));
     table->roster.self = slot;

@@ -7,7 +7,6 @@
 
 #include "membership/member.h"
 #include "roster.h"
-#include "vivaldi.h"
 
 typedef uint64_t protocol_ms_t;
 #define PROTOCOL_MS_NEVER UINT64_MAX
@@ -138,7 +137,6 @@ struct member_table {
 
     /* Earliest and latest start of the next probe round. */
     protocol_ms_t round_due_ms, round_end_ms;
-    uint64_t probes_count;
     uint64_t round;         /* Selects the probe target (`roster_target`). */
     uint64_t round_by_wall; /* The last round number from the wall clock. */
     uint32_t retry_slot;    /* The member to probe again next round, or `SLOT_NONE`. */
@@ -175,7 +173,6 @@ struct member_table {
 
     struct watch watch;
     struct guard guard;
-    struct coordinate_state coordinate;
     struct member_stats stats;
     struct buf scratch;
 };

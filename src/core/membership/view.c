@@ -83,33 +83,6 @@ bool member_is_shadowed(const struct member_table *table, uint64_t node)
     return false;
 }
 
-/* Returns NULL if the coordinate is unknown. */
-static const struct coordinate *coordinate_of(const struct member_table *table, uint64_t node)
-{
-    uint32_t slot = roster_find(&table->roster, node);
-    if (slot == SLOT_NONE)
-        return NULL;
-    const struct peer *peer = table->roster.entries[slot].peer;
-    if (slot == table->roster.self)
-        return &table->coordinate.own;
-    return peer != NULL && peer->coordinate.error != 0 ? &peer->coordinate : NULL;
-}
-
-bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
-                       uint32_t *ret_latency_us)
-{
-    const struct coordinate *first = coordinate_of(table, a), *second = coordinate_of(table, b);
-    if (first == NULL || second == NULL || a == b || table->coordinate.updates_count == 0)
-        return false;
-    *ret_latency_us = coordinate_distance_us(first, second);
-    return true;
-}
-
-struct wire_coordinate member_coordinate(const struct member_table *table)
-{
-    return coordinate_to_wire(&table->coordinate.own);
-}
-
 size_t member_count(const struct member_table *table)
 {
     return table->roster.by_id.count;
@@ -299,7 +272,6 @@ void member_validate(const struct member_table *table)
     }
     ASSERT(inquiries_count == of_entries && contacts_count == table->contacts_count);
     ASSERT(table->health <= MEMBER_LOCAL_HEALTH_MAX);
-    coordinate_validate(&table->coordinate.own);
     ASSERT(roster_at(&((struct member_table *)(uintptr_t)table)->roster, table->roster.self)
                ->record->value.status ==
            (table->left ? WIRE_MEMBER_STATUS_LEFT : WIRE_MEMBER_STATUS_ALIVE));

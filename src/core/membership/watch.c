@@ -1,4 +1,4 @@
-/* Watches the next member in the ID ring through an idle connection (proto/gossip.md 4.11). When a
+/* Watches the next member in the ID ring through an idle connection (proto/gossip.md 4.10). When a
  * process exits, its host closes the connection at once, well before a probe would notice. A
  * firewall or a restart can also break the connection, so a loss only triggers a verification. */
 #include "table.h"

@@ -390,8 +390,6 @@ static struct core_member member_of_view(const struct core *core, const struct m
         member.problems_count = status->problems_count;
     }
     memcpy(member.accusers, view->accusers, sizeof(member.accusers));
-    if (!view->self)
-        (void)member_latency_us(core->members, core->node, view->node, &member.distance_us);
     member.records_seq = view->record == NULL
                              ? 0
                              : store_node_seq(core->store, view->node, view->record->generation);
@@ -417,11 +415,6 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
         return false;
     *ret_member = member_of_view(core, &view);
     return true;
-}
-
-struct wire_coordinate core_coordinate(const struct core *core)
-{
-    return member_coordinate(core->members);
 }
 
 /* ---- Statistics */

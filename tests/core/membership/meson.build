@@ -15,7 +15,6 @@ foreach row : [
     ['rules', membership_test_dep, 'unit', 120],
     ['signed', membership_test_dep, 'unit', 300],
     ['time', membership_test_dep, 'unit', 300],
-    ['vivaldi', membership_internals_dep, 'property', 60],
     ['watch', membership_test_dep, 'unit', 300],
   ]
   test('core/membership/' + row[0], executable('test_membership_' + row[0], 'test_' + row[0] + '.c', dependencies: row[1]),

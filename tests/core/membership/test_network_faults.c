@@ -526,29 +526,6 @@ START_TEST(test_secondhand_records_do_not_make_a_member_alive)
 }
 END_TEST
 
-/* With 20 ms of one-way latency, every member can estimate the distance between any two. Fails
- * without wants_coordinate(). */
-START_TEST(test_the_distance_of_any_two_is_estimated)
-{
-    struct cluster *cluster = cluster_of_joined(5, 21);
-    cluster->latency_min_ms = cluster->latency_max_ms = 20;
-    cluster_run(cluster, 120000);
-    for (size_t i = 0; i < 5; i++) {
-        for (size_t j = 0; j < 5; j++) {
-            uint32_t latency_us = 0;
-            bool known = member_latency_us(cluster->hosts[0].table, cluster->hosts[i].id,
-                                           cluster->hosts[j].id, &latency_us);
-            ck_assert_int_eq(known, i != j);
-            if (known)
-                ck_assert_msg(latency_us > 30000 && latency_us < 50000, "%zu to %zu: %u us", i, j,
-                              latency_us);
-        }
-    }
-    ck_assert(!member_latency_us(cluster->hosts[0].table, 1, 2, &(uint32_t){0}));
-    cluster_free(cluster);
-}
-END_TEST
-
 /* A full table rejects a new member until a dead one can be dropped. Fails without the limit in
  * reserve_entry(). */
 START_TEST(test_member_limit)
@@ -597,7 +574,6 @@ int main(void)
     tcase_add_test(tcase, test_mass_start_of_sixty_four);
     tcase_add_test(tcase, test_refused_connections_skip_the_suspicion_window);
     tcase_add_test(tcase, test_secondhand_records_do_not_make_a_member_alive);
-    tcase_add_test(tcase, test_the_distance_of_any_two_is_estimated);
     tcase_add_test(tcase, test_member_limit);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

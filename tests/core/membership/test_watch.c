@@ -1,5 +1,5 @@
 /* Tests that each member holds a watch connection to the next member in the ID ring
- * (proto/gossip.md 4.11). */
+ * (proto/gossip.md 4.10). */
 #include "cluster.h"
 
 #include <check.h>

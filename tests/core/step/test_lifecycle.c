@@ -401,16 +401,14 @@ START_TEST(messages_are_traced_only_while_watched)
 }
 END_TEST
 
-/* Checks the core's network coordinates and latency estimates. */
-START_TEST(distances_are_learned)
+START_TEST(round_trip_times_are_learned)
 {
     struct core_member member;
     start(3, CORE_PROFILE_LAN);
     cluster_run(&c, 20000);
     ck_assert(core_member(c.peers[0].core, c.peers[1].node, &member));
-    ck_assert_uint_gt(member.distance_us, 0);
-    ck_assert_uint_le(member.distance_us, 20000);
-    ck_assert_uint_lt(core_coordinate(c.peers[0].core).error_ppm, 1500000);
+    ck_assert_uint_gt(member.rtt_us, 0);
+    ck_assert_uint_le(member.rtt_us, 20000);
     cluster_fini(&c);
 }
 END_TEST
@@ -685,7 +683,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_with_a_foreign_tag_is_stopped);
     tcase_add_test(tcase, one_pod_is_deleted_wherever_it_runs);
     tcase_add_test(tcase, messages_are_traced_only_while_watched);
-    tcase_add_test(tcase, distances_are_learned);
+    tcase_add_test(tcase, round_trip_times_are_learned);
     tcase_add_test(tcase, nothing_starts_before_it_is_on_disk);
     tcase_add_test(tcase, pods_start_although_every_disk_is_slow);
     tcase_add_test(tcase, an_unschedulable_slot_has_a_reason);

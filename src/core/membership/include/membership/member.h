@@ -189,11 +189,6 @@ bool member_is_superseded(const struct member_table *table, uint64_t node);
  * member of each name is not shadowed. Live members come first, and among them the one that started
  * first. Members that left come last. Among members that are down, the newest comes first. */
 bool member_is_shadowed(const struct member_table *table, uint64_t node);
-/* Estimates the round-trip time between any two members from their network coordinates
- * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
-bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
-                       uint32_t *ret_latency_us);
-struct wire_coordinate member_coordinate(const struct member_table *table);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 /* Returns true while the isolation guard pauses healing. */
