@@ -54,12 +54,13 @@ static uint32_t indirect_ms(const struct inquiry *inquiry)
 }
 
 /* Returns the time after which a probe fails: two ping timeouts after the indirect pings, limited
- * to 80 to 100% of the period. */
+ * to 80 to 100% of the period. It comes before the next round, which may have to repeat the probe.
+ */
 static uint32_t verdict_ms(const struct inquiry *inquiry)
 {
     uint32_t relayed_ms = indirect_ms(inquiry) + 2 * inquiry->timeout_ms;
     uint32_t least_ms = inquiry->period_ms * 8 / 10;
-    return min_ms(relayed_ms > least_ms ? relayed_ms : least_ms, inquiry->period_ms);
+    return min_ms(relayed_ms > least_ms ? relayed_ms : least_ms, inquiry->period_ms - 1);
 }
 
 /* Returns the time since the member's last packet, or a third of the time since its last ack if
