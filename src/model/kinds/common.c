@@ -33,8 +33,9 @@ void model_column_fill(const struct model_column *column, const json_t *object,
 {
     buf_clear(&cell->text);
     cell->tone = TONE_NONE;
+    cell->now_wall_ms = now_wall_ms;
     if (column->fill != NULL) {
-        column->fill(object, now_wall_ms, cell);
+        column->fill(object, cell);
     } else {
         const json_t *value = field_at(object, column->path);
         if (json_is_integer(value))
@@ -52,26 +53,25 @@ void model_column_fill(const struct model_column *column, const json_t *object,
         buf_append_text(&cell->text, "<none>");
 }
 
-void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_age(const json_t *object, struct model_cell *cell)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_append_text(
-        &cell->text,
-        timestamp_format_age(field_text(object, "metadata.creationTimestamp"), now_wall_ms, text));
+    buf_append_text(&cell->text,
+                    timestamp_format_age(field_text(object, "metadata.creationTimestamp"),
+                                         cell->now_wall_ms, text));
 }
 
-void model_cell_unset(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_unset(const json_t *object, struct model_cell *cell)
 {
     (void)object;
-    (void)now_wall_ms;
     buf_append_text(&cell->text, "<unset>");
 }
 
-void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_duration(const json_t *object, struct model_cell *cell)
 {
     const char *start = field_text(object, "status.startTime");
     const char *end = field_text(object, "status.completionTime");
-    uint64_t start_ms = 0, end_ms = now_wall_ms;
+    uint64_t start_ms = 0, end_ms = cell->now_wall_ms;
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (start[0] == '\0' || !timestamp_parse(start, &start_ms) ||
         (end[0] != '\0' && !timestamp_parse(end, &end_ms)))
@@ -79,15 +79,13 @@ void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct mod
     buf_append_text(&cell->text, duration_format(end_ms > start_ms ? end_ms - start_ms : 0, text));
 }
 
-void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_containers(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     json_list_join(field_at(object, "spec.template.spec.containers"), "name", ",", &cell->text);
 }
 
-void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_images(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     json_list_join(field_at(object, "spec.template.spec.containers"), "image", ",", &cell->text);
 }
 
@@ -103,9 +101,8 @@ void model_cell_pairs(json_t *pairs, struct model_cell *cell)
     }
 }
 
-void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_selector(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_pairs(field_selector(object), cell);
 }
 

@@ -83,14 +83,14 @@ extern const char *const model_concurrency_policies[];
 #define MODEL_HISTORY_MAX 1000 /* Maximum finished runs to keep. */
 
 /* Fill functions for columns. */
-void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_age(const json_t *object, struct model_cell *cell);
 /* Shows the time from status.startTime to status.completionTime, or to now if that is unset. */
-void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_duration(const json_t *object, struct model_cell *cell);
+void model_cell_containers(const json_t *object, struct model_cell *cell);
+void model_cell_images(const json_t *object, struct model_cell *cell);
+void model_cell_selector(const json_t *object, struct model_cell *cell);
 /* Fills the column of a field that Shoal never sets. */
-void model_cell_unset(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_unset(const json_t *object, struct model_cell *cell);
 /* Appends pairs as "a=1,b=2". */
 void model_cell_pairs(json_t *pairs, struct model_cell *cell);
 

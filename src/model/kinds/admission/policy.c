@@ -210,16 +210,14 @@ static const struct model_schema_field policy[] = {
 static const struct model_schema_object schema_policy = {"ValidatingAdmissionPolicy", policy,
                                                          MODEL_COUNT(policy), NULL};
 
-static void cell_validations(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void cell_validations(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "spec.validations")));
 }
 
-static void cell_param_kind(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void cell_param_kind(const json_t *object, struct model_cell *cell)
 {
     const json_t *kind = field_at(object, "spec.paramKind");
-    (void)now_wall_ms;
     if (kind == NULL)
         buf_append_text(&cell->text, "<unset>");
     else
@@ -314,11 +312,10 @@ static const struct model_schema_field binding[] = {
 static const struct model_schema_object schema_binding = {"ValidatingAdmissionPolicyBinding",
                                                           binding, MODEL_COUNT(binding), NULL};
 
-static void cell_param_ref(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void cell_param_ref(const json_t *object, struct model_cell *cell)
 {
     const json_t *ref = field_at(object, "spec.paramRef");
     const char *namespace_name = field_text(ref, "namespace");
-    (void)now_wall_ms;
     if (ref == NULL)
         buf_append_text(&cell->text, "<unset>");
     else if (json_object_get(ref, "name") != NULL)

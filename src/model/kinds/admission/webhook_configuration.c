@@ -112,9 +112,8 @@ static const struct model_schema_object schema_mutating = {
 static const struct model_schema_object schema_validating = {
     "ValidatingWebhookConfiguration", validating, MODEL_COUNT(validating), check_configuration};
 
-static void cell_webhooks(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void cell_webhooks(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(json_object_get(object, "webhooks")));
 }
 

@@ -83,40 +83,38 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"CronJob", fields, MODEL_COUNT(fields),
                                                   check_cronjob};
 
-static void fill_suspend(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_suspend(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, json_is_true(field_at(object, "spec.suspend")) ? "True" : "False");
 }
 
-static void fill_active(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_active(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "status.active")));
 }
 
-static void fill_last(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_last(const json_t *object, struct model_cell *cell)
 {
     const char *last = field_text(object, "status.lastScheduleTime");
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (last[0] != '\0')
-        buf_append_text(&cell->text, timestamp_format_age(last, now_wall_ms, text));
+        buf_append_text(&cell->text, timestamp_format_age(last, cell->now_wall_ms, text));
 }
 
 /* Reuses the Job's column, because a jobTemplate has the same layout as a Job. */
-static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_containers(const json_t *object, struct model_cell *cell)
 {
-    model_cell_containers(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);
+    model_cell_containers(field_at(object, "spec.jobTemplate"), cell);
 }
 
-static void fill_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_images(const json_t *object, struct model_cell *cell)
 {
-    model_cell_images(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);
+    model_cell_images(field_at(object, "spec.jobTemplate"), cell);
 }
 
-static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_selector(const json_t *object, struct model_cell *cell)
 {
-    model_cell_selector(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);
+    model_cell_selector(field_at(object, "spec.jobTemplate"), cell);
 }
 
 static const struct model_column columns[] = {

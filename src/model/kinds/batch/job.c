@@ -389,9 +389,8 @@ static const struct model_schema_object schema = {"Job", fields, MODEL_COUNT(fie
 
 /* ---- Columns */
 
-static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_status(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     bool failed = strcmp(field_condition(object, "Failed"), "True") == 0;
     bool complete = strcmp(field_condition(object, "Complete"), "True") == 0;
     bool suspended = strcmp(field_condition(object, "Suspended"), "True") == 0;
@@ -402,10 +401,9 @@ static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct mode
     cell->tone = failed ? TONE_BAD : complete ? TONE_GOOD : TONE_NONE;
 }
 
-static void fill_completions(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_completions(const json_t *object, struct model_cell *cell)
 {
     long long succeeded = (long long)field_number(object, "status.succeeded", 0);
-    (void)now_wall_ms;
     if (field_at(object, "spec.completions") != NULL)
         buf_printf(&cell->text, "%lld/%lld", succeeded,
                    (long long)field_number(object, "spec.completions", 1));

@@ -78,9 +78,8 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"Pipeline", fields, MODEL_COUNT(fields),
                                                   check_pipeline};
 
-static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_steps(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(field_at(object, "spec.steps")));
 }
 

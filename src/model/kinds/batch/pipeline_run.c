@@ -45,10 +45,9 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PipelineRun", fields, MODEL_COUNT(fields),
                                                   check_run};
 
-static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_status(const json_t *object, struct model_cell *cell)
 {
     const char *phase = field_text(object, "status.phase");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, phase[0] != '\0' ? phase : "Pending");
     cell->tone = strcmp(phase, "Failed") == 0      ? TONE_BAD
                  : strcmp(phase, "Succeeded") == 0 ? TONE_GOOD
@@ -56,11 +55,10 @@ static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct mode
 }
 
 /* Shows finished steps, including skipped ones, out of the total. */
-static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_steps(const json_t *object, struct model_cell *cell)
 {
     const json_t *steps = field_at(object, "status.steps");
     size_t ended_count = 0;
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(steps); i++) {
         const char *phase = field_text(json_array_get(steps, i), "phase");
         ended_count += strcmp(phase, "Waiting") != 0 && strcmp(phase, "Running") != 0;

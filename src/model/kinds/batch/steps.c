@@ -328,10 +328,9 @@ void model_check_steps(struct model_checker *checker, const json_t *object,
 
 /* ---- Columns */
 
-void model_cell_parameters(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_cell_parameters(const json_t *object, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "spec.parameters");
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *parameter = json_array_get(list, i);
         buf_printf(&cell->text, "%s%s=%s", i > 0 ? "," : "", field_text(parameter, "name"),

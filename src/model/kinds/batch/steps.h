@@ -41,6 +41,6 @@ void model_check_steps(struct model_checker *checker, const json_t *object,
 json_t *model_step_jobs(const json_t *object);
 
 /* Shows the parameters, such as "epochs=10,rate=0.1". */
-void model_cell_parameters(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_cell_parameters(const json_t *object, struct model_cell *cell);
 
 #endif

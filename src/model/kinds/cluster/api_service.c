@@ -111,10 +111,9 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"APIService", fields, MODEL_COUNT(fields),
                                                   check_root};
 
-static void fill_service(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_service(const json_t *object, struct model_cell *cell)
 {
     const json_t *reference = field_at(object, "spec.service");
-    (void)now_wall_ms;
     if (reference == NULL)
         buf_append_text(&cell->text, "Local");
     else
@@ -122,11 +121,10 @@ static void fill_service(const json_t *object, wall_ms_t now_wall_ms, struct mod
                    field_text(reference, "name"));
 }
 
-static void fill_available(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_available(const json_t *object, struct model_cell *cell)
 {
     const json_t *condition =
         field_find(field_at(object, "status.conditions"), "type", "Available");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, condition != NULL ? field_text(condition, "status") : "Unknown");
     if (strcmp(field_text(condition, "status"), "False") == 0)
         buf_printf(&cell->text, " (%s)", field_text(condition, "reason"));

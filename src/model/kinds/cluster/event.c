@@ -115,48 +115,44 @@ static const char *first_time(const json_t *event)
     return time[0] != '\0' ? time : field_text(event, "eventTime");
 }
 
-static void fill_last_seen(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_last_seen(const json_t *event, struct model_cell *cell)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     const char *time = field_text(event, "series.lastObservedTime");
     if (time[0] == '\0')
         time = field_text(event, "lastTimestamp");
     buf_append_text(&cell->text, timestamp_format_age(time[0] != '\0' ? time : first_time(event),
-                                                      now_wall_ms, text));
+                                                      cell->now_wall_ms, text));
 }
 
-static void fill_first_seen(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_first_seen(const json_t *event, struct model_cell *cell)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_append_text(&cell->text, timestamp_format_age(first_time(event), now_wall_ms, text));
+    buf_append_text(&cell->text, timestamp_format_age(first_time(event), cell->now_wall_ms, text));
 }
 
-static void fill_count(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_count(const json_t *event, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%lld",
                (long long)field_number(event, "series.count", field_number(event, "count", 1)));
 }
 
-static void fill_type(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_type(const json_t *event, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(event, "type"));
     cell->tone = strcmp(field_text(event, "type"), "Warning") == 0 ? TONE_WARN : TONE_NONE;
 }
 
 /* Shows the object in lowercase, as kubectl does: "pod/web-1". */
-static void fill_object(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_object(const json_t *event, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     for (const char *c = field_text(event, "involvedObject.kind"); *c != '\0'; c++)
         buf_append_byte(&cell->text, (uint8_t)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c));
     buf_printf(&cell->text, "/%s", field_text(event, "involvedObject.name"));
 }
 
-static void fill_source(const json_t *event, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_source(const json_t *event, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     const char *component = field_text(event, "source.component");
     const char *host = field_text(event, "source.host");
     if (component[0] == '\0')

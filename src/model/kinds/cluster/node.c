@@ -8,10 +8,9 @@
 #include "model/validation/node.h"
 #include "validation/formats.h"
 
-static void fill_status(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_status(const json_t *node, struct model_cell *cell)
 {
     const char *ready = field_condition(node, "Ready");
-    (void)now_wall_ms;
     bool is_ready = strcmp(ready, "True") == 0;
     buf_append_text(&cell->text, is_ready ? "Ready" : ready[0] != '\0' ? "NotReady" : "Unknown");
     if (field_true(node, "spec.unschedulable"))
@@ -20,12 +19,11 @@ static void fill_status(const json_t *node, wall_ms_t now_wall_ms, struct model_
 }
 
 /* Shows the node-role.kubernetes.io/ROLE labels, as kubectl does. */
-static void fill_roles(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_roles(const json_t *node, struct model_cell *cell)
 {
     static const char prefix[] = "node-role.kubernetes.io/";
     const char *key = NULL;
     json_t *value = NULL;
-    (void)now_wall_ms;
     json_object_foreach(field_at(node, "metadata.labels"), key, value)
     {
         if (string_has_prefix(key, prefix))
@@ -34,17 +32,15 @@ static void fill_roles(const json_t *node, wall_ms_t now_wall_ms, struct model_c
     }
 }
 
-static void fill_address(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_address(const json_t *node, struct model_cell *cell)
 {
     const json_t *address = field_find(field_at(node, "status.addresses"), "type", "InternalIP");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(address, "address"));
 }
 
-static void fill_external(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_external(const json_t *node, struct model_cell *cell)
 {
     const json_t *address = field_find(field_at(node, "status.addresses"), "type", "ExternalIP");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(address, "address"));
 }
 
@@ -57,21 +53,18 @@ static void fill_used(const json_t *node, const char *resource, struct model_cel
                           field_text(field_at(node, "status.allocatable"), resource), text, NULL));
 }
 
-static void fill_cpu(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_cpu(const json_t *node, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_used(node, "cpu", cell);
 }
 
-static void fill_memory(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_memory(const json_t *node, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_used(node, "memory", cell);
 }
 
-static void fill_pods(const json_t *node, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_pods(const json_t *node, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_used(node, "pods", cell);
 }
 

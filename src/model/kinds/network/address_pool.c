@@ -80,17 +80,15 @@ static const struct model_schema_field fields[] = {
 };
 static const struct model_schema_object schema = {"AddressPool", fields, MODEL_COUNT(fields), NULL};
 
-static void fill_ranges(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ranges(const json_t *object, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "spec.addresses");
-    (void)now_wall_ms;
     json_list_join(list, NULL, ",", &cell->text);
 }
 
-static void fill_holders(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_holders(const json_t *object, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "status.addresses");
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *node = field_text(json_array_get(list, i), "node");
         buf_printf(&cell->text, "%s%s=%s", i > 0 ? "," : "",

@@ -143,11 +143,10 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 /* Maximum items shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3
 
-static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ports(const json_t *object, struct model_cell *cell)
 {
     const json_t *ports = json_object_get(object, "ports");
     size_t count = json_array_size(ports);
-    (void)now_wall_ms;
     for (size_t i = 0; i < count && i < SHOWN_MAX; i++)
         buf_printf(&cell->text, "%s%lld", i > 0 ? "," : "",
                    (long long)field_number(json_array_get(ports, i), "port", 0));
@@ -157,11 +156,10 @@ static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model
         buf_printf(&cell->text, " + %zu more...", count - SHOWN_MAX);
 }
 
-static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_endpoints(const json_t *object, struct model_cell *cell)
 {
     const json_t *endpoints = json_object_get(object, "endpoints");
     size_t count = json_array_size(endpoints);
-    (void)now_wall_ms;
     for (size_t i = 0; i < count && i < SHOWN_MAX; i++) {
         const json_t *addresses = json_object_get(json_array_get(endpoints, i), "addresses");
         const char *address = json_string_value(json_array_get(addresses, 0));

@@ -82,11 +82,10 @@ static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COU
 /* Maximum endpoints shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3
 
-static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_endpoints(const json_t *object, struct model_cell *cell)
 {
     const json_t *subsets = json_object_get(object, "subsets");
     size_t count = 0;
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(subsets); i++) {
         const json_t *subset = json_array_get(subsets, i);
         const json_t *addresses = json_object_get(subset, "addresses");

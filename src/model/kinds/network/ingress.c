@@ -418,10 +418,9 @@ static const struct model_schema_object schema = {"Ingress", fields, MODEL_COUNT
 
 /* ---- Columns */
 
-static void fill_hosts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_hosts(const json_t *object, struct model_cell *cell)
 {
     const json_t *rules = field_at(object, "spec.rules");
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(rules); i++) {
         const char *host = field_text(json_array_get(rules, i), "host");
         buf_printf(&cell->text, "%s%s", i > 0 ? "," : "", host[0] != '\0' ? host : "*");
@@ -430,16 +429,14 @@ static void fill_hosts(const json_t *object, wall_ms_t now_wall_ms, struct model
         buf_append_text(&cell->text, "*");
 }
 
-static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_address(const json_t *object, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "status.loadBalancer.ingress");
-    (void)now_wall_ms;
     json_list_join(list, "ip", ",", &cell->text);
 }
 
-static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ports(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text,
                     json_array_size(field_at(object, "spec.tls")) > 0 ? "80, 443" : "80");
 }

@@ -29,11 +29,10 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 }
 
 /* Shows "KIND.GROUP/NAME". */
-static void fill_parameters(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_parameters(const json_t *object, struct model_cell *cell)
 {
     const json_t *parameters = field_at(object, "spec.parameters");
     const char *group = field_text(parameters, "apiGroup");
-    (void)now_wall_ms;
     if (parameters != NULL)
         buf_printf(&cell->text, "%s%s%s/%s", field_text(parameters, "kind"),
                    group[0] != '\0' ? "." : "", group, field_text(parameters, "name"));

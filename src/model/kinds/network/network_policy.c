@@ -162,9 +162,8 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"NetworkPolicy", fields, MODEL_COUNT(fields),
                                                   NULL};
 
-static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_selector(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_pairs(field_at(object, "spec.podSelector.matchLabels"), cell);
 }
 

@@ -327,26 +327,23 @@ static const struct model_schema_object schema = {"Service", fields, MODEL_COUNT
 
 /* ---- Columns */
 
-static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_address(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(object, "spec.clusterIP"));
 }
 
-static void fill_external(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_external(const json_t *object, struct model_cell *cell)
 {
     const json_t *list = field_at(object, "status.loadBalancer.ingress");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_text(object, "spec.externalName"));
     json_list_join(list, "ip", ",", &cell->text);
     if (cell->text.size_bytes == 0 && is(json_object_get(object, "spec"), "type", "LoadBalancer"))
         buf_append_text(&cell->text, "<pending>");
 }
 
-static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ports(const json_t *object, struct model_cell *cell)
 {
     const json_t *ports = field_at(object, "spec.ports");
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(ports); i++) {
         const json_t *item = json_array_get(ports, i);
         long long node_port = field_number(item, "nodePort", 0);
@@ -358,9 +355,8 @@ static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model
     }
 }
 
-static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_selector(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_pairs(field_at(object, "spec.selector"), cell);
 }
 

@@ -65,15 +65,13 @@ static void fill(const json_t *share, struct model_cell *cell)
         buf_append_text(&cell->text, json_is_string(share) ? json_text(share) : "N/A");
 }
 
-static void fill_available(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_available(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill(field_at(object, "spec.minAvailable"), cell);
 }
 
-static void fill_unavailable(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_unavailable(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill(field_at(object, "spec.maxUnavailable"), cell);
 }
 

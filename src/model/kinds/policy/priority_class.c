@@ -44,9 +44,8 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
 static const struct model_schema_object schema = {"PriorityClass", fields, MODEL_COUNT(fields),
                                                   check};
 
-static void fill_default(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_default(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_true(object, "globalDefault") ? "true" : "false");
 }
 

@@ -120,15 +120,13 @@ static void fill(const json_t *object, bool limits, struct model_cell *cell)
     }
 }
 
-static void fill_requests(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_requests(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill(object, false, cell);
 }
 
-static void fill_limits(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_limits(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill(object, true, cell);
 }
 

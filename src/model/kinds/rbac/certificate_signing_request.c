@@ -102,18 +102,16 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"CertificateSigningRequest", fields,
                                                   MODEL_COUNT(fields), NULL};
 
-static void fill_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_duration(const json_t *object, struct model_cell *cell)
 {
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     int64_t duration_s = field_number(object, "spec.expirationSeconds", 0);
-    (void)now_wall_ms;
     if (duration_s > 0)
         buf_append_text(&cell->text, duration_format((uint64_t)duration_s * 1000, text));
 }
 
-static void fill_condition(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_condition(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%s%s%s",
                field_condition(object, "Denied")[0] != '\0'     ? "Denied"
                : field_condition(object, "Approved")[0] != '\0' ? "Approved"

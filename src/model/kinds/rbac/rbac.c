@@ -133,9 +133,8 @@ void model_rbac_check_update(struct model_checker *checker, json_t *before, json
                       "delete the binding first");
 }
 
-void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_rbac_fill_role(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%s/%s", field_text(object, "roleRef.kind"),
                field_text(object, "roleRef.name"));
 }
@@ -153,20 +152,17 @@ static void fill_subjects(const json_t *object, const char *kind, struct model_c
     }
 }
 
-void model_rbac_fill_users(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_rbac_fill_users(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_subjects(object, "User", cell);
 }
 
-void model_rbac_fill_groups(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_rbac_fill_groups(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_subjects(object, "Group", cell);
 }
 
-void model_rbac_fill_accounts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+void model_rbac_fill_accounts(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     fill_subjects(object, "ServiceAccount", cell);
 }

@@ -18,10 +18,10 @@ void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
 void model_rbac_check_update(struct model_checker *checker, json_t *before, json_t *after);
 
 /* Fill the table columns of the RBAC kinds. */
-void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_rbac_fill_users(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_rbac_fill_groups(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-void model_rbac_fill_accounts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+void model_rbac_fill_role(const json_t *object, struct model_cell *cell);
+void model_rbac_fill_users(const json_t *object, struct model_cell *cell);
+void model_rbac_fill_groups(const json_t *object, struct model_cell *cell);
+void model_rbac_fill_accounts(const json_t *object, struct model_cell *cell);
 
 /* clang-format off */
 #define MODEL_RBAC_ROLE_COLUMNS                                                                     \

@@ -20,9 +20,8 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"ServiceAccount", fields, MODEL_COUNT(fields),
                                                   NULL};
 
-static void fill_secrets(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_secrets(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_array_size(json_object_get(object, "secrets")));
 }
 

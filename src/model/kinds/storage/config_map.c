@@ -53,9 +53,8 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"ConfigMap", fields, MODEL_COUNT(fields), check};
 
-static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_data(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu",
                json_object_size(json_object_get(object, "data")) +
                    json_object_size(json_object_get(object, "binaryData")));

@@ -164,16 +164,14 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                            "field is immutable; delete the PersistentVolume and create it again");
 }
 
-static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_modes(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_access_modes(field_at(object, "spec.accessModes"), cell);
 }
 
-static void fill_claim(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_claim(const json_t *object, struct model_cell *cell)
 {
     const char *name = field_text(object, "spec.claimRef.name");
-    (void)now_wall_ms;
     if (name[0] != '\0')
         buf_printf(&cell->text, "%s/%s", field_text(object, "spec.claimRef.namespace"), name);
 }

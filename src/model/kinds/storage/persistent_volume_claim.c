@@ -45,17 +45,15 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PersistentVolumeClaim", fields,
                                                   MODEL_COUNT(fields), model_check_claim};
 
-static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_status(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_at(object, "metadata.deletionTimestamp") != NULL
                                      ? "Terminating"
                                      : field_text(object, "status.phase"));
 }
 
-static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_modes(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_access_modes(field_at(object, "status.accessModes"), cell);
 }
 

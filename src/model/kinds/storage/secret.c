@@ -145,16 +145,14 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"Secret", fields, MODEL_COUNT(fields), check};
 
-static void fill_type(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_type(const json_t *object, struct model_cell *cell)
 {
     const char *type = model_json_text(object, "type");
-    (void)now_wall_ms;
     buf_append_text(&cell->text, type != NULL ? type : "");
 }
 
-static void fill_data(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_data(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%zu", json_object_size(json_object_get(object, "data")));
 }
 

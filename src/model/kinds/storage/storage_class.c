@@ -54,9 +54,8 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     model_check_fixed(checker, before, after, "volumeBindingMode", MODEL_REASON_INVALID, why);
 }
 
-static void fill_expansion(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_expansion(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_append_text(&cell->text, field_true(object, "allowVolumeExpansion") ? "true" : "false");
 }
 

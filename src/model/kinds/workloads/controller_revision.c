@@ -31,12 +31,11 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 }
 
 /* Shows the owner, such as "daemonset.apps/agent". */
-static void fill_controller(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_controller(const json_t *object, struct model_cell *cell)
 {
     const json_t *owner = json_array_get(field_at(object, "metadata.ownerReferences"), 0);
     const struct model_kind_info *kind =
         model_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
-    (void)now_wall_ms;
     if (kind != NULL)
         buf_printf(&cell->text, "%s.%s/%s", kind->singular, kind->group, field_text(owner, "name"));
 }

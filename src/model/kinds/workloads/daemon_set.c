@@ -202,9 +202,8 @@ static const struct model_schema_object schema = {"DaemonSet", fields, MODEL_COU
 
 /* ---- Columns */
 
-static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_selector(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     json_t *pairs = field_at(object, "spec.template.spec.nodeSelector");
     if (json_object_size(pairs) > 0)
         model_cell_pairs(pairs, cell);
@@ -212,10 +211,9 @@ static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct mo
         buf_append_text(&cell->text, "<none>");
 }
 
-static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ready(const json_t *object, struct model_cell *cell)
 {
     int64_t ready = field_number(object, "status.numberReady", 0);
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%lld", (long long)ready);
     cell->tone =
         ready >= field_number(object, "status.desiredNumberScheduled", 0) ? TONE_GOOD : TONE_WARN;

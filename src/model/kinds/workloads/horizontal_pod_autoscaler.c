@@ -427,9 +427,8 @@ static const struct model_legacy_version legacy_version = {.version = "v1",
 
 /* ---- Columns */
 
-static void fill_reference(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_reference(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%s/%s", field_text(object, "spec.scaleTargetRef.kind"),
                field_text(object, "spec.scaleTargetRef.name"));
 }
@@ -448,11 +447,10 @@ static void put_value(const json_t *value, struct buf *text)
 }
 
 /* Shows current and target values, such as "cpu: 35%/80%". */
-static void fill_targets(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_targets(const json_t *object, struct model_cell *cell)
 {
     const json_t *metrics = field_at(object, "spec.metrics");
     const json_t *current = field_at(object, "status.currentMetrics");
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
         const json_t *wanted = model_metric_source(json_array_get(metrics, i));
         const json_t *is = model_metric_source(json_array_get(current, i));

@@ -148,35 +148,34 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"Pod", fields, MODEL_COUNT(fields),
                                                   model_check_pod};
 
-static void fill_ready(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ready(const json_t *pod, struct model_cell *cell)
 {
     struct pod_state state;
-    pod_state_of(pod, now_wall_ms, &state);
+    pod_state_of(pod, cell->now_wall_ms, &state);
     buf_printf(&cell->text, "%zu/%zu", state.ready_count, state.containers_count);
 }
 
-static void fill_status(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_status(const json_t *pod, struct model_cell *cell)
 {
     struct pod_state state;
-    pod_state_of(pod, now_wall_ms, &state);
+    pod_state_of(pod, cell->now_wall_ms, &state);
     buf_append_text(&cell->text, state.status);
     cell->tone = state.tone;
 }
 
-static void fill_restarts(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_restarts(const json_t *pod, struct model_cell *cell)
 {
     struct pod_state state;
-    pod_state_of(pod, now_wall_ms, &state);
+    pod_state_of(pod, cell->now_wall_ms, &state);
     buf_printf(&cell->text, "%lld", (long long)state.restarts);
     if (state.restarted[0] != '\0')
         buf_printf(&cell->text, " (%s ago)", state.restarted);
 }
 
-static void fill_gates(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_gates(const json_t *pod, struct model_cell *cell)
 {
     const json_t *gates = field_at(pod, "spec.readinessGates");
     size_t open_count = 0;
-    (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(gates); i++) {
         const char *type = field_text(json_array_get(gates, i), "conditionType");
         open_count += strcmp(field_condition(pod, type), "True") == 0;

@@ -13,21 +13,18 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"PodTemplate", fields, MODEL_COUNT(fields), NULL};
 
-static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_containers(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     json_list_join(field_at(object, "template.spec.containers"), "name", ",", &cell->text);
 }
 
-static void fill_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_images(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     json_list_join(field_at(object, "template.spec.containers"), "image", ",", &cell->text);
 }
 
-static void fill_labels(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_labels(const json_t *object, struct model_cell *cell)
 {
-    (void)now_wall_ms;
     model_cell_pairs(field_at(object, "template.metadata.labels"), cell);
 }
 

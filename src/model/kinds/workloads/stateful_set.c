@@ -289,11 +289,10 @@ static const struct model_schema_object schema = {"StatefulSet", fields, MODEL_C
 
 /* ---- Columns */
 
-static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
+static void fill_ready(const json_t *object, struct model_cell *cell)
 {
     int64_t desired = field_number(object, "spec.replicas", 1);
     int64_t ready = field_number(object, "status.readyReplicas", 0);
-    (void)now_wall_ms;
     buf_printf(&cell->text, "%lld/%lld", (long long)ready, (long long)desired);
     cell->tone = ready >= desired ? TONE_GOOD : TONE_WARN;
 }

@@ -13,6 +13,7 @@
 struct model_cell {
     struct buf text; /* "" is shown as "<none>". */
     enum tone tone;
+    wall_ms_t now_wall_ms; /* The time at which ages are shown. `model_column_fill` sets it. */
 };
 
 struct model_column {
@@ -23,7 +24,7 @@ struct model_column {
     const char *type;
     bool wide; /* Shown only with -o wide (priority 1 in Kubernetes). */
     /* Appends to the cell. `object` may lack any field. */
-    void (*fill)(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
+    void (*fill)(const json_t *object, struct model_cell *cell);
     const char *path; /* The field to show if `fill` is NULL, such as "spec.type". */
 };
 
