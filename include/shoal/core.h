@@ -137,10 +137,10 @@ enum event_kind {
     EVENT_FLOATING,       /* `floating` is this node's report (shoal/floating.h). */
     EVENT_VOLUME,         /* `volume` concerns a volume or replica (effect/replica_task.h). */
     EVENT_SHUTDOWN,       /* The host is shutting down (shoal/shutdown.h). */
-    EVENT_CANARY,         /* `canary` counts failed requests of an Ingress (shoal/canaries.h). */
-    EVENT_EVICTION,       /* A client's `eviction` was allowed (shoal/evictions.h). */
-    EVENT_ALERTS,         /* `alerts` is the result of a scan or request (alerts/alerts.h). */
-    EVENT_ACME,           /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
+    EVENT_CANARY,   /* `canary` counts failed requests of an Ingress (effect/canary_errors.h). */
+    EVENT_EVICTION, /* A client's `eviction` was allowed (shoal/evictions.h). */
+    EVENT_ALERTS,   /* `alerts` is the result of a scan or request (alerts/alerts.h). */
+    EVENT_ACME,     /* `acme` is the result of an EFFECT_ACME_CALL (acme/call.h). */
 };
 
 /* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,

@@ -1,6 +1,4 @@
 /* shoal exec: runs a command in a running container. */
-#include "client/resource.h"
-#include "pod_select.h"
 #include "session.h"
 
 static const struct cli_option options[] = {
@@ -13,33 +11,10 @@ static const struct cli_option options[] = {
 
 static int run(struct cli *cli, const struct cli_arguments *arguments)
 {
-    struct error error = ERROR_INIT;
-    struct client *client = NULL;
-    struct buf pod = BUF_INIT, path = BUF_INIT;
-    bool input = cli_flag(arguments, "stdin", false);
-    bool terminal = cli_flag(arguments, "tty", false);
-    int code = SESSION_NOT_RUN;
     if (cli_operands_count(arguments) < 2)
         return cli_usage_error(cli, arguments,
                                "specify a pod and a command: shoal exec -it POD sh");
-    int result = cli_connect(cli, arguments, &client, &error);
-    if (result == 0)
-        result = pod_select(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
-                            &pod, &error);
-    if (result == 0) {
-        session_path(resource_namespace(arguments), buf_text(&pod), "exec", input, terminal,
-                     cli_value(arguments, "container"), &path);
-        for (size_t i = 1; i < cli_operands_count(arguments); i++) {
-            buf_append_text(&path, "&command=");
-            percent_escape(&path, cli_operand(arguments, i));
-        }
-        result = session_run(cli, client, buf_text(&path), input, terminal, &code, &error);
-    }
-    if (result < 0)
-        code = cli_fail(cli, &error);
-    buf_fini(&pod);
-    buf_fini(&path);
-    return code;
+    return session_command(cli, arguments, "exec");
 }
 
 const struct cli_command command_exec = {

@@ -9,9 +9,11 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "base/percent.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "pod_select.h"
 #include "session.h"
 #include "websocket/websocket.h"
 
@@ -300,4 +302,32 @@ int session_call(struct cli *cli, struct client *client, const char *path, FILE 
     return result < 0 && !session.begun
                ? -1
                : error_set(error, ERROR_UNAVAILABLE, "lost the connection to the node");
+}
+
+int session_command(struct cli *cli, const struct cli_arguments *arguments, const char *verb)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    struct buf pod = BUF_INIT, path = BUF_INIT;
+    bool input = cli_flag(arguments, "stdin", false);
+    bool terminal = cli_flag(arguments, "tty", false);
+    int code = SESSION_NOT_RUN;
+    int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0)
+        result = pod_select(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
+                            &pod, &error);
+    if (result == 0) {
+        session_path(resource_namespace(arguments), buf_text(&pod), verb, input, terminal,
+                     cli_value(arguments, "container"), &path);
+        for (size_t i = 1; i < cli_operands_count(arguments); i++) {
+            buf_append_text(&path, "&command=");
+            percent_escape(&path, cli_operand(arguments, i));
+        }
+        result = session_run(cli, client, buf_text(&path), input, terminal, &code, &error);
+    }
+    if (result < 0)
+        code = cli_fail(cli, &error);
+    buf_fini(&pod);
+    buf_fini(&path);
+    return code;
 }

@@ -23,5 +23,8 @@ int session_copy(struct cli *cli, struct client *client, const char *path, FILE 
 /* Runs a session that either succeeds or fails with a message, which `error` then receives. */
 int session_call(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
                  FILE *err, struct error *error);
+/* Implements `shoal exec` and `shoal attach`, and returns the exit code. The first operand selects
+ * the pod, and any others are the command. */
+int session_command(struct cli *cli, const struct cli_arguments *arguments, const char *verb);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "order.h"
@@ -178,7 +179,7 @@ static int take_authorization(struct call *call, const json_t *authorization, js
     const char *host = field_text(authorization, "identifier.value");
     const json_t *challenge =
         field_find(json_object_get(authorization, "challenges"), "type", "http-01");
-    if (!acme_has_host(call->hosts, host))
+    if (!json_list_has(call->hosts, host))
         return error_set(error, ERROR_DENIED,
                          "the CA sent an authorization for a name that was not ordered");
     if (has_status(authorization, "valid"))

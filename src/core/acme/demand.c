@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -19,7 +20,7 @@
 static void add_host(json_t *hosts, const char *host)
 {
     size_t at = 0, count = json_array_size(hosts);
-    if (host[0] == '\0' || count > ACME_HOSTS_MAX || acme_has_host(hosts, host))
+    if (host[0] == '\0' || count > ACME_HOSTS_MAX || json_list_has(hosts, host))
         return;
     while (at < count && strcmp(json_text(json_array_get(hosts, at)), host) < 0)
         at++;

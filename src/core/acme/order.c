@@ -39,14 +39,6 @@ size_t acme_list_hosts(const json_t *hosts, const char *ret_names[static ACME_HO
     return count;
 }
 
-bool acme_has_host(const json_t *hosts, const char *host)
-{
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(json_text(json_array_get(hosts, i)), host) == 0)
-            return true;
-    return false;
-}
-
 void acme_get_data(const json_t *object, const char *name, struct buf *value)
 {
     base64_decode(json_text(json_object_get(json_object_get(object, "data"), name)), value);

@@ -43,7 +43,6 @@ const char *acme_hex(uint64_t hash, char text[static FINGERPRINT_BYTES]);
 const char *acme_fingerprint(const char *chain, char text[static FINGERPRINT_BYTES]);
 /* Lists at most ACME_HOSTS_MAX strings of a JSON array, and returns their number. */
 size_t acme_list_hosts(const json_t *hosts, const char *ret_names[static ACME_HOSTS_MAX]);
-bool acme_has_host(const json_t *hosts, const char *host);
 
 /* Append or set the decoded value `name` in the `data` of a Secret, account or order. */
 void acme_get_data(const json_t *object, const char *name, struct buf *value);

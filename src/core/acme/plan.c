@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -331,7 +332,7 @@ static bool is_left_to_other(struct planner *planner)
     bool is_taken = demand_is_valid(&demand);
     for (size_t i = 0; i < json_array_size(planner->demand.hosts) && is_taken; i++) {
         const char *host = json_text(json_array_get(planner->demand.hosts, i));
-        if (!acme_has_host(demand.hosts, host))
+        if (!json_list_has(demand.hosts, host))
             planner_report(planner,
                            "Ingress %s orders it without %s; add the host there, or use another "
                            "Secret",
