@@ -9,6 +9,7 @@
 #include "implicit.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
+#include "model/admission/request.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
@@ -129,38 +130,12 @@ static json_t *clusterrole_parsed(struct api *api, const struct core_object *obj
     return json_object_get(api->rights, object->key);
 }
 
-static bool expression_holds(const json_t *expression, const json_t *labels)
-{
-    const char *operator= field_text(expression, "operator");
-    const json_t *values = json_object_get(expression, "values");
-    const json_t *label = json_object_get(labels, field_text(expression, "key"));
-    bool found = label != NULL && json_array_size(values) == 0;
-    for (size_t i = 0; i < json_array_size(values); i++)
-        found = found || json_equal(json_array_get(values, i), label);
-    return found == (strcmp(operator, "In") == 0 || strcmp(operator, "Exists") == 0);
-}
-
-static bool selector_matches(const json_t *selector, const json_t *labels)
-{
-    const json_t *expressions = json_object_get(selector, "matchExpressions");
-    const char *key = NULL;
-    json_t *value = NULL;
-    json_object_foreach(json_object_get(selector, "matchLabels"), key, value)
-    {
-        if (!json_equal(value, json_object_get(labels, key)))
-            return false;
-    }
-    for (size_t i = 0; i < json_array_size(expressions); i++)
-        if (!expression_holds(json_array_get(expressions, i), labels))
-            return false;
-    return true;
-}
-
 static bool selects(const json_t *role, const json_t *other)
 {
     const json_t *selectors = field_at(role, "aggregationRule.clusterRoleSelectors");
     for (size_t i = 0; i < json_array_size(selectors); i++)
-        if (selector_matches(json_array_get(selectors, i), field_at(other, "metadata.labels")))
+        if (model_label_selector_matches(json_array_get(selectors, i),
+                                         field_at(other, "metadata.labels")))
             return true;
     return false;
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/log_origin.h"
-#include "base/json_text.h"
+#include "base/json_list.h"
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
@@ -75,15 +75,6 @@ void api_log_origin(struct api *api, const char *namespace_name, const uint8_t p
     json_decref(json);
 }
 
-static bool has_owner(const json_t *origin, const char *key)
-{
-    const json_t *owners = json_object_get(origin, "owners");
-    for (size_t i = 0; i < json_array_size(owners); i++)
-        if (strcmp(json_text(json_array_get(owners, i)), key) == 0)
-            return true;
-    return false;
-}
-
 /* Logs have no scope if their pod started before its Namespace reached the node. Their age then
  * decides. */
 static bool is_in_scope(const struct log_scope *scope, const struct log_source *source,
@@ -103,7 +94,8 @@ bool log_filter_matches(const struct log_filter *filter, const struct log_source
     json_t *origin = json_loads(source->origin, 0, NULL);
     bool matches =
         is_in_scope(&filter->scope, source, origin) &&
-        (filter->owner_key == NULL || has_owner(origin, filter->owner_key)) &&
+        (filter->owner_key == NULL ||
+         json_list_has(json_object_get(origin, "owners"), filter->owner_key)) &&
         (filter->labels == NULL || (origin != NULL && model_query_matches(filter->labels, origin)));
     json_decref(origin);
     return matches;
