@@ -152,7 +152,7 @@ static void (*const work_functions[WORK_COUNT])(struct agent *agent) = {
     [WORK_DNS_ADDRESS] = ingress_proxy_update_listeners,
     [WORK_API_ADDRESSES] = api_port_host_changed,
     [WORK_API_PORT] = api_port_reconcile,
-    [WORK_API_DEADLINE] = listeners_arm,
+    [WORK_API_DEADLINE] = listeners_serve,
 };
 
 /* Returns false if nothing was left to do. Effects go first, so that work sees what they change. */

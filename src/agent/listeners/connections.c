@@ -125,7 +125,7 @@ static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_
     else if (size_bytes < 0)
         local_drop(local);
     if (size_bytes > 0 && local->guarded)
-        listeners_arm(local->agent);
+        agent_due(local->agent, WORK_API_DEADLINE);
 }
 
 static void local_pause(void *context, bool paused)
@@ -211,22 +211,14 @@ static void on_api_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     listen_when_synced(agent);
     api_tick(agent->api);
-    listeners_arm(agent);
+    agent_due(agent, WORK_API_DEADLINE);
 }
 
-void listeners_arm(struct agent *agent)
+void listeners_serve(struct agent *agent)
 {
-    agent->listeners->is_woken = true;
-}
-
-/* Runs before the event loop polls, so once for all the events of an iteration. */
-static void on_api_prepare(uv_prepare_t *prepare)
-{
-    struct agent *agent = prepare->data;
-    if (!agent->listeners->is_woken || agent->api == NULL || agent->closing)
+    if (agent->api == NULL || agent->closing)
         return;
     api_flush(agent->api);
-    agent->listeners->is_woken = false;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t due_boot_ms = api_deadline(agent->api);
     if (!agent->serves_api && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
@@ -262,7 +254,7 @@ int listeners_open(struct agent *agent, struct error *error)
         return error_set(error, ERROR_IO, "cannot listen on %s: %s", path, uv_strerror(status));
     agent->opened_boot_ms = agent_now().boot_ms;
     listen_when_synced(agent);
-    listeners_arm(agent);
+    agent_due(agent, WORK_API_DEADLINE);
     return 0;
 }
 
@@ -326,7 +318,7 @@ static void remote_on_data(void *context, struct net_tunnel *tunnel, struct byte
     struct agent *agent = remote->agent;
     (void)tunnel;
     api_connection_data(remote->connection, data); /* May free `remote`. */
-    listeners_arm(agent);
+    agent_due(agent, WORK_API_DEADLINE);
 }
 
 static void remote_on_eof(void *context, struct net_tunnel *tunnel)
@@ -385,7 +377,7 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         .on_closed = remote_on_closed,
     };
     net_tunnel_accept(tunnel, &callbacks);
-    listeners_arm(agent);
+    agent_due(agent, WORK_API_DEADLINE);
 }
 
 void listeners_close(struct agent *agent)
@@ -412,10 +404,6 @@ void listeners_init(struct agent *agent)
 {
     agent->listeners = MEM_NEW(struct listeners);
     agent_timer_init(agent, &agent->listeners->api_timer);
-    ASSERT(uv_prepare_init(agent->loop, &agent->listeners->api_prepare) == 0);
-    agent->listeners->api_prepare.data = agent;
-    ASSERT(uv_prepare_start(&agent->listeners->api_prepare, on_api_prepare) == 0);
-    uv_unref((uv_handle_t *)&agent->listeners->api_prepare);
     ASSERT(uv_pipe_init(agent->loop, &agent->listeners->socket, 0) == 0);
     agent->listeners->socket.data = agent;
 }

@@ -13,9 +13,8 @@ int listeners_open(struct agent *agent, struct error *error);
 /* Serves the API on the socket `fd` and takes ownership of it. Each request must carry a token.
  * Returns false if there are too many connections. */
 bool listeners_adopt(struct agent *agent, int fd);
-/* Has the API's output sent and its timer scheduled before the event loop next polls. Call it after
- * each `core_step`. */
-void listeners_arm(struct agent *agent);
+/* Runs WORK_API_DEADLINE: serves the requests that are ready, and schedules the API's timer. */
+void listeners_serve(struct agent *agent);
 void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
                          const struct address *from);
 void listeners_close(struct agent *agent);

@@ -10,8 +10,6 @@ struct listeners {
     LIST_HEAD(, local) locals;   /* Connections to the local socket. */
     LIST_HEAD(, remote) remotes; /* Tunnels that carry API requests. */
     uv_timer_t api_timer;
-    uv_prepare_t api_prepare;
-    bool is_woken; /* See `listeners_arm`. */
 };
 
 #endif

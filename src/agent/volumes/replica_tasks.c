@@ -282,5 +282,5 @@ static void on_load_timer(uv_timer_t *timer)
 void replica_tasks_open(struct agent *agent)
 {
     if (!agent->options->safe_mode)
-        (void)uv_timer_start(&agent->volumes->replicas_timer, on_load_timer, 0, 0);
+        (void)uv_timer_start(&agent->volumes->replicas_load_timer, on_load_timer, 0, 0);
 }

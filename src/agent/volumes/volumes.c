@@ -21,6 +21,7 @@ void volumes_init(struct agent *agent)
     agent_timer_init(agent, &agent->volumes->review_timer);
     agent_timer_init(agent, &agent->volumes->clones_timer);
     agent_timer_init(agent, &agent->volumes->replicas_timer);
+    agent_timer_init(agent, &agent->volumes->replicas_load_timer);
     captures_init(agent);
 }
 

@@ -28,7 +28,7 @@ struct volumes {
     struct api_snapshot_stats snapshot_stats;
 
     LIST_HEAD(, replica_job) replica_jobs;
-    uv_timer_t replicas_timer;
+    uv_timer_t replicas_timer, replicas_load_timer;
 
     bool copying; /* A volume is being received. */
     /* True once incomplete transfers from before the agent restarted have been removed. */
