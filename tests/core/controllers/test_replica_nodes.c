@@ -332,6 +332,7 @@ START_TEST(a_failover_that_loses_too_much_is_withheld_with_one_event)
     volume->stored_idle_id = example->stored_idle_id;
     volume->replica = (struct local_replica){.knows_age = example->captured_boot_ms != 0,
                                              .captured_boot_ms = example->captured_boot_ms,
+                                             .source = {.node = 2},
                                              .idle_id = example->idle_id};
     const struct volume_group group = {
         .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
@@ -355,8 +356,11 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
     binding->epoch = 5;
     *(_i % 2 == 0 ? &binding->restored_epoch : &binding->adopted_epoch) = 5;
     volume->stored_idle_id = _i / 2 == 0 ? 0 : 7;
-    volume->replica = (struct local_replica){
-        .exists = true, .epoch = 4, .knows_age = true, .idle_id = volume->stored_idle_id};
+    volume->replica = (struct local_replica){.exists = true,
+                                             .epoch = 4,
+                                             .knows_age = true,
+                                             .source = {.node = 2},
+                                             .idle_id = volume->stored_idle_id};
     const struct volume_group group = {
         .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
     ck_assert(failover_withhold(&ctx, &group));
@@ -365,6 +369,85 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
     ck_assert_ptr_nonnull(strstr(take_event(), "is undone"));
     volume->replica.epoch = 5;
     ck_assert(!failover_withhold(&ctx, &group));
+}
+END_TEST
+
+/* Refreshes the replica from node 2, at revision 10 and epoch 3 of the binding. */
+static void refresh_from_node_2(struct tracked_volume *volume)
+{
+    struct model_binding *binding = &volume->claim.binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    binding->node = 2;
+    binding->revision = 10;
+    binding->epoch = 3;
+    ck_assert(model_binding_key(volume->claim.key, binding->claim_uid, key));
+    (void)put(key, model_binding_encode(binding));
+    replica_start_task(&ctx, volume, REPLICA_REFRESH);
+    struct replica_report report = {.number = volume->replica.task.number,
+                                    .claim_key = volume->claim.key,
+                                    .exists = true,
+                                    .epoch = 3,
+                                    .instant_wall_ms = view.now.wall_ms};
+    memcpy(report.claim_uid, binding->claim_uid, sizeof(report.claim_uid));
+    replica_take_report(ctx.control, &report);
+    volume->written_boot_ms = (int64_t)view.now.boot_ms;
+}
+
+/* What the register turns out to hold after that refresh. */
+static const struct source_example {
+    uint64_t node, moved_from;
+    uint32_t revision, epoch;
+    bool promoting, is_withheld;
+} source_examples[] = {
+    {2, 0, 10, 3, false, false}, {2, 0, 14, 3, false, false}, /* Two moves were canceled. */
+    {2, 3, 12, 3, false, false}, /* One was canceled, and an earlier one had completed. */
+    {3, 0, 11, 11, true, false}, /* Node 3 failed before it could start a pod. */
+    {3, 0, 12, 11, false, true}, /* A failover. */
+    {4, 0, 13, 13, true, true},  /* A failover, and the start of another. */
+    {2, 0, 14, 13, false, true}, /* A failover, and another one back. */
+    {3, 2, 12, 3, false, true},  /* A move. */
+    {2, 3, 13, 3, false, true},  /* The end of a move, and a move back. */
+};
+
+START_TEST(a_refresh_from_a_former_node_does_not_make_a_replica_recent)
+{
+    const struct source_example *example = &source_examples[_i];
+    struct tracked_volume *volume = add_volume("data", 1);
+    struct model_binding *binding = &volume->claim.binding;
+    refresh_from_node_2(volume);
+    binding->node = example->node;
+    binding->moved_from = example->moved_from;
+    binding->revision = example->revision;
+    binding->epoch = example->epoch;
+    binding->promoting = example->promoting;
+    const struct volume_group group = {
+        .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
+    ck_assert(failover_withhold(&ctx, &group) == example->is_withheld);
+    ck_assert((strstr(volume->withheld, "changed nodes") != NULL) == example->is_withheld);
+}
+END_TEST
+
+START_TEST(no_refresh_starts_while_the_driver_would_ask_a_former_node)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    refresh_from_node_2(volume);
+    volume->claim.binding.node = 3; /* The VolumeBinding still names node 2. */
+    replica_start_task(&ctx, volume, REPLICA_REFRESH);
+    ck_assert_uint_eq(volume->replica.task.number, 0);
+}
+END_TEST
+
+/* The VolumeReplication of node 3 may arrive before the VolumeBinding that names that node. */
+START_TEST(only_the_node_that_is_idle_completes_a_replica)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    volume->plan.node = _i == 0 ? 2 : 3;
+    volume->plan.idle_id = volume->stored_idle_id = 7;
+    refresh_from_node_2(volume);
+    volume->claim.binding.node = volume->plan.node;
+    const struct volume_group group = {
+        .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
+    ck_assert(failover_withhold(&ctx, &group) == (_i == 1));
 }
 END_TEST
 
@@ -407,6 +490,10 @@ int main(void)
     tcase_add_loop_test(tcase, a_failover_that_loses_too_much_is_withheld_with_one_event, 0,
                         sizeof(loss_examples) / sizeof(loss_examples[0]));
     tcase_add_loop_test(tcase, a_replica_of_replaced_data_is_withheld_until_it_is_refreshed, 0, 4);
+    tcase_add_loop_test(tcase, a_refresh_from_a_former_node_does_not_make_a_replica_recent, 0,
+                        sizeof(source_examples) / sizeof(source_examples[0]));
+    tcase_add_test(tcase, no_refresh_starts_while_the_driver_would_ask_a_former_node);
+    tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
                         2);
     suite_add_tcase(suite, tcase);

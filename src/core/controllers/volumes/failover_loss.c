@@ -19,6 +19,16 @@ static bool has_every_write(const struct tracked_volume *volume)
            !has_replaced_data(volume);
 }
 
+/* A node that is cut off does not hear that it has lost the volume, and keeps serving its old data.
+ * The time of a refresh thus says nothing about the writes on any other node. There are none if the
+ * only change since then is a failover that has not finished. */
+static bool may_lack_writes_elsewhere(const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    return !replica_source_is_current(volume) &&
+           !(binding->promoting && binding->revision == volume->replica.source.revision + 1);
+}
+
 /* Returns true, with the reason, if the replica may not be promoted automatically. */
 static bool loses_too_much(const struct tracked_volume *volume, uint64_t age_ms_max,
                            char ret_reason[static MODEL_REPLICA_TEXT_BYTES])
@@ -38,6 +48,11 @@ static bool loses_too_much(const struct tracked_volume *volume, uint64_t age_ms_
     else if (!volume->replica.knows_age)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
                        "the replica of PVC %.63s has not been refreshed since its agent started",
+                       name);
+    else if (may_lack_writes_elsewhere(volume))
+        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                       "the replica of PVC %.63s has not been refreshed since the volume changed "
+                       "nodes, and may be older than it appears",
                        name);
     else if (age_ms > (int64_t)age_ms_max)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,

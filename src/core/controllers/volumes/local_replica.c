@@ -19,13 +19,42 @@
 /* A replica of which nothing is known is given up after this time. For as long, a node that was
  * full is avoided. */
 #define FORGET_MS 600000
+/* A volume needs this many revisions to leave a node and return: one that completes a move, and two
+ * for the move back. */
+#define RETURN_REVISIONS 3
 
 /* ---- Tasks */
+
+bool replica_source_is_current(const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    const struct replica_source *source = &volume->replica.source;
+    return binding->node == source->node && binding->epoch == volume->replica.epoch &&
+           (binding->moved_from == 0 || binding->revision < source->revision + RETURN_REVISIONS);
+}
+
+/* The driver finds the source in the VolumeBinding, which lags if this node cannot store it. */
+static bool is_source_outdated(const struct store *store, const struct group_volume *claim)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_binding published;
+    const struct store_object *object = model_binding_key(claim->key, claim->binding.claim_uid, key)
+                                            ? store_object(store, key)
+                                            : NULL;
+    return object != NULL && model_binding_read(object->body, &published) &&
+           published.node != claim->binding.node;
+}
+
+/* Returns the idle period of the node that the binding names, or 0. The plan may be another's. */
+static uint32_t source_idle_id(const struct tracked_volume *volume)
+{
+    return volume->plan.node == volume->claim.binding.node ? volume->plan.idle_id : 0;
+}
 
 /* Returns true if the volume's last pod has stopped, and the replica may lack its last writes. */
 static bool lacks_last_writes(const struct tracked_volume *volume)
 {
-    return volume->plan.idle_id != 0 && volume->plan.idle_id != volume->replica.idle_id;
+    return source_idle_id(volume) != 0 && source_idle_id(volume) != volume->replica.idle_id;
 }
 
 static bool is_backing_off(const struct reconcile_context *ctx, const struct tracked_volume *volume)
@@ -53,9 +82,13 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
     if (replica->task.number != 0 ? is_same || replica->task.verb != REPLICA_REFRESH
                                   : is_same && is_backing_off(ctx, volume))
         return;
+    if (verb == REPLICA_REFRESH && is_source_outdated(ctx->view->store, &volume->claim))
+        return;
     /* Accept a capture that was taken for another replica or another volume of the group. */
     uint64_t age_ms_max = lacks_last_writes(volume) ? 0 : volume->plan.interval_ms / 4;
-    replica->refresh_idle_id = volume->plan.idle_id;
+    replica->refresh_idle_id = source_idle_id(volume);
+    replica->refresh_source = (struct replica_source){.node = volume->claim.binding.node,
+                                                      .revision = volume->claim.binding.revision};
     replica->task = (struct replica_task){.verb = verb,
                                           .number = ++replication->tasks_count,
                                           .claim_key = volume->claim.key,
@@ -118,6 +151,7 @@ static void end_task(struct local_replica *replica, const struct error *error)
         replica->captured_boot_ms =
             (int64_t)replica->started_boot_ms - (int64_t)replica->task.age_ms_max;
         replica->idle_id = replica->refresh_idle_id;
+        replica->source = replica->refresh_source;
     }
     if (error == NULL && replica->task.verb == REPLICA_PROMOTE)
         replica->promoted_epoch = replica->task.epoch;
@@ -172,7 +206,8 @@ static bool refresh_is_due(const struct reconcile_context *ctx, const struct tra
     uint64_t lead_ms = 2 * replica->refresh_ms + 2 * VOLUME_TICK_MS;
     uint64_t period_ms = lead_ms < interval_ms / 2 ? interval_ms - lead_ms : interval_ms / 2;
     if (!replica->exists || replica->is_damaged || replica->failures_count > 0 ||
-        replica->epoch != volume->claim.binding.epoch || lacks_last_writes(volume))
+        replica->epoch != volume->claim.binding.epoch || lacks_last_writes(volume) ||
+        (replica->knows_age && !replica_source_is_current(volume)))
         return true;
     /* The instant is by the clock of the volume's node, which may be ahead or behind. */
     uint64_t since_ms =

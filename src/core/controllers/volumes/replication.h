@@ -24,6 +24,12 @@ struct binding_request {
     uint32_t idle_id;
 };
 
+/* The node that a refresh copies from, and the revision of the binding that named it. */
+struct replica_source {
+    uint64_t node;
+    uint32_t revision;
+};
+
 /* This node's replica. */
 struct local_replica {
     bool exists, is_damaged;
@@ -32,9 +38,11 @@ struct local_replica {
     wall_ms_t instant_wall_ms;
     uint32_t promoted_epoch; /* The epoch for which it became the volume; 0 if it did not. */
     /* It has every write from before `captured_boot_ms`, which may be before this node booted. That
-     * time is known only if this agent has refreshed the replica. */
+     * time is known only if this agent has refreshed the replica, and holds only if `source` still
+     * had the volume. */
     bool knows_age;
     int64_t captured_boot_ms;
+    struct replica_source source, refresh_source; /* Of its data, and of its last refresh. */
     /* The idle periods in which its data was captured and its last refresh began, or 0. */
     uint32_t idle_id, refresh_idle_id;
     uint32_t orphan_revision; /* See `struct model_replica`. */
@@ -172,6 +180,8 @@ void replica_take_orphans(struct control *control, const struct replica_orphan *
                           size_t count);
 /* Reads the replica's idle period from what this node published before its agent restarted. */
 void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume);
+/* Returns true if the binding shows that the volume has stayed on the replica's source. */
+bool replica_source_is_current(const struct tracked_volume *volume);
 /* Refreshes, publishes and removes this node's replica. `may_refresh` is false in a failover. */
 void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,
                        bool may_refresh);
