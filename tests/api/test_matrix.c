@@ -229,10 +229,12 @@ static int no_blob(void *context, const struct api_blob_request *request,
     return error_set(error, ERROR_NOT_FOUND, "no such blob");
 }
 
-static int no_volume(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
-                     void *user, void **ret_volume, struct error *error)
+static int no_volume(void *context, const char *claim, uint64_t to, uint32_t revision,
+                     void (*on_more)(void *user), void *user, void **ret_volume,
+                     struct error *error)
 {
-    (void)context, (void)claim, (void)to, (void)on_more, (void)user, (void)ret_volume;
+    (void)context, (void)claim, (void)to, (void)revision, (void)on_more, (void)user,
+        (void)ret_volume;
     return error_set(error, ERROR_NOT_FOUND, "no such volume");
 }
 

@@ -62,6 +62,43 @@ START_TEST(a_claim_moves_once_it_has_data)
 }
 END_TEST
 
+static uint32_t requested_revision;
+
+static int open_volume(void *context, const char *pvc, uint64_t to, uint32_t revision,
+                       void (*on_more)(void *user), void *user, void **ret_volume,
+                       struct error *error)
+{
+    (void)context, (void)pvc, (void)to, (void)on_more, (void)user, (void)ret_volume;
+    requested_revision = revision;
+    return error_set(error, ERROR_UNAVAILABLE, "not yet");
+}
+
+static int open_delta(void *context, const struct api_volume_delta *wanted,
+                      void (*on_more)(void *user), void *user, void **ret_volume,
+                      struct error *error)
+{
+    return open_volume(context, wanted->pvc, wanted->to, wanted->revision, on_more, user,
+                       ret_volume, error);
+}
+
+START_TEST(a_request_for_the_last_copy_names_its_revision)
+{
+    static const char *const urls[] = {"/shoal/v1/volumes/data?to=22&revision=13",
+                                       "/shoal/v1/volumes/delta?to=22&revision=13&source=stopped"};
+    struct rig_connection connection;
+    rig.host.volumes.open = open_volume;
+    rig.host.volumes.open_delta = open_delta;
+    requested_revision = 0;
+    rig_connect_as(&rig, &connection, RIG_PEER);
+    put_request(&connection, "GET", urls[_i], "", "");
+    rig_turn(&rig, 1);
+    take_response(&connection, &response);
+    rig_hang_up(&connection);
+    ck_assert_int_eq(response.status, 503);
+    ck_assert_uint_eq(requested_revision, 13);
+}
+END_TEST
+
 /* ---- a bound claim, whose register and VolumeBinding the tests change separately */
 
 static struct model_binding known;
@@ -716,6 +753,7 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_claim_moves_once_it_has_data);
+    tcase_add_loop_test(tcase, a_request_for_the_last_copy_names_its_revision, 0, 2);
     tcase_add_test(tcase, a_bound_claim_can_be_labeled_and_enlarged);
     tcase_add_test(tcase, a_node_with_the_only_copy_is_removed_only_on_request);
     tcase_add_test(tcase, a_retained_volume_also_blocks_a_removal);

@@ -1,8 +1,8 @@
 /* Sends volume data to other nodes (proto/placement.md 11.1). All paths start with
  * /shoal/v1/volumes.
  *
- * - GET /data?claim=KEY&to=NODE&format=1 streams a whole volume that is moving to that node.
- * - GET /delta?claim=KEY&to=NODE&source=S&base=DIGEST&indexed=0|1&maxAgeMs=N&keepMs=N
+ * - GET /data?claim=KEY&to=NODE&revision=N streams a whole volume that is moving to that node.
+ * - GET /delta?claim=KEY&to=NODE&revision=N&source=S&base=DIGEST&indexed=0|1&maxAgeMs=N&keepMs=N
  * - GET /index?volume=NAME describes this node's replica, for the node that computes its delta. */
 #include "data.h"
 
@@ -32,6 +32,11 @@ static uint64_t number_of(const struct api_request *request, const char *name, i
     return strtoull(text_of(request, name), NULL, base);
 }
 
+static uint32_t revision_of(const struct api_request *request)
+{
+    return (uint32_t)number_of(request, "revision", 10);
+}
+
 /* Streams `handle`, unless opening it has failed. */
 static void begin_response(struct api_request *request, void *handle, const struct error *error)
 {
@@ -49,8 +54,8 @@ void volumes_data(struct api_request *request)
         respond_error(request, ERROR_INVALID, "the request does not name the receiving node");
         return;
     }
-    (void)host->volumes->open(host->context, text_of(request, "claim"), to, outflow_on_more,
-                              request, &handle, &error);
+    (void)host->volumes->open(host->context, text_of(request, "claim"), to, revision_of(request),
+                              outflow_on_more, request, &handle, &error);
     begin_response(request, handle, &error);
 }
 
@@ -62,7 +67,8 @@ void volumes_delta(struct api_request *request)
                                       .base_digest = number_of(request, "base", 16),
                                       .is_indexed = number_of(request, "indexed", 10) != 0,
                                       .age_ms_max = number_of(request, "maxAgeMs", 10),
-                                      .keep_ms = number_of(request, "keepMs", 10)};
+                                      .keep_ms = number_of(request, "keepMs", 10),
+                                      .revision = revision_of(request)};
     struct error error = ERROR_INIT;
     void *handle = NULL;
     while (wanted.source < API_VOLUME_SOURCES_COUNT &&

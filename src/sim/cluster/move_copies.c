@@ -12,7 +12,8 @@ static void request_data(struct sim *sim, struct sim_node *node, size_t volume)
     struct prng *prng = &sim->replicas->moves_prng;
     struct model_binding binding;
     if (source == NULL || !replica_disks_binding(source, volume, &binding) ||
-        binding.moving_to != node->node_id || replica_disks_is_in_use(source, volume))
+        binding.moving_to != node->node_id || binding.revision < copies->task.revision ||
+        replica_disks_is_in_use(source, volume))
         return;
     struct sim_copies *sent = replica_disks_copies(sim, source, volume);
     bool is_slow = !sim->replicas->is_calm && prng_below(prng, 3) == 0;

@@ -38,8 +38,9 @@ void fetch_init(struct fetch *fetch, struct agent *agent, const char *claim_key,
 
 /* ---- In a job */
 
-/* Adds the PVC and this node to `target`, and requests it from the bound node. If `waits` is set,
- * retries for a while, because that node may still be stopping a pod or be unaware of a move. */
+/* Adds the PVC, the revision of its binding and this node to `target`, and requests it from the
+ * bound node. If `waits` is set, retries for a while, because that node may still be stopping a pod
+ * or be unaware of a move. */
 int fetch_request(struct fetch *fetch, struct peer_target *target, bool waits, struct error *error);
 /* Reads the response, as a `struct dirtree_source` whose context is the fetch. */
 int fetch_read(void *fetch, struct bytes *ret_piece, struct error *error);

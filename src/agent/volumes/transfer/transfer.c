@@ -43,6 +43,7 @@ int fetch_request(struct fetch *fetch, struct peer_target *target, bool waits, s
 {
     peer_target_query(target, "claim", fetch->pvc);
     add_id(target, "to", fetch->agent->identity.id);
+    peer_target_number(target, "revision", fetch->binding.revision);
     fetch->piece = (struct bytes){.data = NULL};
     for (int i = 1; peer_get(fetch->agent->jobs, fetch->binding.node, target, HEAD_MS_MAX,
                              &fetch->cancelled, &fetch->exchange, error) < 0;

@@ -89,7 +89,8 @@ static void check_binding(void *owner, void *context)
     struct sending *sending = context;
     uint64_t to = moving_to(&sending->wanted);
     struct model_binding now;
-    if (volume_send_check(owner, sending->header.pvc, to, &now, &sending->failure) == 0 &&
+    if (volume_send_check(owner, sending->header.pvc, to, sending->wanted.revision, &now,
+                          &sending->failure) == 0 &&
         (now.epoch != sending->binding.epoch ||
          memcmp(now.claim_uid, sending->binding.claim_uid, sizeof(now.claim_uid)) != 0 ||
          (to != 0 && now.revision != sending->binding.revision)))
@@ -219,7 +220,8 @@ int transfer_send_delta(void *context, const struct api_volume_delta *wanted,
         .run = run_delta, .cancel = cancel, .free = free_sending, .sends_newlines = true};
     struct agent *agent = context;
     struct model_binding binding;
-    if (volume_send_check(agent, wanted->pvc, moving_to(wanted), &binding, error) < 0)
+    if (volume_send_check(agent, wanted->pvc, moving_to(wanted), wanted->revision, &binding,
+                          error) < 0)
         return -1;
     struct sending *sending = MEM_NEW(struct sending);
     *sending = (struct sending){.agent = agent,

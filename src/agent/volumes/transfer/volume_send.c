@@ -33,7 +33,7 @@ static int check_data(struct agent *agent, const char *claim_key,
 }
 
 int volume_send_check(struct agent *agent, const char *claim_key, uint64_t moving_to,
-                      struct model_binding *ret_binding, struct error *error)
+                      uint32_t revision, struct model_binding *ret_binding, struct error *error)
 {
     struct bound_pvc bound;
     const struct model_binding *binding = &bound.binding;
@@ -41,7 +41,9 @@ int volume_send_check(struct agent *agent, const char *claim_key, uint64_t movin
         return error_set(error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
     if (!pvc_find(agent, claim_key, &bound))
         return error_set(error, ERROR_NOT_FOUND, "the PVC was not found on node %s", agent->name);
-    if (moving_to != 0 && binding->moving_to != moving_to)
+    /* A lower revision may be that of an earlier move to the same node. Its cancellation would
+     * start a pod here, but would not fail the destination's compare-and-set. */
+    if (moving_to != 0 && (binding->moving_to != moving_to || binding->revision < revision))
         return error_set(error, ERROR_UNAVAILABLE,
                          "node %s does not know about the move of the PVC yet", agent->name);
     if (binding->node != agent->identity.id || binding->promoting)
@@ -81,13 +83,14 @@ static int pack(void *context, int out_fd, const atomic_bool *cancelled, struct 
     return result;
 }
 
-int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
-                     void *user, void **ret_stream, struct error *error)
+int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t revision,
+                     void (*on_more)(void *user), void *user, void **ret_stream,
+                     struct error *error)
 {
     static const struct volume_producer producer = {.run = pack, .free = mem_free};
     struct agent *agent = context;
     struct packing packing = {.data_dir = agent->options->data_dir};
-    if (volume_send_check(agent, claim, to, &packing.binding, error) < 0)
+    if (volume_send_check(agent, claim, to, revision, &packing.binding, error) < 0)
         return -1;
     return volume_stream_open(agent, &producer, mem_dup(&packing, sizeof(packing)), on_more, user,
                               ret_stream, error);

@@ -7,12 +7,13 @@
 struct agent;
 
 /* Checks that this node has the PVC's current data. Unless `moving_to` is 0, also checks that the
- * PVC is moving to that node, and that no pod uses it. */
+ * PVC is moving to that node, that its binding has reached `revision`, and that no pod uses it. */
 int volume_send_check(struct agent *agent, const char *claim_key, uint64_t moving_to,
-                      struct model_binding *ret_binding, struct error *error);
+                      uint32_t revision, struct model_binding *ret_binding, struct error *error);
 /* Implements `struct api_host_volumes`. `context` is the agent. */
-int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
-                     void *user, void **ret_stream, struct error *error);
+int volume_send_open(void *context, const char *claim, uint64_t to, uint32_t revision,
+                     void (*on_more)(void *user), void *user, void **ret_stream,
+                     struct error *error);
 
 /* Returns true if another node has a verified copy of the volume's current data, as shown by the
  * volume's receipt (volume/receipt.h) and binding. O(bindings) if there is a receipt. */

@@ -24,6 +24,7 @@ struct api_volume_delta {
     uint64_t base_digest;         /* Identifies the tree that the requesting node has. */
     bool is_indexed;              /* That node can provide the index of its tree. */
     uint64_t age_ms_max, keep_ms; /* For API_VOLUME_CAPTURE. */
+    uint32_t revision;            /* For API_VOLUME_STOPPED: that of the move's binding. */
 };
 
 struct api_volume_assignment; /* See api/adopt.h. */
@@ -37,9 +38,9 @@ struct api_host_volumes {
     void (*measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
     /* Opens the data of a PVC that is moving to node `to`. The data is a directory tree stream, and
      * is read in the same way as a log. Fails with ERROR_UNAVAILABLE if a pod uses the volume or
-     * this node does not know about the move yet. */
-    int (*open)(void *context, const char *pvc, uint64_t to, void (*on_more)(void *user),
-                void *user, void **ret_volume, struct error *error);
+     * this node does not know about the move yet, which began at `revision` of the binding. */
+    int (*open)(void *context, const char *pvc, uint64_t to, uint32_t revision,
+                void (*on_more)(void *user), void *user, void **ret_volume, struct error *error);
     /* Like `open`, for a delta of a volume, and for the index of a replica on this node. */
     int (*open_delta)(void *context, const struct api_volume_delta *wanted,
                       void (*on_more)(void *user), void *user, void **ret_volume,
