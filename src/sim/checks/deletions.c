@@ -127,7 +127,9 @@ static void act(struct clients *clients, struct sim_node *node)
         sim_trace(clients->sim, "user deletes %s at m%u", keys[name], node->index);
         creation->deleted = true;
         core_each_version(node->core, keys[name], note_duplicate, clients);
-        request_delete(clients->sim, node, keys[name]);
+        /* Not through the API, where the request could wait and then delete another UID. */
+        request_send(clients->sim, node,
+                     (struct core_request){.verb = CORE_DELETE, .key = keys[name]});
     }
 }
 
