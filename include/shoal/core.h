@@ -37,7 +37,7 @@ enum core_profile {
 };
 
 /* The version of the wire schema that this build implements (proto/README.md, section 5). */
-#define CORE_SCHEMA 12
+#define CORE_SCHEMA 13
 
 #define CORE_SEEDS_MAX          32
 #define CORE_PRESSURE_BYTES_MAX 160
