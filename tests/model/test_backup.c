@@ -240,6 +240,37 @@ START_TEST(a_record_survives_any_message)
 }
 END_TEST
 
+#define CLAIM(name) "persistentvolumeclaims/" name
+
+START_TEST(a_namespace_runs_one_batch)
+{
+    struct model_backup_batches running = {.items = {{.claim = CLAIM("shop/a")}}, .count = 1};
+    ck_assert(model_backup_namespace_is_busy(&running, CLAIM("shop/b")));
+    ck_assert(!model_backup_namespace_is_busy(&running, CLAIM("shop2/a")));
+    ck_assert(!model_backup_namespace_is_busy(&running, ""));
+    running.items[0].claim = "";
+    ck_assert(model_backup_namespace_is_busy(&running, ""));
+    ck_assert(!model_backup_namespace_is_busy(&running, CLAIM("shop/a")));
+}
+END_TEST
+
+START_TEST(hooks_and_long_batches_leave_capacity)
+{
+    struct model_backup_batches running = {.count = 1};
+    ck_assert(!model_backup_has_capacity(&running));
+    for (running.count = 0; running.count < 4; running.count++) {
+        ck_assert(model_backup_has_capacity(&running));
+        running.items[running.count].age_ms = MINUTE;
+    }
+    ck_assert(!model_backup_has_capacity(&running));
+    for (running.count = 3; running.count < MODEL_BACKUP_BATCHES_MAX; running.count++) {
+        ck_assert(model_backup_has_capacity(&running));
+        running.items[running.count].awaits_hook = true;
+    }
+    ck_assert(!model_backup_has_capacity(&running));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("model/backup");
@@ -256,6 +287,8 @@ int main(void)
     tcase_add_test(tcase, a_cluster_that_was_set_back_before_a_failover_has_the_newest_backup);
     tcase_add_loop_test(tcase, a_verification_does_not_hide_a_failed_backup, 0, 2);
     tcase_add_test(tcase, a_record_survives_any_message);
+    tcase_add_test(tcase, a_namespace_runs_one_batch);
+    tcase_add_test(tcase, hooks_and_long_batches_leave_capacity);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -27,10 +27,12 @@ struct backups {
     uv_timer_t timer;
     struct backup_pass pass;
     char swept[MODEL_KEY_TEXT_BYTES_MAX]; /* The record that was last checked for a PVC. */
-    struct batch *batch;                  /* The running tasks, or NULL. */
+    LIST_HEAD(, batch) batches;           /* The running tasks. */
     boot_ms_t resume_boot_ms;             /* No batch starts before this time. */
-    bool reads_binding;                   /* confirm.c waits for the voters. */
-    struct model_binding binding;         /* Their last reply. */
+    /* confirm.c: the task whose turn it is or NULL, and the voters' last reply. */
+    const struct inquiry *inquiry;
+    bool reads_binding;
+    struct model_binding binding;
     uv_timer_t heartbeat_timer;
     LIST_HEAD(, operation) operations;
     size_t operations_count; /* Includes those whose client has left. */

@@ -13,6 +13,8 @@
 #include "state/submit.h"
 
 #define CHECK_MS 10000
+/* The same while a task is waiting for its turn. */
+#define QUEUED_CHECK_MS 2000
 /* Objects that are read in one iteration of the event loop. */
 #define SLICE_MAX 48
 /* A batch that runs for longer is reported. */
@@ -31,6 +33,7 @@ static const struct {
 struct slice {
     struct agent *agent;
     struct model_backup_plan plan;
+    struct model_backup_batches running;
     wall_ms_t now_wall_ms;
     size_t visited_count;
     char stale[MODEL_KEY_TEXT_BYTES_MAX]; /* A record to delete, or "". */
@@ -47,12 +50,14 @@ static void note(struct backup_pass *pass, enum finding finding, const char *cla
     (void)snprintf(pass->findings[finding].message, MODEL_BACKUP_MESSAGE_BYTES_MAX, "%s", message);
 }
 
-static void note_slow_batch(struct agent *agent)
+static void note_slow_batches(struct backup_pass *pass, const struct model_backup_batches *running)
 {
-    const struct batch *batch = agent->backups->batch;
-    if (batch != NULL && batch_age_ms(batch) > SLOW_MS)
-        note(&agent->backups->pass, FINDING_LATE, batch_claim(batch),
-             "it has been running for over an hour; the storage may be slow");
+    for (size_t i = 0; i < running->count; i++)
+        if (running->items[i].age_ms > SLOW_MS)
+            note(pass, FINDING_LATE, running->items[i].claim,
+                 running->items[i].awaits_hook
+                     ? "it has been waiting for snapshot hooks for over an hour"
+                     : "it has been running for over an hour; the storage may be slow");
 }
 
 static void report(struct agent *agent, enum finding finding)
@@ -94,7 +99,9 @@ static void consider(const struct slice *slice, const struct core_backup *backup
              "two scheduled times have passed; the storage may be too slow for the schedule");
     enum model_backup_task task = model_backup_due(&slice->plan, record, slice->now_wall_ms);
     /* The backup that has waited longest goes first, so that a busy node starves none. */
-    if (task == MODEL_BACKUP_IDLE || !batch_may_start(slice->agent, backup) ||
+    if (task == MODEL_BACKUP_IDLE ||
+        model_backup_namespace_is_busy(&slice->running, record->claim) ||
+        !batch_may_start(slice->agent, backup) ||
         (pass->task != MODEL_BACKUP_IDLE && record->attempt_wall_ms >= pass->attempt_wall_ms))
         return;
     pass->task = task;
@@ -146,17 +153,17 @@ static void sweep(struct agent *agent)
 
 /* ---- Passes */
 
-static void end_pass(struct agent *agent)
+static void end_pass(const struct slice *slice)
 {
-    struct backups *backups = agent->backups;
-    const struct backup_pass *pass = &backups->pass;
-    note_slow_batch(agent);
+    struct agent *agent = slice->agent;
+    struct backup_pass *pass = &agent->backups->pass;
+    note_slow_batches(pass, &slice->running);
     for (enum finding finding = 0; finding < FINDINGS_COUNT; finding++)
         report(agent, finding);
-    if (backups->batch != NULL)
-        batch_cancel_if_obsolete(backups->batch);
-    else if (pass->task != MODEL_BACKUP_IDLE && agent_now().boot_ms >= backups->resume_boot_ms)
+    if (pass->task != MODEL_BACKUP_IDLE && agent_now().boot_ms >= agent->backups->resume_boot_ms &&
+        model_backup_has_capacity(&slice->running))
         batch_start(agent, pass->claim);
+    batch_cancel_obsolete(agent);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -173,6 +180,7 @@ static void on_timer(uv_timer_t *timer)
     if (!core_synced(agent->core))
         return;
     core_backup_of_cluster(agent->core, &cluster);
+    batch_list(agent, &slice.running);
     if (core_backup_plan(agent->core, &slice.plan)) {
         if (after[0] == '\0')
             consider(&slice, &cluster);
@@ -185,7 +193,9 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     pass->after[0] = '\0';
-    end_pass(agent);
+    if (pass->task != MODEL_BACKUP_IDLE)
+        (void)uv_timer_start(timer, on_timer, QUEUED_CHECK_MS, CHECK_MS);
+    end_pass(&slice);
     if (cluster.node == agent->identity.id)
         sweep(agent);
 }
@@ -211,6 +221,7 @@ void backups_changed(struct agent *agent, const char *key)
 void backups_init(struct agent *agent)
 {
     agent->backups = MEM_NEW(struct backups);
+    LIST_INIT(&agent->backups->batches);
     LIST_INIT(&agent->backups->operations);
     agent_timer_init(agent, &agent->backups->timer);
     agent_timer_init(agent, &agent->backups->heartbeat_timer);
@@ -225,10 +236,11 @@ void backups_close(struct agent *agent)
 {
     (void)uv_timer_stop(&agent->backups->timer);
     operations_close(agent);
-    batch_close(agent);
+    batch_close_all(agent);
 }
 
 void backups_free(struct agent *agent)
 {
+    batch_free_all(agent);
     mem_free(agent->backups);
 }

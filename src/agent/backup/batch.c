@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "backup_internal.h"
+#include "base/assert.h"
 #include "base/memory_auto.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -14,6 +15,7 @@
 #include "state/submit.h"
 #include "task.h"
 #include "volume/volume.h"
+#include "volumes/capture_hooks.h"
 #include "volumes/pvc.h"
 
 #define TASKS_MAX 16
@@ -23,6 +25,7 @@
 #define PAUSE_MS 60000
 
 struct batch {
+    LIST_ENTRY(batch) link;
     struct agent *agent;
     struct model_backup_plan plan;
     json_t *settings; /* NULL if they cannot be decrypted. */
@@ -38,6 +41,11 @@ struct batch {
     enum { BATCH_CAPTURING, BATCH_RUNNING, BATCH_RECORDING } phase;
     atomic_bool cancelled;
 };
+
+static const char *batch_claim(const struct batch *batch)
+{
+    return batch->tasks[0].backup.record.claim;
+}
 
 static bool find_data(const struct agent *agent, const char *claim, struct buf *path)
 {
@@ -69,6 +77,23 @@ bool batch_may_start(const struct agent *agent, const struct core_backup *backup
 
 /* ---- Finishing */
 
+static bool is_obsolete(const struct batch *batch)
+{
+    struct model_backup_plan plan;
+    struct core_backup now;
+    if (batch->agent->closing || !core_backup_plan(batch->agent->core, &plan) ||
+        plan.storage != batch->plan.storage)
+        return true;
+    /* A former coordinator finishes its backup. */
+    for (size_t i = 0; i < batch->count && batch_claim(batch)[0] != '\0'; i++) {
+        const struct core_backup *backup = &batch->tasks[i].backup;
+        if (!find_backup(batch->agent, backup->record.claim, &now) ||
+            now.subject != backup->subject || now.epoch != backup->epoch)
+            return true;
+    }
+    return false;
+}
+
 static void release_captures(struct batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {
@@ -77,26 +102,29 @@ static void release_captures(struct batch *batch)
     }
 }
 
-static void finish(struct batch *batch)
+static void batch_free(struct batch *batch)
 {
-    struct agent *agent = batch->agent;
-    release_captures(batch);
+    LIST_REMOVE(batch, link);
     json_decref(batch->settings);
     mem_free(batch);
-    agent->backups->batch = NULL;
-    backups_check_soon(agent);
+}
+
+static void finish(struct batch *batch)
+{
+    backups_check_soon(batch->agent);
+    release_captures(batch);
+    batch_free(batch);
 }
 
 static void on_recorded(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    struct agent *agent = user;
-    struct batch *batch = agent->backups->batch;
+    struct batch *batch = user;
     (void)object;
     if (code != ERROR_NONE) {
         agent_warn("cannot record the result of a backup: %s", message);
-        agent->backups->resume_boot_ms = agent_now().boot_ms + PAUSE_MS;
+        batch->agent->backups->resume_boot_ms = agent_now().boot_ms + PAUSE_MS;
     }
-    if (batch != NULL && --batch->awaited_count == 0)
+    if (--batch->awaited_count == 0)
         finish(batch);
 }
 
@@ -111,7 +139,7 @@ static void write_record(struct batch *batch, struct backup_task *task)
     const struct core_request request = {
         .verb = CORE_APPLY, .key = task->backup.key, .body = {(const uint8_t *)text, size_bytes}};
     batch->awaited_count++;
-    host_submit(batch->agent, &request, on_recorded, batch->agent);
+    host_submit(batch->agent, &request, on_recorded, batch);
 }
 
 static void on_ended(void *context)
@@ -119,7 +147,8 @@ static void on_ended(void *context)
     struct batch *batch = context;
     batch->phase = BATCH_RECORDING;
     release_captures(batch);
-    batch_cancel_if_obsolete(batch);
+    if (is_obsolete(batch))
+        atomic_store(&batch->cancelled, true);
     batch->awaited_count = 1;
     for (size_t i = 0; i < batch->count && !atomic_load(&batch->cancelled); i++)
         write_record(batch, &batch->tasks[i]);
@@ -252,7 +281,8 @@ void batch_start(struct agent *agent, const char *claim)
     enum model_backup_task kind = model_backup_due(&plan, &backup.record, agent_now().wall_ms);
     if (kind == MODEL_BACKUP_IDLE)
         return;
-    struct batch *batch = agent->backups->batch = MEM_NEW(struct batch);
+    struct batch *batch = MEM_NEW(struct batch);
+    LIST_INSERT_HEAD(&agent->backups->batches, batch, link);
     batch->agent = agent;
     batch->plan = plan;
     batch->begun_boot_ms = agent_now().boot_ms;
@@ -269,51 +299,56 @@ void batch_start(struct agent *agent, const char *claim)
         start_thread(batch);
 }
 
+void batch_list(const struct agent *agent, struct model_backup_batches *ret_batches)
+{
+    const struct batch *batch;
+    ret_batches->count = 0;
+    LIST_FOREACH (batch, &agent->backups->batches, link) {
+        struct model_key key;
+        ASSERT(ret_batches->count < MODEL_BACKUP_BATCHES_MAX);
+        ret_batches->items[ret_batches->count++] = (struct model_backup_batch){
+            .claim = batch_claim(batch),
+            .age_ms = agent_now().boot_ms - batch->begun_boot_ms,
+            .awaits_hook = batch->phase == BATCH_CAPTURING &&
+                           model_key_parse(batch_claim(batch), &key) &&
+                           capture_hooks_are_running(agent, key.namespace_name)};
+    }
+}
+
 /* ---- Canceling */
 
-static bool is_obsolete(const struct batch *batch)
+void batch_cancel_obsolete(struct agent *agent)
 {
-    struct model_backup_plan plan;
-    struct core_backup now;
-    if (batch->agent->closing || !core_backup_plan(batch->agent->core, &plan) ||
-        plan.storage != batch->plan.storage)
-        return true;
-    /* A former coordinator finishes its backup. */
-    for (size_t i = 0; i < batch->count && batch_claim(batch)[0] != '\0'; i++) {
-        const struct core_backup *backup = &batch->tasks[i].backup;
-        if (!find_backup(batch->agent, backup->record.claim, &now) ||
-            now.subject != backup->subject || now.epoch != backup->epoch)
-            return true;
+    for (struct batch *batch = LIST_FIRST(&agent->backups->batches), *next; batch != NULL;
+         batch = next) {
+        next = LIST_NEXT(batch, link);
+        if (!is_obsolete(batch))
+            continue;
+        atomic_store(&batch->cancelled, true);
+        if (batch->phase == BATCH_CAPTURING)
+            finish(batch);
     }
+}
+
+static bool has_threads(const struct agent *agent)
+{
+    const struct batch *batch;
+    LIST_FOREACH (batch, &agent->backups->batches, link)
+        if (batch->phase == BATCH_RUNNING)
+            return true;
     return false;
 }
 
-void batch_cancel_if_obsolete(struct batch *batch)
+void batch_close_all(struct agent *agent)
 {
-    if (!is_obsolete(batch))
-        return;
-    atomic_store(&batch->cancelled, true);
-    if (batch->phase == BATCH_CAPTURING)
-        finish(batch);
-}
-
-void batch_close(struct agent *agent)
-{
-    struct backups *backups = agent->backups;
-    if (backups->batch != NULL)
-        batch_cancel_if_obsolete(backups->batch);
-    while (backups->batch != NULL && backups->batch->phase == BATCH_RUNNING)
+    batch_cancel_obsolete(agent);
+    while (has_threads(agent))
         (void)uv_run(agent->loop, UV_RUN_ONCE);
-    if (backups->batch != NULL)
-        finish(backups->batch);
 }
 
-uint64_t batch_age_ms(const struct batch *batch)
+/* Frees those that are still waiting for the writes of their records. */
+void batch_free_all(struct agent *agent)
 {
-    return agent_now().boot_ms - batch->begun_boot_ms;
-}
-
-const char *batch_claim(const struct batch *batch)
-{
-    return batch->tasks[0].backup.record.claim;
+    while (!LIST_EMPTY(&agent->backups->batches))
+        batch_free(LIST_FIRST(&agent->backups->batches));
 }

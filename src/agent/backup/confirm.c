@@ -32,7 +32,7 @@ static void advance(void *owner, void *argument)
     struct backups *backups = agent->backups;
     const char *claim = inquiry->backup->record.claim;
     struct core_object pvc;
-    if (backups->reads_binding)
+    if (backups->reads_binding || (backups->inquiry != NULL && backups->inquiry != inquiry))
         return;
     if (inquiry->has_asked) {
         const struct model_binding *binding = &backups->binding;
@@ -45,8 +45,16 @@ static void advance(void *owner, void *argument)
     }
     const struct volume_request read = {.verb = VOLUME_READ, .is_check = true};
     const struct core_request request = {.verb = CORE_VOLUME, .key = claim, .volume = &read};
+    backups->inquiry = inquiry;
     inquiry->has_asked = backups->reads_binding = true;
     host_submit(agent, &request, on_read, backups);
+}
+
+static void end_turn(void *owner, void *inquiry)
+{
+    const struct agent *agent = owner;
+    if (agent->backups->inquiry == inquiry)
+        agent->backups->inquiry = NULL;
 }
 
 bool backup_confirm_binding(struct backup_task *task)
@@ -56,5 +64,6 @@ bool backup_confirm_binding(struct backup_task *task)
         jobs_call(task->agent->jobs, advance, &inquiry);
         uv_sleep(POLL_MS);
     }
+    jobs_call(task->agent->jobs, end_turn, &inquiry);
     return inquiry.is_confirmed;
 }

@@ -4,11 +4,14 @@
 
 #include "agent_internal.h"
 #include "jobs.h"
+#include "model/object/key_namespace.h"
 #include "snapshots_internal.h"
 
 /* Each takes tens of MiB of memory and most of a CPU. */
 #define RUNNING_MAX 2
-#define RETRY_MS    1000
+/* Further places, at most one for each namespace that has no other (docs/adr/0195). */
+#define RESERVED_MAX 2
+#define RETRY_MS     1000
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -52,12 +55,17 @@ static void on_ended(void *context)
 static bool may_run(const struct snapshots *snapshots, const struct snapshot_task *task)
 {
     const struct snapshot_task *other;
-    size_t running_count = 0;
-    TAILQ_FOREACH (other, &snapshots->tasks, in_snapshots)
-        if (other->is_running &&
-            (++running_count == RUNNING_MAX || strcmp(other->volume, task->volume) == 0))
+    size_t running_count = 0, running_count_max = RUNNING_MAX + RESERVED_MAX;
+    TAILQ_FOREACH (other, &snapshots->tasks, in_snapshots) {
+        if (!other->is_running)
+            continue;
+        if (strcmp(other->volume, task->volume) == 0)
             return false;
-    return true;
+        if (model_keys_share_namespace(other->claim_key, task->claim_key))
+            running_count_max = RUNNING_MAX;
+        running_count++;
+    }
+    return running_count < running_count_max;
 }
 
 void snapshot_tasks_advance(struct agent *agent)

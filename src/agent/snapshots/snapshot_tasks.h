@@ -10,8 +10,9 @@
 
 struct agent;
 
-/* The caller sets `volume`, the functions and `context`, and keeps the struct until `ended`. */
+/* The caller sets the fields up to `context`, and keeps the struct until `ended`. */
 struct snapshot_task {
+    const char *claim_key; /* The PVC for which the task runs. */
     char volume[MODEL_NAME_CHARS_MAX + 1];
     /* Runs on a job's thread. */
     int (*run)(void *context, const struct snapshot_store *store, struct error *error);

@@ -142,10 +142,12 @@ static struct schedule *schedule_of(struct agent *agent, const struct bound_pvc 
             strcmp(schedule->task.volume, bound->binding.volume) == 0)
             return schedule;
     schedule = MEM_NEW(struct schedule);
-    *schedule =
-        (struct schedule){.agent = agent,
-                          .last_wall_ms = read_last_time(agent, bound->binding.volume),
-                          .task = {.run = store_capture, .ended = on_stored, .context = schedule}};
+    *schedule = (struct schedule){.agent = agent,
+                                  .last_wall_ms = read_last_time(agent, bound->binding.volume),
+                                  .task = {.claim_key = schedule->claim_key,
+                                           .run = store_capture,
+                                           .ended = on_stored,
+                                           .context = schedule}};
     (void)snprintf(schedule->claim_key, sizeof(schedule->claim_key), "%s", bound->claim.key);
     (void)snprintf(schedule->task.volume, sizeof(schedule->task.volume), "%s",
                    bound->binding.volume);

@@ -13,6 +13,7 @@
 #include "runtime/active_pods.h"
 #include "runtime/exec.h"
 #include "runtime/freeze.h"
+#include "volumes_internal.h"
 
 /* The timeout of a hook during the agent's startup or shutdown. */
 #define HURRIED_TIMEOUT_MS 5000
@@ -21,11 +22,13 @@
 struct hooked_pod {
     char id[RUNTIME_POD_ID_CHARS + 1];
     char name[RUNTIME_NAME_CHARS_MAX + 1];
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     char container[RUNTIME_NAME_CHARS_MAX + 1];
     struct model_snapshot_hooks hooks;
 };
 
 struct capture_hooks {
+    LIST_ENTRY(capture_hooks) in_volumes;
     struct agent *agent;
     const char *const *paths;
     size_t paths_count;
@@ -86,6 +89,8 @@ static void add_pod(struct capture_hooks *hooks, const struct runtime_pod *pod)
     *hooked = (struct hooked_pod){.id = ""};
     (void)snprintf(hooked->id, sizeof(hooked->id), "%s", pod->id);
     (void)snprintf(hooked->name, sizeof(hooked->name), "%s", pod->name);
+    (void)snprintf(hooked->namespace_name, sizeof(hooked->namespace_name), "%s",
+                   pod->namespace_name);
     read_hooks(hooks, pod, hooked);
 }
 
@@ -104,6 +109,7 @@ static struct capture_hooks *create(struct agent *agent)
 {
     struct capture_hooks *hooks = MEM_NEW(struct capture_hooks);
     hooks->agent = agent;
+    LIST_INSERT_HEAD(&agent->volumes->capture_hooks, hooks, in_volumes);
     loop_timer_init(agent, &hooks->timer, hooks);
     return hooks;
 }
@@ -132,6 +138,7 @@ void capture_hooks_free(struct capture_hooks *hooks)
     for (size_t i = 0; i < hooks->pods_count; i++)
         model_snapshot_hooks_fini(&hooks->pods[i].hooks);
     mem_free(hooks->pods);
+    LIST_REMOVE(hooks, in_volumes);
     uv_close((uv_handle_t *)&hooks->timer, loop_free_data);
 }
 
@@ -282,6 +289,15 @@ size_t capture_hooks_pods_count(const struct capture_hooks *hooks)
 bool capture_hooks_have_run(const struct capture_hooks *hooks)
 {
     return hooks->have_run;
+}
+
+bool capture_hooks_are_running(const struct agent *agent, const char *namespace_name)
+{
+    const struct capture_hooks *hooks;
+    LIST_FOREACH (hooks, &agent->volumes->capture_hooks, in_volumes)
+        if (hooks->exec != NULL && strcmp(hooks->running->namespace_name, namespace_name) == 0)
+            return true;
+    return false;
 }
 
 void capture_hooks_hurry(struct capture_hooks *hooks)

@@ -34,6 +34,8 @@ void capture_hooks_resume(struct agent *agent, void (*done)(void *user), void *u
 size_t capture_hooks_pods_count(const struct capture_hooks *hooks);
 bool capture_hooks_have_run(const struct capture_hooks *hooks);
 
+/* Returns true while a hook of any pod in the namespace is running. */
+bool capture_hooks_are_running(const struct agent *agent, const char *namespace_name);
 /* Shortens the timeout of the running hook, because the agent is stopping. Accepts NULL. */
 void capture_hooks_hurry(struct capture_hooks *hooks);
 

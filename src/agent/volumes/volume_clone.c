@@ -155,8 +155,8 @@ static void begin_copy(struct clone *clone, const struct bound_pvc *source, cons
         return;
     }
     (void)snprintf(clone->snapshot, sizeof(clone->snapshot), "%s", snapshot);
-    clone->restore =
-        (struct snapshot_task){.run = restore_snapshot, .ended = on_restored, .context = clone};
+    clone->restore = (struct snapshot_task){
+        .claim_key = clone->claim, .run = restore_snapshot, .ended = on_restored, .context = clone};
     memcpy(clone->restore.volume, source->binding.volume, sizeof(clone->restore.volume));
     snapshot_task_submit(clone->agent, &clone->restore);
 }

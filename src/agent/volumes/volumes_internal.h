@@ -24,6 +24,7 @@ struct volumes {
     LIST_HEAD(, volume_reservation) reservations; /* Volumes whose data is being replaced. */
 
     struct captures *captures;
+    LIST_HEAD(, capture_hooks) capture_hooks;
     LIST_HEAD(, capture_failure) capture_failures; /* The latest comes first. */
     struct api_snapshot_stats snapshot_stats;
 

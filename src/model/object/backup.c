@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/key_namespace.h"
 
 #define MINUTE_MS    60000
 #define RETRY_MS     MINUTE_MS
@@ -15,6 +16,9 @@
 #define SKEW_MS_MAX (5 * MINUTE_MS)
 /* Limits the search for scheduled times. A yearly schedule has two in this period. */
 #define SEARCH_MINUTES_MAX (2 * 366 * 24 * 60)
+/* Each batch that is working takes tens of MiB of memory and most of a CPU. */
+#define WORKING_BATCHES_MAX 4
+#define HEAD_START_MS       5000
 
 const char *model_backup_request_key(enum model_backup_task task)
 {
@@ -211,6 +215,29 @@ void model_backup_note_verified(struct model_backup_record *record, bool has_new
         record->suspect_sequence = record->sequence;
     else if (record->damage[0] == '\0' || record->sequence > record->suspect_sequence)
         record->good_sequence = record->sequence;
+}
+
+/* ---- How many at a time */
+
+bool model_backup_namespace_is_busy(const struct model_backup_batches *running, const char *claim)
+{
+    for (size_t i = 0; i < running->count; i++)
+        if (model_keys_share_namespace(running->items[i].claim, claim))
+            return true;
+    return false;
+}
+
+bool model_backup_has_capacity(const struct model_backup_batches *running)
+{
+    size_t working_count = 0;
+    for (size_t i = 0; i < running->count; i++) {
+        if (running->items[i].awaits_hook)
+            continue;
+        if (running->items[i].age_ms < HEAD_START_MS)
+            return false;
+        working_count++;
+    }
+    return working_count < WORKING_BATCHES_MAX && running->count < MODEL_BACKUP_BATCHES_MAX;
 }
 
 /* ---- Which */

@@ -6,7 +6,7 @@
 #include "world.h"
 
 #define INTERVAL_MS 20000
-#define VOLUMES_MAX 12
+#define VOLUMES_MAX 32
 
 struct copy {
     struct tracked_volume *volume;
@@ -33,10 +33,10 @@ static void teardown(void)
     world_fini(&world);
 }
 
-static struct copy *add(uint64_t group, uint64_t takes_ms)
+static struct copy *add_in(size_t tenant, uint64_t group, uint64_t takes_ms)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/v%02zu", copies_count);
+    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/n%02zu/v%02zu", tenant, copies_count);
     struct tracked_volume *volume = tracked_ensure(world.nodes[0].control, key, (uint8_t[16]){1});
     volume->claim_state = CLAIM_BOUND;
     volume->claim.binding.node = 2;
@@ -44,6 +44,11 @@ static struct copy *add(uint64_t group, uint64_t takes_ms)
         .node = 2, .interval_ms = INTERVAL_MS, .group = group, .nodes = {1}, .nodes_count = 1};
     copies[copies_count] = (struct copy){.volume = volume, .takes_ms = takes_ms};
     return &copies[copies_count++];
+}
+
+static struct copy *add(uint64_t group, uint64_t takes_ms)
+{
+    return add_in(0, group, takes_ms);
 }
 
 static void finish_if_due(struct copy *copy)
@@ -87,11 +92,35 @@ static void run(uint32_t intervals_count)
 
 START_TEST(slow_volumes_do_not_starve_the_others)
 {
-    for (size_t i = 0; i < VOLUMES_MAX; i++)
+    for (size_t i = 0; i < 12; i++)
         (void)add(i, 2 * INTERVAL_MS);
     run(20);
-    for (size_t i = 0; i < VOLUMES_MAX; i++)
+    for (size_t i = 0; i < 12; i++)
         ck_assert_uint_ge(copies[i].refreshes_count, 4);
+}
+END_TEST
+
+START_TEST(refreshes_that_never_end_delay_no_other_namespace)
+{
+    for (size_t i = 0; i < 12; i++)
+        (void)add(i, UINT64_MAX);
+    run(1);
+    const struct copy *first = add_in(1, 20, 0), *second = add_in(1, 21, 0);
+    run(10);
+    ck_assert_uint_ge(first->refreshes_count, 10);
+    ck_assert_uint_ge(second->refreshes_count, 10);
+}
+END_TEST
+
+START_TEST(many_namespaces_run_a_bounded_number_of_refreshes)
+{
+    size_t running_count = 0;
+    for (size_t i = 0; i < VOLUMES_MAX; i++)
+        (void)add_in(i, i, UINT64_MAX);
+    run(2);
+    for (size_t i = 0; i < VOLUMES_MAX; i++)
+        running_count += copies[i].volume->replica.task.number != 0;
+    ck_assert_uint_eq(running_count, 24);
 }
 END_TEST
 
@@ -157,6 +186,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, slow_volumes_do_not_starve_the_others);
+    tcase_add_test(tcase, refreshes_that_never_end_delay_no_other_namespace);
+    tcase_add_test(tcase, many_namespaces_run_a_bounded_number_of_refreshes);
     tcase_add_test(tcase, a_slow_clock_does_not_cause_continuous_refreshes);
     tcase_add_test(tcase, a_group_waits_for_a_volume_that_fails);
     tcase_add_loop_test(tcase, a_replica_is_refreshed_as_soon_as_the_last_pod_has_stopped, 0, 2);

@@ -6,11 +6,15 @@
 #include "base/utf8.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/key_namespace.h"
 #include "replication.h"
 #include "store/deleted_version.h"
 
 /* Further refreshes wait in line, except for those of a group that has begun. */
 #define REFRESHES_MAX 8
+/* Further places, at most one for each namespace that has no other. A refresh waits for hooks and
+ * can be of any size, so one namespace could otherwise stop the line (docs/adr/0195). */
+#define RESERVED_REFRESHES_MAX 16
 /* A failed task is retried with exponential backoff, and at least once per interval. */
 #define RETRY_MS     1000
 #define RETRY_MS_MAX 300000
@@ -237,17 +241,27 @@ static bool is_ahead(const struct control *control, const struct tracked_volume 
     return false;
 }
 
-/* Counts the refreshes that are running, or have been waiting since before `queued_boot_ms`. */
-static size_t count_refreshes(const struct control *control, boot_ms_t queued_boot_ms)
+/* Returns true if a refresh may start, given those that are running or have been waiting since
+ * before `queued_boot_ms`. */
+static bool take_place(const struct control *control, struct tracked_volume *own,
+                       boot_ms_t queued_boot_ms)
 {
-    size_t count = 0;
+    size_t ahead_count = 0, reserved_count = 0;
+    bool is_first_of_namespace = true;
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume)) {
         const struct local_replica *other = &volume->replica;
-        count += is_refreshing(other) ||
-                 (other->queued_boot_ms != 0 && other->queued_boot_ms < queued_boot_ms);
+        if (!is_refreshing(other) &&
+            (other->queued_boot_ms == 0 || other->queued_boot_ms >= queued_boot_ms))
+            continue;
+        ahead_count++;
+        reserved_count += other->has_reserved_place;
+        if (model_keys_share_namespace(own->claim.key, volume->claim.key))
+            is_first_of_namespace = false;
     }
-    return count;
+    own->replica.has_reserved_place = ahead_count >= REFRESHES_MAX && is_first_of_namespace &&
+                                      reserved_count < RESERVED_REFRESHES_MAX;
+    return ahead_count < REFRESHES_MAX || own->replica.has_reserved_place;
 }
 
 /* Has the rest of the group refreshed at the same time, so that one capture serves all of it. */
@@ -276,9 +290,10 @@ static void refresh(const struct reconcile_context *ctx, struct tracked_volume *
         replica_start_task(ctx, volume, REPLICA_REFRESH);
         return;
     }
+    replica->has_reserved_place = false;
     if (!follows && (!refresh_is_due(ctx, volume) || is_ahead(ctx->control, volume)))
         return;
-    if (!follows && count_refreshes(ctx->control, queued_boot_ms) >= REFRESHES_MAX) {
+    if (!follows && !take_place(ctx->control, volume, queued_boot_ms)) {
         replica->queued_boot_ms = queued_boot_ms;
         return;
     }

@@ -52,6 +52,7 @@ struct local_replica {
     uint64_t refresh_ms;                      /* How long the last refresh took. */
     bool refresh_is_due;                      /* Another volume of the group is being refreshed. */
     boot_ms_t queued_boot_ms;                 /* Since when a refresh waits for its turn, or 0. */
+    bool has_reserved_place;                  /* Its last refresh has passed the line. */
     uint32_t failures_count;                  /* Tasks that have failed in a row. */
     char error[MODEL_REPLICA_TEXT_BYTES];
     bool is_full;

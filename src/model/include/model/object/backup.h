@@ -113,6 +113,29 @@ void model_backup_end(enum model_backup_task task, const char *failure,
 void model_backup_note_verified(struct model_backup_record *record, bool has_new_damage,
                                 wall_ms_t now_wall_ms);
 
+/* ---- How many at a time (docs/adr/0195) */
+
+#define MODEL_BACKUP_BATCHES_MAX 64
+
+/* The tasks that a node has started together. */
+struct model_backup_batch {
+    const char *claim; /* As in the record of its first task. */
+    uint64_t age_ms;
+    bool awaits_hook; /* It waits for a pod's snapshot hook, and uses nothing of the node. */
+};
+
+struct model_backup_batches {
+    struct model_backup_batch items[MODEL_BACKUP_BATCHES_MAX];
+    size_t count;
+};
+
+/* Returns true if the namespace of `claim` has a batch, which its other tasks must wait for. The
+ * cluster's objects count as a namespace. */
+bool model_backup_namespace_is_busy(const struct model_backup_batches *running, const char *claim);
+/* Returns true if another batch may start. Short ones run one after the other, a few long ones run
+ * side by side, and those that wait for a hook delay none. */
+bool model_backup_has_capacity(const struct model_backup_batches *running);
+
 /* ---- Which */
 
 /* What a backup's tags say about it. All fields are 0 for a snapshot that Shoal did not write. */
