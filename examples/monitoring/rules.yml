@@ -74,6 +74,15 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "An off-site backup is missing or more than two days old."}
+      - alert: BackupDamaged
+        expr: max by (namespace, persistentvolumeclaim) (shoal_backup_damaged) > 0
+        labels: {severity: critical}
+        annotations: {summary: "An off-site backup is damaged."}
+      - alert: BackupUnchecked
+        expr: max by (namespace, persistentvolumeclaim) (shoal_backup_check_age_seconds) > 2 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "An off-site backup has not been read back for two days."}
       - alert: CertificateExpiring # For certificates that are valid for 90 days.
         expr: min by (ingress, secret) (shoal_ingress_certificate_expiration_timestamp_seconds) - time() < 14 * 86400
         for: 1h

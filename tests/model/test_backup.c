@@ -64,7 +64,7 @@ static void verify(bool is_damaged, bool has_new_damage, wall_ms_t now)
 {
     model_backup_begin(&plan, MODEL_BACKUP_VERIFY, 1, now, &record);
     strcpy(record.damage, is_damaged ? "damaged" : "");
-    model_backup_note_verified(&record, has_new_damage, now);
+    model_backup_note_checked(&record, MODEL_BACKUP_SAMPLE_ALL, has_new_damage, now);
 }
 
 static void expect_sequences(const char *expected)
@@ -89,9 +89,9 @@ START_TEST(missed_times_cause_one_backup)
     ck_assert(!model_backup_is_late(&plan, &record, 0, MIDNIGHT + DAY));
     ck_assert(model_backup_is_late(&plan, &record, 0, MIDNIGHT + DAY + 3 * HOUR));
     back_up_as(&record, 0, MIDNIGHT + 5 * DAY);
+    EXPECT_DUE(MIDNIGHT + 5 * DAY, MODEL_BACKUP_VERIFY);
+    verify(false, false, MIDNIGHT + 5 * DAY);
     EXPECT_DUE(MIDNIGHT + 5 * DAY + MINUTE, MODEL_BACKUP_IDLE);
-    back_up_as(&record, 0, MIDNIGHT + 7 * DAY);
-    EXPECT_DUE(MIDNIGHT + 7 * DAY, MODEL_BACKUP_VERIFY);
 }
 END_TEST
 
@@ -240,6 +240,64 @@ START_TEST(a_record_survives_any_message)
 }
 END_TEST
 
+static struct model_backup_sample check_sample(wall_ms_t now)
+{
+    const struct model_backup_sample sample = model_backup_sample(&record, now);
+    model_backup_note_checked(&record, sample, false, now);
+    return sample;
+}
+
+START_TEST(samples_cover_everything_within_a_week)
+{
+    const uint64_t step_ms = _i == 0 ? HOUR : DAY - MINUTE;
+    wall_ms_t now = MIDNIGHT;
+    uint64_t position = 0;
+    back_up_as(&record, 0, now);
+    ck_assert_uint_eq(check_sample(now).until, MODEL_BACKUP_POSITIONS_COUNT);
+    while (position < MODEL_BACKUP_POSITIONS_COUNT) {
+        ck_assert_uint_eq(record.good_sequence, 1);
+        back_up_as(&record, 0, now += step_ms);
+        const struct model_backup_sample sample = check_sample(now);
+        ck_assert_uint_eq(sample.from, position);
+        ck_assert_uint_le(sample.until - sample.from, MODEL_BACKUP_POSITIONS_COUNT / 6);
+        position = sample.until;
+    }
+    ck_assert_uint_le(now, MIDNIGHT + 7 * DAY);
+    /* Only the backup from the start of the cycle has been read in full, and it still exists. */
+    ck_assert_uint_eq(record.good_sequence, 2);
+    ck_assert_uint_eq(items[1].sequence, 2);
+}
+END_TEST
+
+START_TEST(checks_run_daily_without_backups)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(model_schedule_parse("@yearly", &plan.schedule, &error), 0);
+    ck_assert(!model_backup_is_unchecked(&record, MIDNIGHT));
+    back_up_as(&record, 0, MIDNIGHT);
+    ck_assert(model_backup_is_unchecked(&record, MIDNIGHT));
+    (void)check_sample(MIDNIGHT);
+    if (_i == 1) /* As version 0.2.0 writes it. */
+        record.checked_wall_ms = 0;
+    EXPECT_DUE(MIDNIGHT + DAY - 1, MODEL_BACKUP_IDLE);
+    EXPECT_DUE(MIDNIGHT + DAY, MODEL_BACKUP_VERIFY);
+    ck_assert(!model_backup_is_unchecked(&record, MIDNIGHT + 2 * DAY - 1));
+    ck_assert(model_backup_is_unchecked(&record, MIDNIGHT + 2 * DAY));
+}
+END_TEST
+
+START_TEST(damage_causes_one_backup_and_a_full_check)
+{
+    back_up_as(&record, 0, MIDNIGHT);
+    verify(true, true, MIDNIGHT);
+    EXPECT_DUE(MIDNIGHT + HOUR - 1, MODEL_BACKUP_IDLE);
+    EXPECT_DUE(MIDNIGHT + HOUR, MODEL_BACKUP_RUN);
+    back_up_as(&record, 0, MIDNIGHT + HOUR);
+    ck_assert_uint_eq(check_sample(MIDNIGHT + HOUR).until, MODEL_BACKUP_POSITIONS_COUNT);
+    EXPECT_DUE(MIDNIGHT + 2 * HOUR, MODEL_BACKUP_IDLE);
+}
+END_TEST
+
 #define CLAIM(name) "persistentvolumeclaims/" name
 
 START_TEST(a_namespace_runs_one_batch)
@@ -287,6 +345,9 @@ int main(void)
     tcase_add_test(tcase, a_cluster_that_was_set_back_before_a_failover_has_the_newest_backup);
     tcase_add_loop_test(tcase, a_verification_does_not_hide_a_failed_backup, 0, 2);
     tcase_add_test(tcase, a_record_survives_any_message);
+    tcase_add_loop_test(tcase, samples_cover_everything_within_a_week, 0, 2);
+    tcase_add_loop_test(tcase, checks_run_daily_without_backups, 0, 2);
+    tcase_add_test(tcase, damage_causes_one_backup_and_a_full_check);
     tcase_add_test(tcase, a_namespace_runs_one_batch);
     tcase_add_test(tcase, hooks_and_long_batches_leave_capacity);
     suite_add_tcase(suite, tcase);

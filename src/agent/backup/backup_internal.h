@@ -7,7 +7,14 @@
 #include "model/object/volume.h"
 #include "shoal/backups.h"
 
-enum finding { FINDING_FAILED, FINDING_DAMAGED, FINDING_INCOMPLETE, FINDING_LATE, FINDINGS_COUNT };
+enum finding {
+    FINDING_FAILED,
+    FINDING_DAMAGED,
+    FINDING_INCOMPLETE,
+    FINDING_LATE,
+    FINDING_UNCHECKED,
+    FINDINGS_COUNT
+};
 
 /* One pass over all PVCs, which spans several iterations of the event loop. */
 struct backup_pass {

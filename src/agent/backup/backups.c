@@ -28,6 +28,7 @@ static const struct {
     [FINDING_DAMAGED] = {"BackupDamaged", "is damaged", PROBLEM_ERROR},
     [FINDING_INCOMPLETE] = {"BackupIncomplete", "did not finish", PROBLEM_WARNING},
     [FINDING_LATE] = {"BackupLate", "is late", PROBLEM_WARNING},
+    [FINDING_UNCHECKED] = {"BackupUnchecked", "is not checked", PROBLEM_WARNING},
 };
 
 struct slice {
@@ -92,6 +93,9 @@ static void consider(const struct slice *slice, const struct core_backup *backup
         note(pass, FINDING_FAILED, record->claim, record->error);
         note(pass, FINDING_DAMAGED, record->claim, record->damage);
         note(pass, FINDING_INCOMPLETE, record->claim, record->warning);
+        if (model_backup_is_unchecked(record, slice->now_wall_ms))
+            note(pass, FINDING_UNCHECKED, record->claim,
+                 "the check that reads its data back is overdue");
     }
     if (record->error[0] == '\0' &&
         model_backup_is_late(&slice->plan, record, since_wall_ms, slice->now_wall_ms))

@@ -94,12 +94,18 @@ static bool is_obsolete(const struct batch *batch)
     return false;
 }
 
+static void release_capture(void *agent, void *context)
+{
+    struct batch_hold *hold = context;
+    (void)agent;
+    capture_release(hold->hold);
+    hold->hold = NULL;
+}
+
 static void release_captures(struct batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++) {
-        capture_release(batch->holds[i].hold);
-        batch->holds[i].hold = NULL;
-    }
+    for (size_t i = 0; i < batch->count; i++)
+        release_capture(batch->agent, &batch->holds[i]);
 }
 
 static void batch_free(struct batch *batch)
@@ -158,12 +164,17 @@ static void on_ended(void *context)
 
 /* ---- Running */
 
+/* A capture takes space on the disk, so each is released as soon as it has been read. */
 static void run(void *context)
 {
     struct batch *batch = context;
+    for (size_t i = 0; i < batch->count; i++) {
+        backup_task_store(&batch->tasks[i]);
+        jobs_call(batch->agent->jobs, release_capture, &batch->holds[i]);
+        batch->tasks[i].capture = NULL;
+    }
     for (size_t i = 0; i < batch->count; i++)
-        if (batch->tasks[i].error.code == ERROR_NONE)
-            backup_task_run(&batch->tasks[i]);
+        backup_task_maintain(&batch->tasks[i]);
 }
 
 static void start_thread(struct batch *batch)
@@ -211,6 +222,8 @@ static void add_task(struct batch *batch, const struct core_backup *backup,
                                  .plan = &batch->plan,
                                  .cancelled = &batch->cancelled,
                                  .kind = kind,
+                                 .is_requested =
+                                     backup->record.requests[kind] != batch->plan.requests[kind],
                                  .backup = *backup};
     model_backup_begin(&batch->plan, kind, batch->agent->identity.id, agent_now().wall_ms,
                        &task->backup.record);

@@ -14,6 +14,10 @@
 
 /* No snapshot has this ID, so a backup with this parent reads every file. */
 #define NO_PARENT "0000000000000000000000000000000000000000000000000000000000000000"
+/* A check reads at least this much, and thus all of a small repository. */
+#define SAMPLE_BYTES_MIN ((uint64_t)16 << 20)
+
+_Static_assert(MODEL_BACKUP_POSITIONS_COUNT == REPOSITORY_POSITIONS_COUNT, "positions must agree");
 
 static void note_message(char field[static MODEL_BACKUP_MESSAGE_BYTES_MAX],
                          const struct error *error)
@@ -171,7 +175,8 @@ static int back_up(struct backup_task *task, struct target *target, struct error
         return -1;
     const struct model_backup_mark mark = begin_mark(task, target);
     if (mark.sequence <= record->sequence) /* The repository was replaced, or lost backups. */
-        record->good_sequence = record->suspect_sequence = record->verified_wall_ms = 0;
+        record->good_sequence = record->suspect_sequence = record->checked_wall_ms =
+            record->verified_wall_ms = 0;
     if (model_backup_highest_epoch(target->marks, mark.subject) > mark.epoch)
         (void)error_set(&warning, ERROR_CONFLICT,
                         "a backup from after a failover counts as the latest, because no majority "
@@ -191,20 +196,23 @@ static int back_up(struct backup_task *task, struct target *target, struct error
     record->sequence = mark.sequence;
     record->begun_wall_ms = record->attempt_wall_ms;
     record->data_wall_ms = data_wall_ms;
-    if (remove_expired(task, target, &failure) < 0 && warning.code == ERROR_NONE)
-        (void)error_set(&warning, failure.code, "cannot remove old backups: %s", failure.message);
     note_message(record->warning, &warning);
     return 0;
 }
 
-/* ---- Verifying */
+/* ---- Checking */
 
-static int verify(struct backup_task *task, struct target *target, struct error *error)
+static int check_data(struct backup_task *task, struct target *target, struct error *error)
 {
     struct model_backup_record *record = &task->backup.record;
     struct repository_check_result result = {.snapshots_count = 0};
     struct error damage = ERROR_INIT;
-    if (repository_check(target->repository, true, &result, &damage) < 0 &&
+    const struct model_backup_sample wanted =
+        task->kind == MODEL_BACKUP_VERIFY && task->is_requested
+            ? MODEL_BACKUP_SAMPLE_ALL
+            : model_backup_sample(record, agent_now().wall_ms);
+    struct repository_sample sample = {wanted.from, wanted.until, SAMPLE_BYTES_MIN};
+    if (repository_check_sample(target->repository, &sample, &result, &damage) < 0 &&
         damage.code != ERROR_CORRUPT) {
         *error = damage;
         return -1;
@@ -227,19 +235,48 @@ static int verify(struct backup_task *task, struct target *target, struct error 
                         "the last backup is missing from the storage; run `shoal backup run`");
     }
     note_message(record->damage, &damage);
-    model_backup_note_verified(record, has_new_damage, agent_now().wall_ms);
+    model_backup_note_checked(record, (struct model_backup_sample){sample.from, sample.until},
+                              has_new_damage, agent_now().wall_ms);
     return 0;
 }
 
-void backup_task_run(struct backup_task *task)
+/* ---- The steps of a task */
+
+static void fail_task(struct backup_task *task, const struct error *error)
 {
-    struct target target;
+    (void)error_set(&task->error, error->code, "%s%s",
+                    task->kind == MODEL_BACKUP_VERIFY ? "cannot verify it: " : "", error->message);
+}
+
+void backup_task_store(struct backup_task *task)
+{
     struct error error = ERROR_INIT;
-    bool verifies = task->kind == MODEL_BACKUP_VERIFY;
-    if (target_open(task->agent, task->settings, task->cancelled, &target, &error) < 0 ||
-        enter(task, &target, &error) < 0 ||
-        (verifies ? verify(task, &target, &error) : back_up(task, &target, &error)) < 0)
-        (void)error_set(&task->error, error.code, "%s%s", verifies ? "cannot verify it: " : "",
-                        error.message);
-    target_close(&target);
+    if (task->error.code == ERROR_NONE &&
+        (target_open(task->agent, task->settings, task->cancelled, &task->target, &error) < 0 ||
+         enter(task, &task->target, &error) < 0 ||
+         (task->kind == MODEL_BACKUP_RUN && back_up(task, &task->target, &error) < 0)))
+        fail_task(task, &error);
+}
+
+/* The check comes first, because damage keeps old backups from expiring. If it cannot run, it is
+ * due again at once, and reports its failure then. */
+static void follow_backup(struct backup_task *task)
+{
+    struct model_backup_record *record = &task->backup.record;
+    struct error failure = ERROR_INIT;
+    (void)check_data(task, &task->target, &ERROR_INIT);
+    if (remove_expired(task, &task->target, &failure) == 0 || record->warning[0] != '\0')
+        return;
+    (void)error_prefix(&failure, "cannot remove old backups");
+    note_message(record->warning, &failure);
+}
+
+void backup_task_maintain(struct backup_task *task)
+{
+    struct error error = ERROR_INIT;
+    if (task->error.code == ERROR_NONE && task->kind == MODEL_BACKUP_RUN)
+        follow_backup(task);
+    else if (task->error.code == ERROR_NONE && check_data(task, &task->target, &error) < 0)
+        fail_task(task, &error);
+    target_close(&task->target);
 }

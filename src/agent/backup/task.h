@@ -1,4 +1,4 @@
-/* One backup, with its retention, or one verification. */
+/* One backup with its check and its retention, or a check alone. */
 #ifndef SHOAL_AGENT_BACKUP_TASK_H
 #define SHOAL_AGENT_BACKUP_TASK_H
 
@@ -12,13 +12,17 @@ struct backup_task {
     const struct model_backup_plan *plan;
     const atomic_bool *cancelled;
     enum model_backup_task kind;
+    bool is_requested;             /* By `shoal backup run` or `shoal backup verify`. */
     struct core_backup backup;     /* The task updates its record. */
     const struct capture *capture; /* For the backup of a volume. */
     char size[32];                 /* The PVC's storage request. */
+    struct target target;
     struct error error;
 };
 
-/* Runs the task on a job's thread. */
-void backup_task_run(struct backup_task *task);
+/* Call both in this order, on a job's thread. They skip a task that has an error. Only the first
+ * reads the capture. */
+void backup_task_store(struct backup_task *task);
+void backup_task_maintain(struct backup_task *task);
 
 #endif

@@ -49,6 +49,8 @@ static json_t *describe(struct api *api, const struct model_backup_plan *plan,
         (int)(is_new ||
               record->requests[MODEL_BACKUP_VERIFY] != plan->requests[MODEL_BACKUP_VERIFY]));
     field_set_time(json, "lastBackupTime", record->data_wall_ms);
+    field_set_time(json, "lastCheckedTime",
+                   model_backup_checked_time(record, api_now(api).wall_ms));
     field_set_time(json, "lastVerifiedTime", record->verified_wall_ms);
     return json;
 }

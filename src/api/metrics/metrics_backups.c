@@ -1,67 +1,111 @@
-/* The age of the off-site backups that this node is responsible for. */
+/* The state of the off-site backups that this node is responsible for. */
 #include <inttypes.h>
 
 #include "metrics.h"
 #include "shoal/backups.h"
 
-#define NAME "shoal_backup_age_seconds"
+struct backup_family {
+    const char *name, *help;
+    void (*put_value)(const struct model_backup_record *record, wall_ms_t now_wall_ms,
+                      struct buf *out);
+};
 
-struct ages {
+struct backup_series {
     const struct core *core;
+    const struct backup_family *family;
     uint64_t self;
     wall_ms_t now_wall_ms;
     struct buf *out;
 };
 
+static void put_age(wall_ms_t wall_ms, wall_ms_t now_wall_ms, struct buf *out)
+{
+    if (wall_ms == 0)
+        buf_append_text(out, "+Inf");
+    else
+        buf_printf(out, "%" PRIu64, now_wall_ms > wall_ms ? (now_wall_ms - wall_ms) / 1000 : 0);
+}
+
+static void put_backup_age(const struct model_backup_record *record, wall_ms_t now_wall_ms,
+                           struct buf *out)
+{
+    put_age(record->data_wall_ms, now_wall_ms, out);
+}
+
+static void put_check_age(const struct model_backup_record *record, wall_ms_t now_wall_ms,
+                          struct buf *out)
+{
+    put_age(model_backup_checked_time(record, now_wall_ms), now_wall_ms, out);
+}
+
+static void put_damaged(const struct model_backup_record *record, wall_ms_t now_wall_ms,
+                        struct buf *out)
+{
+    (void)now_wall_ms;
+    buf_append_text(out, record->damage[0] != '\0' ? "1" : "0");
+}
+
+static const struct backup_family backup_families[] = {
+    {"shoal_backup_age_seconds",
+     "Age of the last off-site backup of each volume on this node, or +Inf. The series with empty "
+     "labels is for the objects and images.",
+     put_backup_age},
+    {"shoal_backup_check_age_seconds",
+     "Time since a sample of those backups was read back from the storage, or +Inf.",
+     put_check_age},
+    {"shoal_backup_damaged", "1 if the last check of those backups found damage.", put_damaged},
+};
+
 static bool find_self(void *context, const struct core_member *member)
 {
-    struct ages *ages = context;
-    ages->self = member->node;
+    struct backup_series *series = context;
+    series->self = member->node;
     return !member->self;
 }
 
-static void put_age(const struct ages *ages, const struct core_backup *backup)
+static void put_backup(const struct backup_series *series, const struct core_backup *backup)
 {
-    wall_ms_t wall_ms = backup->record.data_wall_ms;
     struct model_key key;
-    if (backup->node != ages->self || backup->is_excluded)
+    if (backup->node != series->self || backup->is_excluded)
         return;
     bool is_volume = model_key_parse(backup->record.claim, &key);
-    buf_append_text(ages->out, NAME "{namespace=");
-    metrics_quote(ages->out, is_volume ? key.namespace_name : "");
-    buf_append_text(ages->out, ",persistentvolumeclaim=");
-    metrics_quote(ages->out, is_volume ? key.name : "");
-    if (wall_ms == 0)
-        buf_append_text(ages->out, "} +Inf\n");
-    else
-        buf_printf(ages->out, "} %" PRIu64 "\n",
-                   ages->now_wall_ms > wall_ms ? (ages->now_wall_ms - wall_ms) / 1000 : 0);
+    buf_printf(series->out, "%s{namespace=", series->family->name);
+    metrics_quote(series->out, is_volume ? key.namespace_name : "");
+    buf_append_text(series->out, ",persistentvolumeclaim=");
+    metrics_quote(series->out, is_volume ? key.name : "");
+    buf_append_text(series->out, "} ");
+    series->family->put_value(&backup->record, series->now_wall_ms, series->out);
+    buf_append_byte(series->out, '\n');
 }
 
 static bool put_volume(void *context, const struct core_object *pvc)
 {
-    const struct ages *ages = context;
+    const struct backup_series *series = context;
     struct core_backup backup;
-    if (core_backup_of_volume(ages->core, pvc, &backup))
-        put_age(ages, &backup);
+    if (core_backup_of_volume(series->core, pvc, &backup))
+        put_backup(series, &backup);
     return true;
 }
 
 void metrics_put_backups(const struct api_host *host, struct buf *out)
 {
-    struct ages ages = {
+    struct backup_series series = {
         .core = host->core, .now_wall_ms = host->now(host->context).wall_ms, .out = out};
     struct model_backup_plan plan;
     struct core_backup cluster;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    buf_append_text(out, "# HELP " NAME " Age of the last off-site backup of each volume on this "
-                         "node, or +Inf. The series with empty labels is for the objects and "
-                         "images.\n# TYPE " NAME " gauge\n");
-    if (!core_backup_plan(host->core, &plan))
-        return;
-    core_each_member(host->core, find_self, &ages);
+    const bool is_configured = core_backup_plan(host->core, &plan);
+    core_each_member(host->core, find_self, &series);
     core_backup_of_cluster(host->core, &cluster);
-    put_age(&ages, &cluster);
-    core_each_object(host->core, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
-                     put_volume, &ages);
+    for (size_t i = 0; i < sizeof(backup_families) / sizeof(backup_families[0]); i++) {
+        const struct backup_family *family = series.family = &backup_families[i];
+        buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", family->name, family->help,
+                   family->name);
+        if (!is_configured)
+            continue;
+        put_backup(&series, &cluster);
+        core_each_object(host->core,
+                         model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                         put_volume, &series);
+    }
 }

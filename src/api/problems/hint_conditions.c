@@ -37,13 +37,15 @@ static const struct {
     {"FloatingAddressFailure", fix_floating},
     {"HostAddressesUnknown", fix_floating},
     {"BackupDamaged", "Check the backup storage, and replace the damaged data with `shoal backup "
-                      "run`. Then run `shoal backup verify`."},
+                      "run`."},
     {"BackupFailed",
      "Fix the error that `shoal backup status` shows. Then try again with `shoal backup run`."},
     {"BackupIncomplete",
      "See what is missing with `shoal backup status`, and complete it with `shoal backup run`."},
     {"BackupLate", "Check the storage and the connection to it. `shoal backup status` shows the "
                    "age of each backup."},
+    {"BackupUnchecked",
+     "Fix the error that `shoal backup status` shows, if any. Then run `shoal backup verify`."},
     {"ClockNotSet", fix_clock},
     {"ClockSkew", fix_clock},
     {"ClonedDisk", "Stop the agent that runs on the copy of the disk, and join that host as a new "

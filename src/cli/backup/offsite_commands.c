@@ -129,7 +129,8 @@ static size_t print_items(struct cli *cli, const json_t *items)
 {
     table_auto_t table = TABLE_INIT;
     size_t problems_count = 0;
-    TABLE_COLUMNS(&table, "NAMESPACE", "CONTENTS", "NODE", "BACKED UP", "VERIFIED", "PROBLEM");
+    TABLE_COLUMNS(&table, "NAMESPACE", "CONTENTS", "NODE", "BACKED UP", "CHECKED", "VERIFIED",
+                  "PROBLEM");
     JSON_ARRAY_FOREACH (item, items) {
         struct model_key key;
         bool is_volume = model_key_parse(field_text(item, "claim"), &key);
@@ -138,6 +139,7 @@ static size_t print_items(struct cli *cli, const json_t *items)
                    is_volume ? key.name : "");
         table_cell(&table, TONE_NONE, "%s", field_text(item, "node"));
         volume_put_age(&table, field_text(item, "lastBackupTime"), cli->io.now_wall_ms());
+        volume_put_age(&table, field_text(item, "lastCheckedTime"), cli->io.now_wall_ms());
         volume_put_age(&table, field_text(item, "lastVerifiedTime"), cli->io.now_wall_ms());
         table_cell(&table, TONE_BAD, "%s", problem_of(item));
         problems_count += problem_of(item)[0] != '\0';
@@ -171,8 +173,9 @@ const struct cli_command command_backup_status = {
     .synopsis = "",
     .summary = "Show the settings and the age of off-site backups",
     .description =
-        "Shows when the objects and each volume were last backed up and verified. It does\n"
-        "not contact the storage.",
+        "Shows when the objects and each volume were last backed up, when a sample was last read\n"
+        "back (CHECKED), and when all data had last been read (VERIFIED). It does not contact the\n"
+        "storage.",
     .options = status_options,
     .remote = true,
     .run = run_status,
@@ -238,8 +241,8 @@ const struct cli_command command_backup_verify = {
     .synopsis = "",
     .summary = "Download and check the off-site backups",
     .description =
-        "Each node reads all data of the backups that it is responsible for. Nodes also do\n"
-        "this by themselves once a week.",
+        "Each node reads all data of the backups that it is responsible for. Nodes also read a\n"
+        "sample by themselves every day, and thus all data within a week.",
     .options = no_options,
     .remote = true,
     .run = run_verify,

@@ -10,12 +10,20 @@
 #include "model/object/key_namespace.h"
 
 #define MINUTE_MS    60000
+#define DAY_MS       UINT64_C(86400000)
 #define RETRY_MS     MINUTE_MS
 #define RETRY_MS_MAX (60 * MINUTE_MS)
 /* A recorded time that is further in the future came from a wrong clock, and counts as long ago. */
 #define SKEW_MS_MAX (5 * MINUTE_MS)
 /* Limits the search for scheduled times. A yearly schedule has two in this period. */
 #define SEARCH_MINUTES_MAX (2 * 366 * 24 * 60)
+/* A check follows every backup, and otherwise runs at this interval. */
+#define CHECK_MS DAY_MS
+/* Checks read all data in this time, so the one that completes a cycle comes within a week. */
+#define CYCLE_MS (6 * DAY_MS)
+/* Damaged data is stored again after this time, which lets the alert be sent first, and limits the
+ * uploads to storage that keeps losing data. */
+#define REPAIR_MS (60 * MINUTE_MS)
 /* Each batch that is working takes tens of MiB of memory and most of a CPU. */
 #define WORKING_BATCHES_MAX 4
 #define HEAD_START_MS       5000
@@ -65,6 +73,9 @@ static const struct {
     {"begun", AT(begun_wall_ms), 0},
     {"time", AT(data_wall_ms), 0},
     {"warning", AT(warning), MODEL_BACKUP_MESSAGE_BYTES_MAX},
+    {"checked", AT(checked_wall_ms), 0},
+    {"cyclePosition", AT(cycle_position), 0},
+    {"cycleSequence", AT(cycle_sequence), 0},
     {"verified", AT(verified_wall_ms), 0},
     {"damage", AT(damage), MODEL_BACKUP_MESSAGE_BYTES_MAX},
     {"good", AT(good_sequence), 0},
@@ -154,10 +165,11 @@ enum model_backup_task model_backup_due(const struct model_backup_plan *plan,
         return MODEL_BACKUP_IDLE;
     if (begun_wall_ms == 0 || last_scheduled(plan, begun_wall_ms, now_wall_ms) != 0)
         return MODEL_BACKUP_RUN;
-    wall_ms_t verified_wall_ms = plausible(record->verified_wall_ms, now_wall_ms);
-    /* A new backup replaces damaged data, so verify again after each one. */
-    if (now_wall_ms >= verified_wall_ms + MODEL_BACKUP_VERIFY_MS ||
-        (record->damage[0] != '\0' && verified_wall_ms < begun_wall_ms))
+    wall_ms_t checked_wall_ms = model_backup_checked_time(record, now_wall_ms);
+    if (checked_wall_ms >= begun_wall_ms && record->damage[0] != '\0' &&
+        record->suspect_sequence == record->sequence && now_wall_ms >= checked_wall_ms + REPAIR_MS)
+        return MODEL_BACKUP_RUN;
+    if (checked_wall_ms < begun_wall_ms || now_wall_ms >= checked_wall_ms + CHECK_MS)
         return MODEL_BACKUP_VERIFY;
     /* A requested task has failed. A new backup is the first step to repeat either one. */
     return record->failures_count > 0 ? MODEL_BACKUP_RUN : MODEL_BACKUP_IDLE;
@@ -205,16 +217,54 @@ void model_backup_end(enum model_backup_task task, const char *failure,
     (void)snprintf(record->error, sizeof(record->error), "%s", failure != NULL ? failure : "");
 }
 
-void model_backup_note_verified(struct model_backup_record *record, bool has_new_damage,
-                                wall_ms_t now_wall_ms)
+/* ---- Checks */
+
+wall_ms_t model_backup_checked_time(const struct model_backup_record *record, wall_ms_t now_wall_ms)
+{
+    return plausible(record->checked_wall_ms != 0 ? record->checked_wall_ms
+                                                  : record->verified_wall_ms,
+                     now_wall_ms);
+}
+
+bool model_backup_is_unchecked(const struct model_backup_record *record, wall_ms_t now_wall_ms)
+{
+    wall_ms_t checked_wall_ms = model_backup_checked_time(record, now_wall_ms);
+    /* The first check follows the first backup at once. */
+    return checked_wall_ms != 0 ? now_wall_ms >= checked_wall_ms + 2 * CHECK_MS
+                                : record->sequence != 0;
+}
+
+struct model_backup_sample model_backup_sample(const struct model_backup_record *record,
+                                               wall_ms_t now_wall_ms)
+{
+    wall_ms_t checked_wall_ms = model_backup_checked_time(record, now_wall_ms);
+    uint64_t elapsed_ms = now_wall_ms > checked_wall_ms ? now_wall_ms - checked_wall_ms : 0;
+    if (elapsed_ms >= CYCLE_MS || record->damage[0] != '\0')
+        return MODEL_BACKUP_SAMPLE_ALL;
+    uint64_t from = record->cycle_position % MODEL_BACKUP_POSITIONS_COUNT;
+    uint64_t until = from + MODEL_BACKUP_POSITIONS_COUNT * elapsed_ms / CYCLE_MS + 1;
+    return (struct model_backup_sample){
+        from, until < MODEL_BACKUP_POSITIONS_COUNT ? until : MODEL_BACKUP_POSITIONS_COUNT};
+}
+
+void model_backup_note_checked(struct model_backup_record *record,
+                               struct model_backup_sample sample, bool has_new_damage,
+                               wall_ms_t now_wall_ms)
 {
     /* Never before the backup, which another node may have made by a clock that is ahead. */
     wall_ms_t begun_wall_ms = plausible(record->begun_wall_ms, now_wall_ms);
-    record->verified_wall_ms = now_wall_ms > begun_wall_ms ? now_wall_ms : begun_wall_ms;
+    record->checked_wall_ms = now_wall_ms > begun_wall_ms ? now_wall_ms : begun_wall_ms;
+    record->cycle_position = sample.until % MODEL_BACKUP_POSITIONS_COUNT;
+    if (sample.from == 0)
+        record->cycle_sequence = record->sequence;
     if (has_new_damage)
         record->suspect_sequence = record->sequence;
-    else if (record->damage[0] == '\0' || record->sequence > record->suspect_sequence)
-        record->good_sequence = record->sequence;
+    if (sample.until < MODEL_BACKUP_POSITIONS_COUNT)
+        return;
+    record->verified_wall_ms = record->checked_wall_ms;
+    if (record->damage[0] == '\0' || record->cycle_sequence > record->suspect_sequence)
+        record->good_sequence = record->cycle_sequence;
+    record->cycle_sequence = 0;
 }
 
 /* ---- How many at a time */
@@ -290,7 +340,7 @@ bool model_backup_has_expired(const struct model_backup_record *record, uint32_t
     bool is_suspect =
         record->damage[0] != '\0' && record->good_sequence <= record->suspect_sequence;
     if (is_suspect || record->series == 0 || mark->series != record->series ||
-        mark->sequence == record->good_sequence)
+        mark->sequence == record->good_sequence || mark->sequence == record->cycle_sequence)
         return false;
     for (size_t i = 0; i < marks.count; i++)
         newer_count +=

@@ -46,13 +46,40 @@ static bool is_indexed_at(const struct blob_store *store, const struct blob *blo
     return false;
 }
 
-static int verify_packs(struct check *check, bool reads_data, struct error *error)
+static uint64_t position_of(const struct pack *pack)
+{
+    const uint8_t *id = pack->id.bytes;
+    return (uint64_t)id[0] << 24 | (uint64_t)id[1] << 16 | (uint64_t)id[2] << 8 | id[3];
+}
+
+/* Moves the sample's end to the first pack that it does not need. The packs are sorted. */
+static void extend_sample(const struct blob_store *store, struct repository_sample *sample)
+{
+    uint64_t size_bytes = 0;
+    for (size_t i = 0; i < store->listed_count; i++) {
+        uint64_t position = position_of(&store->packs[i]);
+        if (position >= sample->until && size_bytes >= sample->size_bytes_min) {
+            sample->until = position;
+            return;
+        }
+        if (position >= sample->from && store->packs[i].state == PACK_INTACT)
+            size_bytes += store->packs[i].size_bytes;
+    }
+    sample->until = REPOSITORY_POSITIONS_COUNT;
+}
+
+/* Verifies the packs of trees and those in the sample, or else all the others. */
+static int verify_packs(struct check *check, const struct repository_sample *sample, bool is_rest,
+                        struct error *error)
 {
     struct blob_store *store = &check->store;
     for (size_t i = 0; i < store->packs_count; i++) {
         struct pack *pack = &store->packs[i];
-        if (pack->state != PACK_INTACT || pack->blobs_count == 0 ||
-            (!reads_data && store->blobs[pack->first_blob].type != BLOB_TREE))
+        if (pack->state != PACK_INTACT || pack->blobs_count == 0)
+            continue;
+        bool is_sampled = store->blobs[pack->first_blob].type == BLOB_TREE ||
+                          (position_of(pack) >= sample->from && position_of(pack) < sample->until);
+        if (is_sampled == is_rest)
             continue;
         int is_good = read_pack(check, pack, error);
         if (is_good < 0)
@@ -139,29 +166,35 @@ static int report(const struct check *check, struct error *error)
                      check->first_problem.message);
 }
 
-static int run(struct check *check, struct repository *repository, bool reads_data,
+static int run(struct check *check, struct repository *repository, struct repository_sample *sample,
                struct error *error)
 {
     if (repository_lock(repository, true, error) < 0 ||
         stored_list(repository, STORED_SNAPSHOT, &check->snapshots, error) < 0 ||
-        blob_store_load(&check->store, repository, error) < 0 ||
-        verify_packs(check, reads_data, error) < 0 || verify_snapshots(check, error) < 0)
+        blob_store_load(&check->store, repository, error) < 0)
+        return -1;
+    extend_sample(&check->store, sample);
+    if (verify_packs(check, sample, false, error) < 0 || verify_snapshots(check, error) < 0)
         return -1;
     check->result.snapshots_count = check->snapshots.count;
-    check->result.damaged_files_count = count_damaged(&check->store);
-    if (check->result.damaged_files_count == 0 && check->result.incomplete_count == 0)
+    if (count_damaged(&check->store) == 0 && check->result.incomplete_count == 0)
         return 0;
+    /* Damage rarely affects one file, and the next backup must reuse none of it. */
+    if (verify_packs(check, sample, true, error) < 0)
+        return -1;
+    *sample = (struct repository_sample){.until = REPOSITORY_POSITIONS_COUNT};
+    check->result.damaged_files_count = count_damaged(&check->store);
     if (repair(check, error) < 0 || verify_snapshots(check, error) < 0)
         return error_prefix(error, "the repository is damaged, and its repair failed");
     return report(check, error);
 }
 
-int repository_check(struct repository *repository, bool reads_data,
-                     struct repository_check_result *ret_result, struct error *error)
+int repository_check_sample(struct repository *repository, struct repository_sample *sample,
+                            struct repository_check_result *ret_result, struct error *error)
 {
     struct check check = {.first_problem = ERROR_INIT};
     uint64_t read_bytes = repository->read_bytes;
-    int result = run(&check, repository, reads_data, error);
+    int result = run(&check, repository, sample, error);
     repository_unlock(repository);
     check.result.read_bytes = repository->read_bytes - read_bytes;
     *ret_result = check.result;
@@ -170,4 +203,11 @@ int repository_check(struct repository *repository, bool reads_data,
     stored_files_fini(&check.snapshots);
     blob_store_fini(&check.store);
     return result;
+}
+
+int repository_check(struct repository *repository, bool reads_data,
+                     struct repository_check_result *ret_result, struct error *error)
+{
+    struct repository_sample sample = {.until = reads_data ? REPOSITORY_POSITIONS_COUNT : 0};
+    return repository_check_sample(repository, &sample, ret_result, error);
 }

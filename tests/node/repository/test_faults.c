@@ -226,6 +226,50 @@ START_TEST(the_next_backup_replaces_what_a_check_found_damaged)
 }
 END_TEST
 
+/* Returns the number of samples of one pack each that it took to reach the end or find damage. */
+static size_t sample_to_the_end(int expected_result)
+{
+    struct repository_check_result result;
+    struct repository_sample sample = {.size_bytes_min = 1};
+    size_t count = 0;
+    int last_result = 0;
+    for (; sample.until < REPOSITORY_POSITIONS_COUNT; count++) {
+        sample.from = sample.until;
+        last_result = repository_check_sample(repository, &sample, &result, &failure);
+    }
+    ck_assert_int_eq(last_result, expected_result);
+    return count;
+}
+
+START_TEST(successive_samples_find_damage_in_any_pack)
+{
+    size_t packs_count = 0;
+    faulty_storage_copy(saved, storage);
+    while (faulty_storage_find(saved, "/data/", packs_count) != NULL)
+        packs_count++;
+    ck_assert_uint_eq(sample_to_the_end(0), packs_count);
+    for (size_t nth = 0; nth < packs_count; nth++) {
+        faulty_storage_copy(saved, storage);
+        faulty_storage_find(storage, "/data/", nth)->contents.data[20] ^= 1;
+        (void)sample_to_the_end(-1);
+        ck_assert_int_eq(failure.code, ERROR_CORRUPT);
+    }
+}
+END_TEST
+
+START_TEST(a_sample_that_finds_damage_finds_all_of_it)
+{
+    struct repository_check_result result;
+    struct repository_sample sample = {.size_bytes_min = 1};
+    size_t count = 0;
+    faulty_storage_copy(saved, storage);
+    for (; faulty_storage_find(storage, "/data/", count) != NULL; count++)
+        faulty_storage_find(storage, "/data/", count)->contents.data[20] ^= 1;
+    EXPECT_ERROR(repository_check_sample(repository, &sample, &result, &failure), ERROR_CORRUPT);
+    ck_assert_uint_eq(result.damaged_files_count, count);
+}
+END_TEST
+
 START_TEST(a_lost_index_is_rebuilt)
 {
     for (size_t nth = 0; nth < 4; nth++)
@@ -324,6 +368,8 @@ int main(void)
     tcase_add_loop_test(faults, backups_and_prunes_survive_crashes_and_lies, 0, 2 * 3);
     tcase_add_loop_test(faults, an_interrupted_creation_resumes, 0, 2);
     tcase_add_loop_test(faults, the_next_backup_replaces_what_a_check_found_damaged, 0, 4);
+    tcase_add_test(faults, successive_samples_find_damage_in_any_pack);
+    tcase_add_test(faults, a_sample_that_finds_damage_finds_all_of_it);
     tcase_add_loop_test(faults, a_lost_index_is_rebuilt, 0, 4);
     tcase_add_test(faults, a_damaged_snapshot_blocks_only_the_prune);
     tcase_add_loop_test(faults, a_lost_key_is_not_replaced, 2, 4);

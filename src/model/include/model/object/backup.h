@@ -29,7 +29,6 @@
 #define MODEL_BACKUP_KEEP_DEFAULT     14
 /* Each backup reads the list of all snapshots of its repository. */
 #define MODEL_BACKUP_KEEP_MAX          1000
-#define MODEL_BACKUP_VERIFY_MS         (7 * UINT64_C(86400000))
 #define MODEL_BACKUP_MESSAGE_BYTES_MAX 400
 
 enum model_backup_task {
@@ -72,9 +71,12 @@ struct model_backup_record {
     wall_ms_t begun_wall_ms, data_wall_ms;
     char warning[MODEL_BACKUP_MESSAGE_BYTES_MAX]; /* What that backup left undone. */
 
-    /* The last verification that reached a result, and what it found wrong. */
-    wall_ms_t verified_wall_ms;
-    char damage[MODEL_BACKUP_MESSAGE_BYTES_MAX];
+    /* The last check that reached a result, and the last one that completed a cycle, in which
+     * successive checks read all data. Version 0.2.0 records only the latter. */
+    wall_ms_t checked_wall_ms, verified_wall_ms;
+    /* Where the next check continues, and the newest backup when its cycle began. */
+    uint64_t cycle_position, cycle_sequence;
+    char damage[MODEL_BACKUP_MESSAGE_BYTES_MAX]; /* What the last check found wrong. */
     /* The newest backup that is known to be good, and the newest one that may be damaged. */
     uint64_t good_sequence, suspect_sequence;
 };
@@ -108,10 +110,29 @@ void model_backup_begin(const struct model_backup_plan *plan, enum model_backup_
 void model_backup_end(enum model_backup_task task, const char *failure,
                       struct model_backup_record *record);
 
-/* Notes a verification. `has_new_damage` means that it found files missing or corrupt, and not only
- * backups that are incomplete because of damage that was found before. */
-void model_backup_note_verified(struct model_backup_record *record, bool has_new_damage,
-                                wall_ms_t now_wall_ms);
+/* ---- Checks (docs/adr/0196) */
+
+/* A part of a repository's data, as positions from 0 to MODEL_BACKUP_POSITIONS_COUNT. */
+#define MODEL_BACKUP_POSITIONS_COUNT (UINT64_C(1) << 32)
+struct model_backup_sample {
+    uint64_t from, until;
+};
+#define MODEL_BACKUP_SAMPLE_ALL ((struct model_backup_sample){0, MODEL_BACKUP_POSITIONS_COUNT})
+
+/* Returns the time of the last check, or 0. */
+wall_ms_t model_backup_checked_time(const struct model_backup_record *record,
+                                    wall_ms_t now_wall_ms);
+/* Returns true if there is a backup, and two days have passed without a check. */
+bool model_backup_is_unchecked(const struct model_backup_record *record, wall_ms_t now_wall_ms);
+/* Returns what the next check must read, so that a cycle takes at most a week. That is everything
+ * the first time, and after damage. */
+struct model_backup_sample model_backup_sample(const struct model_backup_record *record,
+                                               wall_ms_t now_wall_ms);
+/* Notes a check that has read `sample`. `has_new_damage` means that it found files missing or
+ * corrupt, and not only backups that are incomplete because of damage that was found before. */
+void model_backup_note_checked(struct model_backup_record *record,
+                               struct model_backup_sample sample, bool has_new_damage,
+                               wall_ms_t now_wall_ms);
 
 /* ---- How many at a time (docs/adr/0195) */
 
@@ -166,8 +187,8 @@ void model_backup_place(const struct model_backup_record *record, struct model_b
 bool model_backup_is_present(const struct model_backup_record *record,
                              struct model_backup_marks marks);
 /* Returns true if the backup at `index` may be removed. The newest `keep_count` of the record's
- * series stay, and so does the newest verified one. After damage, nothing expires until a later
- * backup has been verified. */
+ * series stay, and so do the newest verified one and the one that is being verified. After damage,
+ * nothing expires until a later backup has been verified. */
 bool model_backup_has_expired(const struct model_backup_record *record, uint32_t keep_count,
                               struct model_backup_marks marks, size_t index);
 /* Returns the index of the subject's newest backup from a run up to `until_wall_ms`, or

@@ -137,13 +137,26 @@ struct repository_check_result {
 };
 
 /* Verifies the directories of all snapshots, and that the files with their data exist and have the
- * right size. With `reads_data`, also downloads and verifies all data.
+ * right size. With `reads_data`, or if it finds damage, also downloads and verifies all data.
  *
  * Fails with ERROR_CORRUPT if it finds damage, and fills `ret_result` even then. Before that, it
  * saves what is intact and removes the rest from the index, so that the next backup stores good
  * copies. That also completes older snapshots that contain the same data. It deletes no data. */
 int repository_check(struct repository *repository, bool reads_data,
                      struct repository_check_result *ret_result, struct error *error);
+
+/* A part of a repository's data. The files with the data have random positions, from 0 to below
+ * REPOSITORY_POSITIONS_COUNT. */
+#define REPOSITORY_POSITIONS_COUNT (UINT64_C(1) << 32)
+struct repository_sample {
+    uint64_t from, until;    /* `until` is exclusive. */
+    uint64_t size_bytes_min; /* The sample extends beyond `until` to reach this size. */
+};
+
+/* Like `repository_check`, but downloads only the sample unless it finds damage. Sets
+ * `from` and `until` to what it has read. */
+int repository_check_sample(struct repository *repository, struct repository_sample *sample,
+                            struct repository_check_result *ret_result, struct error *error);
 
 /* Removes snapshots, which need not exist. Their data stays until `repository_prune`. */
 int repository_forget(struct repository *repository, const char *const *ids, size_t ids_count,
