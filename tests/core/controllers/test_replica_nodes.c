@@ -4,9 +4,10 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "base/memory.h"
+#include "base/memory_auto.h"
+#include "controllers/volume_moves.h"
 #include "model/validation/canonical.h"
-#include "volumes/replication.h"
+#include "volumes/binding_changes.h"
 #include "world.h"
 
 static struct world world;
@@ -470,6 +471,39 @@ START_TEST(a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off)
 }
 END_TEST
 
+/* Lets the change's register request find `stored`. */
+static void respond_to_change(struct binding_change *change, const struct model_binding *stored)
+{
+    json_auto_t *json = model_binding_encode(stored);
+    MEM_AUTO char *text = model_dump_generated(json, &(size_t){0});
+    replication_on_response(ctx.control,
+                            &(struct control_register_response){.number = change->request.number,
+                                                                .kind = CONTROL_REGISTER_CONFLICT,
+                                                                .value = bytes_of_string(text),
+                                                                .sequence = requests_count});
+    control_change_bindings(ctx.control, &view, ctx.output, NULL);
+}
+
+/* The write conflicts with a renewal of the lease, or with the start of another move. */
+START_TEST(a_cancellation_that_loses_its_write_spares_a_newer_move)
+{
+    const struct tracked_volume *volume = add_volume("data", 1);
+    struct model_binding stored = volume->claim.binding;
+    boot_ms_t due_boot_ms = 0;
+    struct binding_change *change =
+        binding_change_begin(ctx.control, volume->claim.key,
+                             (struct volume_request){.verb = VOLUME_MOVE_CANCEL}, &due_boot_ms);
+    control_change_bindings(ctx.control, &view, ctx.output, NULL);
+    stored.moving_to = 2;
+    stored.revision = 1;
+    respond_to_change(change, &stored);
+    ck_assert_int_eq(change->state, CHANGE_WRITING);
+    stored.revision += 2 * (uint32_t)_i;
+    respond_to_change(change, &stored);
+    ck_assert_int_eq(change->state, _i == 0 ? CHANGE_WRITING : CHANGE_DONE);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/replica_nodes");
@@ -496,6 +530,7 @@ int main(void)
     tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
                         2);
+    tcase_add_loop_test(tcase, a_cancellation_that_loses_its_write_spares_a_newer_move, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

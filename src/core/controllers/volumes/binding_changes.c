@@ -154,6 +154,11 @@ static void decide(const struct change_run *run)
     struct binding_change *change = run->change;
     const struct decision_input input = input_of(run);
     struct model_binding next = change->claim.binding;
+    /* If the write loses its compare-and-set, it must not cancel a move that has begun since. */
+    if (change->wanted.verb == VOLUME_MOVE_CANCEL) {
+        change->wanted.verb = VOLUME_MOVE_EXPIRE;
+        change->wanted.revision = next.revision;
+    }
     enum binding_decision decision = is_move(change)
                                          ? move_decide(&input, &next, &change->error)
                                          : rebinding_decide(&input, &next, &change->error);

@@ -135,8 +135,6 @@ enum binding_decision move_decide(const struct decision_input *input, struct mod
         return set_destination(input, binding, binding->node == wanted->node ? 0 : wanted->node);
     case VOLUME_MOVE_FINISH:
         return finish_move(input, binding, error);
-    case VOLUME_MOVE_CANCEL:
-        return set_destination(input, binding, 0);
     case VOLUME_MOVE_EXPIRE:
         return binding->revision == wanted->revision ? set_destination(input, binding, 0)
                                                      : DECISION_KEEP;

@@ -23,7 +23,8 @@ enum volume_verb {
     /* Copies the rest of the data once the pods have stopped, and binds the PVC to this node. Fails
      * with ERROR_LIMIT if this node is busy with another copy. */
     VOLUME_MOVE_FINISH,
-    VOLUME_MOVE_CANCEL, /* Succeeds if there is no move; the reply shows where the data is. */
+    /* Cancels the move that it first finds, if any. The reply shows where the data is. */
+    VOLUME_MOVE_CANCEL,
     VOLUME_MOVE_EXPIRE, /* Cancels the move only if the binding still has `revision`. */
 
     VOLUME_BIND,       /* Binds an unbound PVC to the volume that this node has for it. */
