@@ -238,6 +238,7 @@ static const struct known table[] = {
     {PREFIX "granted-by-tenant", FLAG},
     {.name = PREFIX "pending-owners"},
     {.name = PREFIX "delete-when-scaled"},
+    {.name = PREFIX "delete-when-scaled-version"},
     {PREFIX "compose-bind", FLAG},
     {.name = PREFIX "compose-result"},
     {PREFIX "compose-used-by", NUMBER},

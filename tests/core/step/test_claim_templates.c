@@ -539,6 +539,26 @@ START_TEST(a_mark_of_a_version_that_lost_deletes_nothing)
 }
 END_TEST
 
+/* As above, but the lost version's mark is the PVC's last write, so it survives the merge. */
+START_TEST(a_surviving_mark_of_a_version_that_lost_deletes_nothing)
+{
+    const size_t absent = (size_t)_i, other = (absent + 1) % 3;
+    put_set(0, 3, "\"whenScaled\":\"Delete\"");
+    expect_claims("db-0 db-1 db-2 ");
+    isolate(absent, true);
+    put_set(other, 2, "\"whenScaled\":\"Retain\"");
+    cluster_run(&c, 300);
+    put_set(absent, 3, "\"whenDeleted\":\"Retain\",\"whenScaled\":\"Delete\"");
+    cluster_run(&c, 30000);
+    put_set(other, 2, "\"whenScaled\":\"Delete\"");
+    cluster_run(&c, 10000);
+    isolate(absent, false);
+    (void)cluster_agree(&c, 120000);
+    cluster_run(&c, 20000);
+    expect_claims("db-0 db-1 db-2 ");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/claim_templates");
@@ -571,6 +591,7 @@ int main(void)
     tcase_add_test(tcase, the_claim_of_a_pod_outside_the_set_is_kept);
     tcase_add_loop_test(tcase, a_scale_down_that_loses_to_the_majority_deletes_nothing, 0, 3);
     tcase_add_loop_test(tcase, a_mark_of_a_version_that_lost_deletes_nothing, 0, 3);
+    tcase_add_loop_test(tcase, a_surviving_mark_of_a_version_that_lost_deletes_nothing, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -23,6 +23,7 @@
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
 #include "objects/object_controller.h"
+#include "store/lineage.h"
 
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX 64
@@ -37,7 +38,10 @@
  * another node. */
 #define NAMESPACE_WAIT_MS 2000
 #define ANNOTATION_MARK   "shoal.dev/delete-when-scaled"
-#define MARK_BYTES        (2 * MODEL_UID_TEXT_BYTES + 21)
+/* A second annotation, because version 0.2.0 would keep replacing a mark in another format. */
+#define ANNOTATION_MARK_VERSION "shoal.dev/delete-when-scaled-version"
+#define HLC_TEXT_BYTES          17
+#define MARK_BYTES              (2 * MODEL_UID_TEXT_BYTES + 21)
 
 enum pvc_action {
     PVC_OWN = 1 << 0,
@@ -59,7 +63,7 @@ struct claim_sync {
     json_t *json; /* The StatefulSet. */
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
-    uint64_t generation;
+    uint64_t generation, hlc;
     bool deletes_when_deleted, deletes_when_scaled;
     bool is_author;        /* This node wrote the current version of the StatefulSet. */
     size_t prefix_bytes;   /* Length of the keys being scanned, without the ordinal. */
@@ -117,19 +121,34 @@ static bool has_pvc_mark(const struct claim_sync *claim_sync, const struct store
            strcmp(found, format_pvc_mark(claim_sync, pvc, generation, mark)) == 0;
 }
 
+/* Both sides of a partition count generations, so a mark also names the version of the set that it
+ * was written for. It is stale if that version has lost to a concurrent one. */
+static bool has_mark_of_ancestor(const struct claim_sync *claim_sync,
+                                 const struct store_object *pvc)
+{
+    char text[HLC_TEXT_BYTES];
+    uint64_t hlc = 0;
+    if (slice_text(slice_annotation(pvc->body, ANNOTATION_MARK_VERSION), text, sizeof(text)))
+        (void)model_node_id_parse(text, SIZE_MAX, &hlc);
+    return store_descends_from(claim_sync->view->store, claim_sync->key, hlc);
+}
+
 static void write_mark(const struct claim_sync *claim_sync, const struct store_object *pvc,
                        bool is_marked)
 {
     char mark[MARK_BYTES];
     json_t *json = model_body_parse(pvc->body);
     json_t *annotations = field_at(json, "metadata.annotations");
-    if (is_marked)
+    if (is_marked) {
         model_annotate(json, ANNOTATION_MARK,
                        json_string(format_pvc_mark(claim_sync, pvc, claim_sync->generation, mark)));
-    else if (json_object_size(annotations) > 1)
+        model_annotate(json, ANNOTATION_MARK_VERSION, json_sprintf("%016" PRIx64, claim_sync->hlc));
+    } else {
         (void)json_object_del(annotations, ANNOTATION_MARK);
-    else
-        (void)json_object_del(json_object_get(json, "metadata"), "annotations");
+        (void)json_object_del(annotations, ANNOTATION_MARK_VERSION);
+        if (json_object_size(annotations) == 0)
+            (void)json_object_del(json_object_get(json, "metadata"), "annotations");
+    }
     object_change(claim_sync->writer, json);
 }
 
@@ -217,7 +236,8 @@ static enum replica_pod pod_of(const struct claim_sync *claim_sync, uint32_t ord
  * Without a majority, this node's version of the set may yet lose to one that keeps the PVC. */
 static bool may_advance(struct claim_sync *claim_sync, bool is_ready)
 {
-    const bool advances = is_ready && !claim_sync->view->lacks_majority;
+    const bool advances =
+        is_ready && !claim_sync->view->lacks_majority && !claim_sync->view->cluster->may_lose;
     if (!advances)
         requeue_after(claim_sync, RECHECK_MS);
     return advances;
@@ -248,14 +268,14 @@ static bool is_foreign_pvc(const struct claim_sync *claim_sync, const struct sto
 static unsigned decide_when_scaled(struct claim_sync *claim_sync, const struct store_object *pvc,
                                    uint32_t ordinal)
 {
-    const bool is_current = has_pvc_mark(claim_sync, pvc, claim_sync->generation);
-    const bool is_marked = is_current || has_pvc_mark(claim_sync, pvc, claim_sync->generation - 1);
+    const bool is_recent = has_pvc_mark(claim_sync, pvc, claim_sync->generation) ||
+                           has_pvc_mark(claim_sync, pvc, claim_sync->generation - 1);
+    const bool is_marked = is_recent && has_mark_of_ancestor(claim_sync, pvc);
+    const bool is_current = is_marked && has_pvc_mark(claim_sync, pvc, claim_sync->generation);
     const enum replica_pod pod = pod_of(claim_sync, ordinal);
-    /* A mark would also expire. The write replaces one from the other side of a partition, which
-     * counts generations too. */
     if (!claim_sync->deletes_when_scaled || pod == REPLICA_POD_OTHER ||
         is_foreign_pvc(claim_sync, pvc))
-        return is_marked ? PVC_UNMARK : 0;
+        return is_recent ? PVC_UNMARK : 0;
     if (controller_wants(&controller_statefulset, &claim_sync->spec, ordinal))
         return !is_current && may_advance(claim_sync, is_marked || pod == REPLICA_POD_OWN)
                    ? PVC_MARK
@@ -333,6 +353,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     struct claim_sync claim_sync = {.view = view,
                                     .writer = writer,
                                     .generation = view->object->generation,
+                                    .hlc = view->object->version.hlc,
                                     .is_author =
                                         view->object->version.node == view->control->config.node,
                                     .again_boot_ms = BOOT_MS_NEVER};

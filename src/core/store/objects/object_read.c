@@ -6,6 +6,7 @@
 #include "records/records.h"
 #include "store/count.h"
 #include "store/deleted_version.h"
+#include "store/lineage.h"
 #include "store/quarantine.h"
 #include "store/revision.h"
 
@@ -154,6 +155,16 @@ void store_each_version(const struct store *store, const char *key, store_object
             return;
         *newest = (*newest)->next;
     }
+}
+
+bool store_descends_from(const struct store *store, const char *key, uint64_t hlc)
+{
+    const struct version *held = entry_current(store, key);
+    uint64_t ancestor_hlc = held != NULL ? held->view.version.hlc : 0;
+    for (; held != NULL && ancestor_hlc > hlc; held = held->next)
+        if (held->view.version.hlc == ancestor_hlc)
+            ancestor_hlc = held->parent_hlc;
+    return hlc != 0 && ancestor_hlc == hlc;
 }
 
 enum wire_deletion_mark store_last_mark(const struct store *store, const char *key)
