@@ -69,6 +69,12 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "A replica of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is too old."}
+      - alert: VolumeFailedOver
+        expr: >-
+          max by (namespace, persistentvolumeclaim)
+          (shoal_volume_failover_lost_seconds and time() - shoal_volume_failover_timestamp_seconds < 3600)
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} failed over, and lost up to {{ $value }} s of writes."}
       - alert: BackupOld # For daily backups.
         expr: max by (namespace, persistentvolumeclaim) (shoal_backup_age_seconds) > 2 * 86400
         for: 1h

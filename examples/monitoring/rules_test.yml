@@ -43,6 +43,18 @@ tests:
         exp_alerts:
           - exp_labels: {namespace: shop, pod: a, container: main, severity: warning}
             exp_annotations: {summary: Container main of shop/a keeps restarting.}
+  - name: a failover is reported for an hour
+    interval: 1m
+    input_series:
+      - {series: 'shoal_volume_failover_timestamp_seconds{namespace="shop", persistentvolumeclaim="db"}', values: 0x70}
+      - {series: 'shoal_volume_failover_lost_seconds{namespace="shop", persistentvolumeclaim="db"}', values: 40x70}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: VolumeFailedOver
+        exp_alerts:
+          - exp_labels: {namespace: shop, persistentvolumeclaim: db, severity: warning}
+            exp_annotations: {summary: "shop/db failed over, and lost up to 40 s of writes."}
+      - {eval_time: 65m, alertname: VolumeFailedOver, exp_alerts: []}
   - name: a replica is compared with the interval of its own volume
     interval: 1m
     input_series:

@@ -10,7 +10,8 @@
 
 #include "shoal/core.h"
 
-/* Returns true once the pods have stopped, or have outlasted the longest grace period. */
+/* Returns true once the pods have stopped and their volumes' replicas are complete. Both waits are
+ * bounded. */
 bool core_shutdown_is_done(const struct core *core);
 
 #endif

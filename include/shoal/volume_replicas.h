@@ -18,12 +18,22 @@ bool core_volume_replication(const struct core *core, const struct core_object *
 bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
                                   struct buf *advice);
 
+enum core_release {
+    CORE_RELEASE_PENDING,
+    CORE_RELEASE_DONE,    /* No automatic failover can lose a write while the agent is gone. */
+    CORE_RELEASE_BLOCKED, /* No majority of the voters is reachable. */
+};
+/* Returns whether the agent may exit, which VOLUME_AGENT_STOPPING brings about (docs/adr/0187).
+ * O(replicated volumes). */
+enum core_release core_volumes_release(const struct core *core);
+
 /* ---- Manual failover. The caller owns the results, which are NULL after an error. */
 
 /* Describes a failover of the PVC, and of those that are mounted with it, to `node` or, if that is
  * 0, to the best node: {node, nodeName, nowMs, claims: [{name, from, epoch, fenced, instantMs,
- * replaced}]}. "replaced" is true if the replica is from before a restore or an adoption. "unfit"
- * says why the pods could not run there, if so. Changes nothing. O(workloads). */
+ * replaced, uncertain}]}. "replaced" is true if the replica is from before a restore or an
+ * adoption, and "uncertain" if it may also lack writes from before its instant. "unfit" says why
+ * the pods could not run there, if so. Changes nothing. O(workloads). */
 json_t *core_failover_plan(struct core *core, const char *claim_key, uint64_t node,
                            struct error *error);
 /* Checks a VOLUME_FAILOVER_REQUESTED for this node, and returns its progress: {done, waitsFor}. */

@@ -366,7 +366,7 @@ static void on_signal(uv_signal_t *signal, int number)
     struct agent *agent = signal->data;
     agent_log("%s: stopping the agent; its pods keep running and the next agent will adopt them",
               number == SIGTERM ? "SIGTERM" : "SIGINT");
-    agent_stop(agent);
+    shutdown_stop_agent(agent);
 }
 
 static void stop_on_signal(struct agent *agent, uv_signal_t *signal, int number)

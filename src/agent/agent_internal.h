@@ -101,6 +101,7 @@ struct agent {
     bool displaced;
     uv_signal_t sigterm, sigint, shutdown_signal;
     uv_timer_t shutdown_timer;
+    boot_ms_t release_until_boot_ms; /* See `shutdown_stop_agent`; 0 before that is called. */
     bool closing;
     bool shut_down;     /* Shutting down; the core is no longer stepped. */
     struct error fatal; /* The error that stopped the event loop, if any. */

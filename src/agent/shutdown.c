@@ -6,15 +6,50 @@
 #include "base/assert.h"
 #include "ingress_proxy/drain.h"
 #include "shoal/shutdown.h"
+#include "shoal/volume_replicas.h"
 #include "state/step.h"
 
 #define SHUTDOWN_CHECK_MS 50
-/* Time for gossip to tell the peers that the last pod is gone, so that they replace it at once. */
+/* Time for gossip to tell the peers that the last pod or lease is gone, and for the shim to lift
+ * the deadlines of pods. */
 #define SHUTDOWN_GOSSIP_MS 300
+/* Enough for two writes to voters whose disks are slow. */
+#define SHUTDOWN_RELEASE_MS 15000
 
 static void on_shutdown_announced(uv_timer_t *timer)
 {
     agent_stop(timer->data);
+}
+
+static void warn_of_leases(void)
+{
+    agent_log_at(AGENT_WARNING, "cannot reach the voters to give up the leases of volumes: their "
+                                "pods will be stopped, and they may fail over");
+}
+
+static void on_release_check(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    const enum core_release release = core_volumes_release(agent->core);
+    if (release == CORE_RELEASE_PENDING && agent_now().boot_ms < agent->release_until_boot_ms)
+        return;
+    if (release != CORE_RELEASE_DONE)
+        warn_of_leases();
+    (void)uv_timer_start(timer, on_shutdown_announced, SHUTDOWN_GOSSIP_MS, 0);
+}
+
+void shutdown_stop_agent(struct agent *agent)
+{
+    if (agent->runtime == NULL || agent->closing || agent->release_until_boot_ms != 0 ||
+        core_volumes_release(agent->core) == CORE_RELEASE_DONE) {
+        agent_stop(agent);
+        return;
+    }
+    agent->release_until_boot_ms = agent_now().boot_ms + SHUTDOWN_RELEASE_MS;
+    agent_step(agent,
+               &(struct event){.kind = EVENT_VOLUME,
+                               .volume = &(struct volume_event){.kind = VOLUME_AGENT_STOPPING}});
+    (void)uv_timer_start(&agent->shutdown_timer, on_release_check, 0, SHUTDOWN_CHECK_MS);
 }
 
 static void on_shutdown_drained(void *user)
@@ -31,6 +66,8 @@ static void on_shutdown_check(uv_timer_t *timer)
     if (!core_shutdown_is_done(agent->core))
         return;
     (void)uv_timer_stop(timer);
+    if (core_volumes_release(agent->core) != CORE_RELEASE_DONE)
+        warn_of_leases();
     agent_log("shutting down: stopping the agent");
     if (!ingress_drain_await(agent, on_shutdown_drained, agent))
         on_shutdown_drained(agent);

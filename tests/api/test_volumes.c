@@ -688,6 +688,48 @@ START_TEST(a_replica_is_complete_only_under_the_current_binding)
 }
 END_TEST
 
+static const struct report_example {
+    uint64_t lost_ms;
+    const char *summary;
+} report_examples[] = {
+    {0, "has every write"},
+    {12500, "for up to 13 s"},
+    {MODEL_LOST_UNKNOWN, "so may earlier ones"},
+};
+
+static void store_failover(uint64_t node, struct model_failover failover)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    ck_assert(model_replica_key(CLAIM_KEY, look()->claim_uid, node, key));
+    store_spec(key, model_replica_encode(&(struct model_replica){
+                        .node = node, .node_name = "n1", .failover = failover}));
+}
+
+START_TEST(the_last_failover_is_a_problem_for_an_hour)
+{
+    const struct report_example *example = &report_examples[_i];
+    bind_claim();
+    struct model_failover failover = {.epoch = 3, .wall_ms = rig.now.wall_ms, .lost_ms = 1};
+    store_failover(0x99, failover);
+    failover.epoch = 5;
+    failover.lost_ms = example->lost_ms;
+    failover.since_wall_ms = rig.now.wall_ms - 20000;
+    store_failover(0x98, failover);
+    response_free(&response);
+    ask(&rig, "PATCH", CLAIMS "/data", "application/merge-patch+json",
+        "{\"metadata\":{\"annotations\":{\"shoal.dev/replicas\":\"1\"}}}", &response);
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    const json_t *problem = field_find(field_at(response.json, "items"), "reason", "FailedOver");
+    ck_assert_str_eq(field_text(problem, "key"),
+                     "namespace/default/persistentvolumeclaim/data/5/FailedOver");
+    ck_assert_ptr_nonnull(strstr(field_text(problem, "summary"), example->summary));
+    failover.wall_ms -= MODEL_FAILOVER_RECENT_MS;
+    store_failover(0x98, failover);
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_null(field_find(field_at(response.json, "items"), "reason", "FailedOver"));
+}
+END_TEST
+
 START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
 {
     bind_claim();
@@ -777,6 +819,7 @@ int main(void)
                         2);
     tcase_add_test(tcase, a_restored_binding_catches_up_with_its_volume);
     tcase_add_test(tcase, a_newer_orphan_is_advised_instead_of_a_replica);
+    tcase_add_loop_test(tcase, the_last_failover_is_a_problem_for_an_hour, 0, 3);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
     tcase_add_test(tcase, a_volume_that_is_deleted_with_its_claim_stays_deleted);

@@ -7,6 +7,11 @@ has_replica_since() {
         jq -e ".status.shoal.replication.replicas | any(.node == \"$1\" and .instantMs > $2)"
 }
 
+_exports_loss() {
+    machine_exec "$1" curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
+        grep '^shoal_volume_failover_lost_seconds{.*} [0-9]'
+}
+
 case_a_volume_fails_over_after_the_only_voter_is_lost() {
     discard_cluster
     machines_make 2
@@ -31,6 +36,8 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     machine_exec m2 shoal volume failover diary --node-is-off --yes
     expect_soon 60 "the pod has its data" diary_says 2 m2
     expect_match "the Event" "FailedOver .*replica on m2" "$(machine_exec m2 shoal get events)"
+    expect_soon 20 "the warning" status_says m2 "may be lost, for up to"
+    expect_soon 20 "the metric" _exports_loss m2
 
     machine_power_on m1
     cluster_agent_start m1

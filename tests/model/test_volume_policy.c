@@ -45,6 +45,10 @@ START_TEST(a_valid_annotation_overrides_the_class)
     model_volume_policy_decode(bytes_of_string(CLAIM("\"shoal.dev/failover-max-age\":\"1h\"")),
                                bytes_of_string(class), &policy);
     ck_assert_uint_eq(policy.failover_age_ms_max, 3600000);
+    ck_assert_uint_eq(policy.outage_delay_ms, 900000);
+    model_volume_policy_decode(bytes_of_string(CLAIM("\"shoal.dev/failover-outage-delay\":\"1m\"")),
+                               bytes_of_string(class), &policy);
+    ck_assert_uint_eq(policy.outage_delay_ms, 60000);
 }
 END_TEST
 

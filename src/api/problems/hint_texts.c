@@ -164,6 +164,9 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
     [HINT_SINGLE_NODE] = "Add a node, or configure off-site backups.",
     [HINT_FAILOVER_WITHHELD] = "Bring the volume's node back, or accept the loss with `shoal "
                                "volume failover {name} -n {namespace}`.",
+    [HINT_FAILED_OVER] =
+        "If the old node returns, it keeps its copy as an orphaned volume. Find it with `shoal "
+        "volume list -n {namespace}`. This warning ends after an hour.",
     [HINT_NEWER_VOLUME] = "Compare the volumes with `shoal volume list -n {namespace}`, and adopt "
                           "the newer one as the message says.",
     [HINT_VOLUME_GONE] =

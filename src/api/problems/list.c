@@ -94,6 +94,8 @@ static char *key_of(const struct finding *finding)
 {
     buf_auto_t text = BUF_INIT;
     finding_key_prefix(finding, &text);
+    if (finding->occurrence != 0)
+        buf_printf(&text, "%u/", finding->occurrence);
     buf_append_text(&text, finding->type->reason);
     return copy_text(buf_text(&text));
 }

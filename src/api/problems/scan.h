@@ -63,6 +63,7 @@ struct finding {
     bool quotes_tenant; /* The message may contain any text that a tenant or a container chose. */
     bool is_routine, is_public, is_credential;
     uint64_t progress;
+    uint32_t occurrence; /* If nonzero, part of the key, so that each gets its own alert. */
 };
 
 /* ---- list.c */

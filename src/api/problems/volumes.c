@@ -24,6 +24,8 @@ static const struct problem_type not_replicated = {"NotReplicated", PROBLEM_SEVE
                                                    HOLD_LONG_S, HINT_NOT_REPLICATED};
 static const struct problem_type failover_withheld = {"FailoverWithheld", PROBLEM_SEVERITY_ERROR,
                                                       HOLD_NODE_S, HINT_FAILOVER_WITHHELD};
+static const struct problem_type failed_over = {"FailedOver", PROBLEM_SEVERITY_WARNING, HOLD_NODE_S,
+                                                HINT_FAILED_OVER};
 static const struct problem_type newer_volume = {"NewerVolume", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                                  HINT_NEWER_VOLUME};
 static const struct problem_type restoring = {"Restoring", PROBLEM_SEVERITY_NOTE, 0,
@@ -101,6 +103,20 @@ static void diagnose_choice_of_copy(struct problem_scan *scan, const struct core
         scan_add(scan, &finding);
 }
 
+/* This does not follow from the failure of a node, whose alert would hide it. */
+static void diagnose_failover(struct problem_scan *scan, const json_t *last, struct finding finding)
+{
+    const struct model_failover failover = model_failover_decode(last);
+    buf_auto_t message = BUF_INIT;
+    if (!model_failover_is_recent(&failover, scan_now_wall_ms(scan)))
+        return;
+    model_failover_describe(&failover, field_text(last, "node"), &message);
+    finding.type = &failed_over;
+    finding.occurrence = failover.epoch;
+    finding.message = buf_text(&message);
+    scan_add(scan, &finding);
+}
+
 /* Returns true for a volume that Shoal could replicate, and that is not itself a snapshot. */
 static bool needs_copy(const json_t *pvc)
 {
@@ -116,6 +132,7 @@ static void diagnose_copies(struct problem_scan *scan, const struct core_object 
     const json_t *replication = field_at(pvc, "status.shoal.replication");
     const bool is_alone = scan->nodes_count < 2;
     diagnose_choice_of_copy(scan, object, json_object_get(replication, "replicas"), base);
+    diagnose_failover(scan, json_object_get(replication, "lastFailover"), base);
     base.type = &replication_failing;
     bool is_settled = diagnose_replicas(scan, field_at(pvc, "status.shoal"), base);
     if (field_at(replication, "problem") != NULL) {

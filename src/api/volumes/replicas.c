@@ -60,6 +60,36 @@ static json_t *list_replicas(struct api *api, const struct core_object *pvc,
     return listing.items;
 }
 
+static bool note_failover(void *context, const struct core_object *object)
+{
+    struct model_replica *last = context, replica;
+    if (model_replica_read(object->body, &replica) && replica.failover.epoch > last->failover.epoch)
+        *last = replica;
+    return true;
+}
+
+/* Finds the VolumeReplica with the PVC's last failover. Returns false if there was none. */
+static bool find_last_failover(struct api *api, const struct core_object *pvc,
+                               struct model_replica *ret_replica)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    ret_replica->failover.epoch = 0;
+    if (model_replica_key(pvc->key, pvc->uid, 0, prefix))
+        core_each_object(api->host.core, prefix, note_failover, ret_replica);
+    return ret_replica->failover.epoch != 0;
+}
+
+static json_t *present_last_failover(struct api *api, const struct core_object *pvc)
+{
+    struct model_replica replica;
+    if (!find_last_failover(api, pvc, &replica))
+        return NULL;
+    json_t *json = model_failover_encode(&replica.failover);
+    (void)json_object_set_new(json, "node", json_string(replica.node_name));
+    field_set_time(json, "time", replica.failover.wall_ms);
+    return json;
+}
+
 /* Returns why a volume that asks for replicas has no VolumeReplication, or NULL if it soon will. */
 static const char *explain_absence(const struct model_binding *binding)
 {
@@ -86,17 +116,18 @@ json_t *replicas_status(struct api *api, const struct core_object *pvc,
                   : policy.fails_over ? "automatic failover needs " MODEL_VOLUME_REPLICAS
                                       : NULL;
     }
-    return json_pack("{s:I, s:I, s:s, s:I, s:o, s:s*}", "wanted", (json_int_t)plan.replicas,
+    return json_pack("{s:I, s:I, s:s, s:I, s:o, s:s*, s:o*}", "wanted", (json_int_t)plan.replicas,
                      "intervalMs", (json_int_t)plan.interval_ms, "failover",
                      binding->leased ? "automatic" : "manual", "epoch", (json_int_t)binding->epoch,
-                     "replicas", list_replicas(api, pvc, binding, &plan), "problem", problem);
+                     "replicas", list_replicas(api, pvc, binding, &plan), "problem", problem,
+                     "lastFailover", present_last_failover(api, pvc));
 }
 
 /* ---- Metrics */
 
 struct samples {
     struct api *api;
-    struct buf wanted, intervals, ages;
+    struct buf wanted, intervals, ages, failover_times, losses;
 };
 
 static void put_name(struct buf *out, const char *name, const struct model_key *pvc)
@@ -127,6 +158,18 @@ static void put_ages(struct samples *samples, const struct model_key *pvc, const
     }
 }
 
+static void put_failover(struct samples *samples, const struct model_key *pvc,
+                         const struct model_failover *failover)
+{
+    put_name(&samples->failover_times, "failover_timestamp_seconds", pvc);
+    put_seconds(&samples->failover_times, failover->wall_ms);
+    put_name(&samples->losses, "failover_lost_seconds", pvc);
+    if (failover->lost_ms == MODEL_LOST_UNKNOWN)
+        buf_append_text(&samples->losses, "} +Inf\n");
+    else
+        put_seconds(&samples->losses, failover->lost_ms);
+}
+
 static bool sample_volume(void *context, const struct core_object *object)
 {
     struct samples *samples = context;
@@ -134,6 +177,7 @@ static bool sample_volume(void *context, const struct core_object *object)
     struct model_owner owners[MODEL_OWNERS_MAX];
     struct core_object pvc;
     struct model_key key;
+    struct model_replica promoted;
     if (!model_replication_read(object->body, &plan) || plan.node != relay_self(samples->api) ||
         model_owners_of(object->body, owners) == 0 || !model_key_parse(owners[0].key, &key) ||
         !core_object(samples->api->host.core, owners[0].key, &pvc) ||
@@ -146,6 +190,8 @@ static bool sample_volume(void *context, const struct core_object *object)
     json_auto_t *replicas =
         list_replicas(samples->api, &pvc, &(struct model_binding){.node = plan.node}, &plan);
     put_ages(samples, &key, replicas);
+    if (find_last_failover(samples->api, &pvc, &promoted))
+        put_failover(samples, &key, &promoted.failover);
     return true;
 }
 
@@ -168,6 +214,10 @@ void replicas_put_metrics(struct api *api, struct buf *out)
               &samples.intervals);
     put_gauge(out, "replica_age_seconds", "Age of each replica, or +Inf if it has no data.",
               &samples.ages);
+    put_gauge(out, "failover_timestamp_seconds", "When the volume last failed over.",
+              &samples.failover_times);
+    put_gauge(out, "failover_lost_seconds", "The most that it lost then, or +Inf if unknown.",
+              &samples.losses);
 }
 
 /* ---- Failover */

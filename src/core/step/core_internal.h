@@ -185,8 +185,14 @@ struct leave {
 
 /* See cluster/shutdown.c. */
 struct shutdown {
-    enum { SHUTDOWN_NONE, SHUTDOWN_REQUESTED, SHUTDOWN_STOPPING, SHUTDOWN_DONE } step;
-    boot_ms_t until_boot_ms; /* Deadline of SHUTDOWN_STOPPING. */
+    enum {
+        SHUTDOWN_NONE,
+        SHUTDOWN_REQUESTED,
+        SHUTDOWN_STOPPING,
+        SHUTDOWN_HANDING_OVER,
+        SHUTDOWN_DONE
+    } step;
+    boot_ms_t until_boot_ms; /* Deadline of the current step. */
 };
 
 /* Maximum quarantine records in effect. This is ample: each needs two crashes, and a few block a
@@ -471,6 +477,8 @@ void strong_confirm_roster(struct core *core);
 void strong_persisted(struct core *core);
 /* Returns true if a majority of the voters has been reachable for a few seconds. */
 bool strong_has_majority(const struct core *core);
+/* The same, but also counts voters that have only just returned. */
+bool strong_sees_majority(const struct core *core);
 /* See `control_view.voter_lineage`. */
 uint64_t strong_voter_lineage(const struct core *core);
 void strong_timer(struct core *core);

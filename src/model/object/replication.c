@@ -9,8 +9,12 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "model/units/timestamp.h"
 
 #define ID_TEXT_BYTES 17
+/* A volume needs this many revisions to leave a node and return: one that completes a move, and two
+ * for the move back. */
+#define RETURN_REVISIONS 3
 
 static const char *format_id(uint64_t id, char text[static ID_TEXT_BYTES])
 {
@@ -65,10 +69,10 @@ static void put_message(json_t *json, const char *key, const char *message)
                                   json_stringn((const char *)text.data, text.size_bytes));
 }
 
-static void put_nonzero(json_t *json, const char *key, uint32_t number)
+static void put_nonzero(json_t *json, const char *key, uint64_t number)
 {
     if (number != 0)
-        (void)json_object_set_new(json, key, json_integer(number));
+        (void)json_object_set_new(json, key, json_integer((json_int_t)number));
 }
 
 json_t *model_replication_encode(const struct model_replication *replication)
@@ -88,6 +92,28 @@ json_t *model_replication_encode(const struct model_replication *replication)
     return json;
 }
 
+json_t *model_failover_encode(const struct model_failover *failover)
+{
+    json_t *json = model_json_require(json_pack("{s:I, s:I}", "epoch", (json_int_t)failover->epoch,
+                                                "timeMs", (json_int_t)failover->wall_ms));
+    if (failover->lost_ms != MODEL_LOST_UNKNOWN)
+        (void)json_object_set_new(json, "lostMs", json_integer((json_int_t)failover->lost_ms));
+    put_nonzero(json, "sinceMs", failover->since_wall_ms);
+    if (failover->undoes_replacement)
+        (void)json_object_set_new(json, "undoesReplacement", json_true());
+    return json;
+}
+
+struct model_failover model_failover_decode(const json_t *json)
+{
+    const int64_t lost_ms = field_number(json, "lostMs", -1);
+    return (struct model_failover){.epoch = (uint32_t)field_number(json, "epoch", 0),
+                                   .wall_ms = (wall_ms_t)field_number(json, "timeMs", 0),
+                                   .lost_ms = lost_ms < 0 ? MODEL_LOST_UNKNOWN : (uint64_t)lost_ms,
+                                   .since_wall_ms = (wall_ms_t)field_number(json, "sinceMs", 0),
+                                   .undoes_replacement = field_true(json, "undoesReplacement")};
+}
+
 json_t *model_replica_encode(const struct model_replica *replica)
 {
     char node[ID_TEXT_BYTES];
@@ -99,6 +125,11 @@ json_t *model_replica_encode(const struct model_replica *replica)
     put_message(json, "withheld", replica->withheld);
     put_nonzero(json, "idle", replica->idle_id);
     put_nonzero(json, "orphanRevision", replica->orphan_revision);
+    if (replica->source.node != 0)
+        put_message(json, "source", format_id(replica->source.node, node));
+    put_nonzero(json, "sourceRevision", replica->source.revision);
+    if (replica->failover.epoch != 0)
+        (void)json_object_set_new(json, "failover", model_failover_encode(&replica->failover));
     if (replica->is_full)
         (void)json_object_set_new(json, "full", json_true());
     return json;
@@ -135,6 +166,9 @@ bool model_replica_read(struct bytes canonical, struct model_replica *ret_replic
         .is_full = field_true(spec, "full"),
         .idle_id = (uint32_t)field_number(spec, "idle", 0),
         .orphan_revision = (uint32_t)field_number(spec, "orphanRevision", 0),
+        .source = {.node = parse_id(json_object_get(spec, "source")),
+                   .revision = (uint32_t)field_number(spec, "sourceRevision", 0)},
+        .failover = model_failover_decode(json_object_get(spec, "failover")),
     };
     (void)snprintf(ret_replica->withheld, sizeof(ret_replica->withheld), "%s",
                    field_text(spec, "withheld"));
@@ -155,6 +189,43 @@ bool model_replication_lists(const struct model_replication *replication, uint64
 bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b)
 {
     return a->epoch != b->epoch ? a->epoch > b->epoch : a->instant_wall_ms > b->instant_wall_ms;
+}
+
+bool model_replica_source_is_current(struct model_replica_source source, uint32_t epoch,
+                                     const struct model_binding *binding)
+{
+    if (binding->epoch != epoch)
+        return false;
+    if (source.node == 0) /* Within an epoch, only a move changes the node. */
+        return binding->moved_from == 0;
+    return binding->node == source.node &&
+           (binding->moved_from == 0 || binding->revision < source.revision + RETURN_REVISIONS);
+}
+
+bool model_failover_is_recent(const struct model_failover *failover, wall_ms_t now_wall_ms)
+{
+    return failover->epoch != 0 && now_wall_ms < failover->wall_ms + MODEL_FAILOVER_RECENT_MS &&
+           failover->wall_ms < now_wall_ms + MODEL_FAILOVER_RECENT_MS;
+}
+
+void model_failover_describe(const struct model_failover *failover, const char *node_name,
+                             struct buf *text)
+{
+    char since[TIMESTAMP_TEXT_BYTES_MAX];
+    buf_printf(text, "the volume failed over to the replica on %s", node_name);
+    if (failover->lost_ms == 0)
+        buf_append_text(text, ", which has every write");
+    else if (failover->since_wall_ms == 0)
+        buf_append_text(text, "; it is not known which writes are lost");
+    else if (failover->lost_ms == MODEL_LOST_UNKNOWN)
+        buf_printf(text, "; writes since %s may be lost, and so may earlier ones",
+                   timestamp_format(failover->since_wall_ms, since));
+    else
+        buf_printf(text, "; writes since %s may be lost, for up to %" PRIu64 " s",
+                   timestamp_format(failover->since_wall_ms, since),
+                   (failover->lost_ms + 999) / 1000);
+    if (failover->undoes_replacement)
+        buf_append_text(text, ", and a later restore or adoption is undone");
 }
 
 void model_replica_explain_withheld(const char *claim_key, const char *reason, struct buf *text)

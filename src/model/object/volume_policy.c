@@ -16,6 +16,8 @@
 /* By default, a failover accepts a replica that has missed one or two refreshes. */
 #define FAILOVER_AGE_INTERVALS 3
 #define FAILOVER_AGE_MS_MAX    (UINT64_C(365) * 24 * 3600 * 1000)
+/* Enough for a server that tests its memory and checks its file systems after a power failure. */
+#define OUTAGE_DELAY_MS_DEFAULT (15 * 60 * 1000)
 
 static int parse_count(const char *text, uint32_t min, uint32_t max, uint32_t *ret_count,
                        struct error *error)
@@ -59,16 +61,27 @@ static int parse_failover(const char *text, struct model_volume_policy *policy, 
     return parse_choice(text, "automatic", "manual", &policy->fails_over, error);
 }
 
-static int parse_failover_age(const char *text, struct model_volume_policy *policy,
-                              struct error *error)
+static int parse_failover_limit(const char *text, uint64_t *ret_ms, struct error *error)
 {
     uint64_t ms = 0;
     struct error ignored = ERROR_INIT;
     if (duration_parse(text, &ms, &ignored) < 0 || ms < INTERVAL_MS_MIN || ms > FAILOVER_AGE_MS_MAX)
         return error_set(error, ERROR_INVALID,
                          "must be a duration from 5s to 365d, such as \"5m\"");
-    policy->failover_age_ms_max = ms;
+    *ret_ms = ms;
     return 0;
+}
+
+static int parse_failover_age(const char *text, struct model_volume_policy *policy,
+                              struct error *error)
+{
+    return parse_failover_limit(text, &policy->failover_age_ms_max, error);
+}
+
+static int parse_outage_delay(const char *text, struct model_volume_policy *policy,
+                              struct error *error)
+{
+    return parse_failover_limit(text, &policy->outage_delay_ms, error);
 }
 
 /* An empty annotation turns off the schedule of the StorageClass. */
@@ -107,6 +120,7 @@ static const struct setting {
     {MODEL_VOLUME_SNAPSHOT_KEEP, parse_keep},
     {MODEL_VOLUME_BACKUP, parse_backup},
     {MODEL_VOLUME_FAILOVER_MAX_AGE, parse_failover_age},
+    {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, parse_outage_delay},
 };
 
 /* ---- Validation */
@@ -156,6 +170,7 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
                                 struct model_volume_policy *ret_policy)
 {
     *ret_policy = (struct model_volume_policy){.replication_interval_ms = INTERVAL_MS_DEFAULT,
+                                               .outage_delay_ms = OUTAGE_DELAY_MS_DEFAULT,
                                                .snapshot_keep = KEEP_DEFAULT,
                                                .backs_up = true};
     apply(class, "parameters", ret_policy);

@@ -248,6 +248,7 @@ static const struct known table[] = {
     {MODEL_VOLUME_REPLICATION_INTERVAL, .is_for_claims = true},
     {MODEL_VOLUME_FAILOVER, .is_for_claims = true},
     {MODEL_VOLUME_FAILOVER_MAX_AGE, .is_for_claims = true},
+    {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, .is_for_claims = true},
     {MODEL_VOLUME_SNAPSHOT_SCHEDULE, .is_for_claims = true},
     {MODEL_VOLUME_SNAPSHOT_KEEP, .is_for_claims = true},
     {MODEL_VOLUME_BACKUP, .is_for_claims = true},

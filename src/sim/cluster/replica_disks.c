@@ -1,8 +1,10 @@
 /* The simulated volumes and replicas of the `--replicas` mode. Checks that a volume never has two
  * writers (invariant 51), that its epochs only rise (52), that a promoted replica is as new as it
  * was shown to be (53), that no needed copy is removed (54), that an automatic failover loses a
- * bounded amount (144), and that nothing else loses a write (174). */
+ * bounded amount (144), that nothing else loses a write (174), and that each failover reports at
+ * least what it has lost (187). */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -168,6 +170,7 @@ static void refresh(struct sim *sim, struct sim_node *node, size_t volume, struc
     } else {
         /* Instants are virtual time, so that they compare correctly whatever the clocks do. */
         copies->has_replica = true;
+        copies->is_refreshed = copies->is_refreshed || copies->task.verb == REPLICA_REFRESH;
         copies->replica_epoch = replica_disks_copies(sim, source, volume)->volume_epoch;
         if (SIM_EPOCH_WALL_MS + copies->captured_ms > copies->instant_wall_ms)
             copies->instant_wall_ms = SIM_EPOCH_WALL_MS + copies->captured_ms;
@@ -196,6 +199,13 @@ static uint64_t lost_ms(struct sim *sim, const struct sim_node *node, size_t vol
     return written_ms > captured_ms ? written_ms - captured_ms : 0;
 }
 
+/* An agent that has restarted can measure a replica's age only by wall clocks. */
+static uint64_t uncertainty_ms(struct sim *sim, const struct sim_node *node, size_t volume)
+{
+    return replica_disks_copies(sim, node, volume)->is_refreshed ? 0
+                                                                 : sim->replicas->clock_error_ms;
+}
+
 /* The rest of a group follows its first volume, whatever that loses. */
 static void check_loss(struct sim *sim, const struct sim_node *node, size_t volume)
 {
@@ -207,7 +217,8 @@ static void check_loss(struct sim *sim, const struct sim_node *node, size_t volu
         copies->requested_ms != 0 &&
         copies->instant_wall_ms < SIM_EPOCH_WALL_MS + copies->requested_ms + REQUEST_LASTS_MS;
     if (!follows && !is_requested &&
-        lost_ms(sim, node, volume) > REPLICAS_AGE_MS_MAX + LAST_LEASE_MS)
+        lost_ms(sim, node, volume) >
+            REPLICAS_AGE_MS_MAX + LAST_LEASE_MS + uncertainty_ms(sim, node, volume))
         sim_break(sim, "invariant 144: m%u promotes a replica of %s that lacks %u s of writes",
                   node->index, replicas_claim_keys[volume],
                   (unsigned)(lost_ms(sim, node, volume) / 1000));
@@ -237,6 +248,10 @@ static void promote(struct sim *sim, struct sim_node *node, size_t volume, struc
         return;
     }
     check_promotion(sim, node, volume);
+    if (!copies->is_reported)
+        sim_break(sim, "invariant 187: m%u does not report the failover of %s", node->index,
+                  replicas_claim_keys[volume]);
+    copies->is_reported = false;
     check_loss(sim, node, volume);
     copies->has_replica = false;
     copies->has_volume = true;
@@ -312,6 +327,27 @@ static size_t volume_with_key(const char *claim_key)
     return volume;
 }
 
+static void check_report(struct sim *sim, const struct sim_node *node, size_t volume,
+                         const char *message)
+{
+    static const char bound[] = "for up to ";
+    struct sim_copies *copies = replica_disks_copies(sim, node, volume);
+    const char *found = strstr(message, bound);
+    struct model_binding binding;
+    if (found != NULL &&
+        lost_ms(sim, node, volume) >
+            1000 * strtoull(found + strlen(bound), NULL, 10) + uncertainty_ms(sim, node, volume))
+        sim_break(sim, "invariant 187: m%u loses %u ms of %s, but reports: %s", node->index,
+                  (unsigned)lost_ms(sim, node, volume), replicas_claim_keys[volume], message);
+    if (replica_disks_binding(node, volume, &binding) && binding.promoting) {
+        if (copies->reported_epoch == binding.epoch)
+            sim_break(sim, "invariant 187: m%u reports a failover twice", node->index);
+        copies->reported_epoch = binding.epoch;
+    }
+    copies->is_reported = true;
+    sim->replicas->reports_counts[volume]++;
+}
+
 void replica_disks_check_event(struct sim *sim, const struct sim_node *node,
                                const struct effect *effect)
 {
@@ -320,6 +356,8 @@ void replica_disks_check_event(struct sim *sim, const struct sim_node *node,
         return;
     sim->replicas->withheld_count +=
         strcmp((const char *)effect->payload.data, "FailoverWithheld") == 0;
+    if (strcmp((const char *)effect->payload.data, "FailedOver") == 0)
+        check_report(sim, node, volume_with_key(key), (const char *)effect->text.data);
     if (strstr((const char *)effect->text.data, "has every write") != NULL &&
         lost_ms(sim, node, volume_with_key(key)) > 0)
         sim_break(sim, "invariant 144: m%u takes its replica of %s for complete", node->index, key);
@@ -356,7 +394,8 @@ static void load(struct sim *sim, struct sim_node *node)
     struct sim_replica_node *disk = &sim->replicas->nodes[node->index];
     disk->incarnation = node->incarnation;
     for (size_t volume = 0; volume < REPLICAS_VOLUMES_COUNT; volume++) {
-        disk->copies[volume].task.number = 0;
+        disk->copies[volume].task.number = disk->copies[volume].reported_epoch = 0;
+        disk->copies[volume].is_refreshed = false;
         if (disk->copies[volume].has_replica)
             report(sim, node, volume, 0, NULL);
     }
@@ -371,6 +410,10 @@ void replica_disks_tick(struct sim *sim)
         struct sim_replica_node *disk = &sim->replicas->nodes[i];
         if (disk->node_id != node->node_id) /* The disk was lost. */
             *disk = (struct sim_replica_node){.node_id = node->node_id};
+        const uint64_t clock_error_ms = (uint64_t)llabs(
+            (int64_t)(node_now(sim, node).wall_ms - SIM_EPOCH_WALL_MS - sim->now_ms));
+        if (clock_error_ms > sim->replicas->clock_error_ms)
+            sim->replicas->clock_error_ms = clock_error_ms;
         if (node->core == NULL || node->stalled)
             continue;
         if (disk->incarnation != node->incarnation)

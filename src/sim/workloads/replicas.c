@@ -1,8 +1,9 @@
 /* The `--replicas` mode. Besides the usual faults, the nodes with the volumes fail for long enough
  * to be replaced, disks fill up, users switch automatic failover on and off, and an administrator
  * fails volumes over by hand, while others move them (moves.c). Afterward the newest replica must
- * take over within FAILOVER_MS_MAX, several times in a row (invariant 53), but not if it is too old
- * or if it lacks writes from before a drain (144). Deleting the PVCs must remove the replicas (54).
+ * take over within REPLICAS_FAILOVER_MS_MAX, several times in a row (invariant 53), but not if it
+ * is too old or if it lacks writes from before a drain (144). Deleting the PVCs must remove the
+ * replicas (54).
  */
 #include "replicas.h"
 
@@ -15,7 +16,6 @@
 #include "model/object/owner.h"
 
 #define SETTLE_MS_MAX   240000
-#define FAILOVER_MS_MAX 25000
 #define FAILOVERS_COUNT 4
 /* An administrator's request, and its last write to a register, have ended after this time. */
 #define REQUEST_MS_MAX 20000
@@ -59,12 +59,14 @@ void replicas_boot_later(struct sim *sim, const struct sim_node *node, uint64_t 
 void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume, uint32_t replicas,
                           bool automatic)
 {
-    char settings[160] = "", text[512];
+    char settings[200] = "", text[512];
     if (volume % 2 == 0)
         (void)snprintf(settings, sizeof(settings),
                        "\"shoal.dev/replicas\":\"%u\",\"shoal.dev/failover\":\"%s\","
-                       "\"shoal.dev/replication-interval\":\"20s\"",
-                       replicas, automatic ? "automatic" : "manual");
+                       "\"shoal.dev/replication-interval\":\"20s\","
+                       "\"shoal.dev/failover-outage-delay\":\"%us\"",
+                       replicas, automatic ? "automatic" : "manual",
+                       REPLICAS_OUTAGE_DELAY_MS / 1000);
     (void)snprintf(text, sizeof(text),
                    "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
                    "\"name\":\"%s\",\"annotations\":{%s}},\"spec\":{\"accessModes\":["
@@ -234,6 +236,9 @@ static void act(struct sim *sim, bool administers)
         drain_statefulset(sim, writer);
     } else if (choice >= 14 && choice < 19) {
         uncordon_all(sim);
+    } else if (choice == 19 && writer != NULL && writer->core != NULL && !writer->stalled) {
+        outage_stop_agent(sim, writer);
+        replicas_boot_later(sim, writer, prng_between(prng, 100, 60000));
     } else if (choice >= 70 && responds && administers) {
         (void)replicas_fail_over(sim, node, volume, 0);
     }
@@ -297,6 +302,12 @@ static bool has_two_replicas(struct sim *sim)
     return has_replicas(sim, 2);
 }
 
+bool replicas_await_protection(struct sim *sim)
+{
+    return replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
+                          "invariant 54: replicas are not replaced");
+}
+
 static bool check_failover(struct sim *sim)
 {
     const size_t volume = 2;
@@ -307,15 +318,14 @@ static bool check_failover(struct sim *sim)
         newest_wall_ms = shown_wall_ms > newest_wall_ms ? shown_wall_ms : newest_wall_ms;
     }
     node_power_off(sim, writer);
-    if (!replicas_await(sim, all_run, FAILOVER_MS_MAX, "invariant 53: the pods do not run again"))
+    if (!replicas_await(sim, all_run, REPLICAS_FAILOVER_MS_MAX,
+                        "invariant 53: the pods do not run again"))
         return false;
     const struct sim_node *successor = replica_disks_writer(sim, volume);
     if (sim->replicas->nodes[successor->index].copies[volume].instant_wall_ms < newest_wall_ms)
         sim_break(sim, "invariant 53: m%u did not have the newest replica", successor->index);
     replicas_boot_later(sim, writer, 1000);
-    return replicas_run_for(sim, 10000) &&
-           replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
-                          "invariant 54: replicas are not replaced");
+    return replicas_run_for(sim, 10000) && replicas_await_protection(sim);
 }
 
 static bool has_stopped(struct sim *sim)
@@ -329,7 +339,8 @@ static bool check_withheld(struct sim *sim, struct sim_node *writer, const char 
     uint32_t epoch = sim->replicas->used_epochs[2];
     sim->replicas->withheld_count = 0;
     node_power_off(sim, writer);
-    if (replicas_run_for(sim, FAILOVER_MS_MAX + 5000) && sim->replicas->used_epochs[2] != epoch)
+    if (replicas_run_for(sim, REPLICAS_FAILOVER_MS_MAX + 5000) &&
+        sim->replicas->used_epochs[2] != epoch)
         sim_break(sim, "invariant 144: a replica that %s was promoted", replica);
     else if (!sim->result->broken && sim->replicas->withheld_count == 0)
         sim_break(sim, "invariant 144: no Event says that a replica %s", replica);
@@ -375,7 +386,7 @@ static bool check_drain(struct sim *sim)
     sim->replicas->captures_fail_until_ms = UINT64_MAX;
     (void)replicas_run_for(sim, REPLICAS_AGE_MS_MAX + 5000);
     node_power_off(sim, writer);
-    if (!replicas_await(sim, runs_statefulset, FAILOVER_MS_MAX,
+    if (!replicas_await(sim, runs_statefulset, REPLICAS_FAILOVER_MS_MAX,
                         "invariant 144: no complete replica takes over after a drain"))
         return false;
     const struct sim_node *successor = replica_disks_writer(sim, 2);
@@ -413,9 +424,8 @@ static void settle(struct sim *sim)
         checks = check_failover(sim);
     if (checks && sim->options.nodes >= 3 && check_old_replica(sim) && check_unfinished_drain(sim))
         (void)check_drain(sim);
-    if (checks && sim->options.nodes >= 3 && !sim->result->broken &&
-        replicas_await(sim, has_two_replicas, SETTLE_MS_MAX,
-                       "invariant 54: replicas are not replaced"))
+    if (checks && sim->options.nodes >= 3 && !sim->result->broken && outage_check(sim) &&
+        replicas_await_protection(sim))
         moves_check_overtaken_failover(sim);
     if (sim->result->broken)
         return;

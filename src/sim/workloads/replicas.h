@@ -15,7 +15,10 @@
 #define REPLICAS_DEPLOYMENT       "deployments.apps/default/db"
 #define REPLICAS_STATEFULSET      "statefulsets.apps/default/set"
 /* The default of shoal.dev/failover-max-age for the interval of 20 s. */
-#define REPLICAS_AGE_MS_MAX 60000
+#define REPLICAS_AGE_MS_MAX      60000
+#define REPLICAS_OUTAGE_DELAY_MS 60000
+/* An automatic failover takes at most this long. */
+#define REPLICAS_FAILOVER_MS_MAX 25000
 extern const char *const replicas_claim_keys[REPLICAS_VOLUMES_COUNT];
 
 /* What one node has of one volume. */
@@ -36,6 +39,11 @@ struct sim_copies {
     uint64_t received_written_ms;
     /* When an administrator last asked for a failover to this node, or 0. */
     uint64_t requested_ms;
+    bool is_refreshed; /* The running agent has refreshed the replica. */
+    /* The epoch of the running agent's last FailedOver Event, or 0, and whether any agent has
+     * recorded one since the last promotion. */
+    uint32_t reported_epoch;
+    bool is_reported;
 };
 
 struct sim_replica_node {
@@ -71,11 +79,13 @@ struct sim_replicas {
     uint64_t moves_pause_ms; /* The mean time between an administrator's moves. */
     struct sim_replica_node *nodes;
     uint8_t uids[REPLICAS_VOLUMES_COUNT][16];
-    uint32_t used_epochs[REPLICAS_VOLUMES_COUNT]; /* The highest that a pod has run on. */
-    uint64_t written_ms[REPLICAS_VOLUMES_COUNT];  /* When a pod last ran. */
-    uint64_t captures_fail_until_ms;              /* No replica can be refreshed. */
-    uint32_t withheld_count;                      /* Events that said so. */
-    bool is_calm;                                 /* Tasks finish quickly. */
+    uint32_t used_epochs[REPLICAS_VOLUMES_COUNT];    /* The highest that a pod has run on. */
+    uint64_t written_ms[REPLICAS_VOLUMES_COUNT];     /* When a pod last ran. */
+    uint64_t captures_fail_until_ms;                 /* No replica can be refreshed. */
+    uint32_t withheld_count;                         /* Events that said so. */
+    uint32_t reports_counts[REPLICAS_VOLUMES_COUNT]; /* FailedOver Events. */
+    uint64_t clock_error_ms;                         /* The largest that any node has had. */
+    bool is_calm;                                    /* Tasks finish quickly. */
 };
 
 /* ---- replicas.c */
@@ -92,6 +102,15 @@ void replicas_apply_claim(struct sim *sim, struct sim_node *node, size_t volume,
 bool replicas_fail_over(struct sim *sim, struct sim_node *node, size_t volume, uint64_t to);
 /* Stalls, crashes, isolates or powers off the node, for long enough to be replaced. */
 void replicas_attack(struct sim *sim, struct sim_node *node);
+
+/* Waits until the pods run, and each volume has a lease and two current replicas. */
+bool replicas_await_protection(struct sim *sim);
+
+/* ---- outage_checks.c */
+/* Stops the node's agent as SIGTERM does. The caller must start it again. */
+void outage_stop_agent(struct sim *sim, struct sim_node *node);
+/* Needs three nodes. Returns false once an invariant is broken. */
+bool outage_check(struct sim *sim);
 
 /* ---- moves.c */
 /* Starts and advances moves. Call it every REPLICAS_TICK_MS. */

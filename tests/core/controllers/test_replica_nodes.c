@@ -373,6 +373,43 @@ START_TEST(a_replica_of_replaced_data_is_withheld_until_it_is_refreshed)
 }
 END_TEST
 
+/* After a restart, the age comes from the clock of the volume's node, which last renewed at 1000 s.
+ */
+static const struct outage_example {
+    wall_ms_t instant_wall_ms;
+    uint64_t waited_ms;
+    bool is_complete;
+    const char *reason; /* NULL if the replica is promoted. */
+} outage_examples[] = {
+    {990000, 59999, false, "gets 60s to return"},
+    {990000, 59999, true, "gets 60s to return"},
+    {990000, 60000, false, NULL},
+    {984000, 60000, false, "up to 16s old"},
+    {984000, 60000, true, NULL},
+    {1000000 + LEASE_MS, 60000, false, "since its agent started"},
+};
+
+START_TEST(after_an_outage_a_failover_waits_for_the_delay_and_keeps_the_maximum_age)
+{
+    const struct outage_example *example = &outage_examples[_i];
+    struct tracked_volume *volume = add_volume("data", 1);
+    volume->claim.binding.node = 2;
+    volume->renewed_wall_ms = 1000000;
+    volume->stored_idle_id = example->is_complete;
+    volume->replica = (struct local_replica){.instant_wall_ms = example->instant_wall_ms,
+                                             .idle_id = example->is_complete,
+                                             .outage_boot_ms = view.now.boot_ms};
+    view.now.boot_ms += example->waited_ms;
+    const struct volume_group group = {.volumes = {volume->claim},
+                                       .count = 1,
+                                       .failover_age_ms_max = 15000,
+                                       .outage_delay_ms = 60000};
+    ck_assert(failover_withhold(&ctx, &group) == (example->reason != NULL));
+    if (example->reason != NULL)
+        ck_assert_msg(strstr(volume->withheld, example->reason) != NULL, "%s", volume->withheld);
+}
+END_TEST
+
 /* Refreshes the replica from node 2, at revision 10 and epoch 3 of the binding. */
 static void refresh_from_node_2(struct tracked_volume *volume)
 {
@@ -425,6 +462,44 @@ START_TEST(a_refresh_from_a_former_node_does_not_make_a_replica_recent)
         .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
     ck_assert(failover_withhold(&ctx, &group) == example->is_withheld);
     ck_assert((strstr(volume->withheld, "changed nodes") != NULL) == example->is_withheld);
+    ck_assert((failover_measure(&ctx, volume, 20).lost_ms == MODEL_LOST_UNKNOWN) ==
+              example->is_withheld);
+}
+END_TEST
+
+/* The failover comes an hour after the refresh, and the clock of node 2 was a day ahead. */
+START_TEST(the_reported_loss_ends_with_the_lease_and_ignores_a_wrong_clock)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    const wall_ms_t refreshed_wall_ms = view.now.wall_ms;
+    refresh_from_node_2(volume);
+    volume->replica.instant_wall_ms += 86400000;
+    volume->claim.binding.leased = _i == 0;
+    view.now.boot_ms += 3600000;
+    view.now.wall_ms += 3600000;
+    const struct model_failover failover = failover_measure(&ctx, volume, 11);
+    const uint64_t lost_ms = _i == 0 ? LEASE_MS : 3600000;
+    ck_assert_uint_ge(failover.lost_ms, lost_ms);
+    ck_assert_uint_le(failover.lost_ms, lost_ms + lost_ms / 10);
+    ck_assert_uint_eq(failover.since_wall_ms, refreshed_wall_ms);
+}
+END_TEST
+
+START_TEST(a_stopping_agent_gives_up_the_lease_of_a_volume_in_use)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    view.may_heal = false; /* Stands in for a pod: no idle period begins. */
+    volume->tracked_boot_ms = view.now.boot_ms;
+    volume->claim.binding.moving_to = _i == 0 ? 0 : 2;
+    ck_assert(renews(volume));
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    handover_begin(ctx.control);
+    fencing_reconcile(&ctx, volume, false);
+    ck_assert_ptr_null(strstr(written, "leased"));
+    ck_assert(!control_volumes_are_released(ctx.control, view.now.boot_ms));
+    respond(volume, CONTROL_REGISTER_WRITTEN);
+    ck_assert(control_volumes_are_released(ctx.control, view.now.boot_ms));
+    ck_assert_uint_eq(tracked_until(volume), BOOT_MS_NEVER);
 }
 END_TEST
 
@@ -526,6 +601,12 @@ int main(void)
     tcase_add_loop_test(tcase, a_replica_of_replaced_data_is_withheld_until_it_is_refreshed, 0, 4);
     tcase_add_loop_test(tcase, a_refresh_from_a_former_node_does_not_make_a_replica_recent, 0,
                         sizeof(source_examples) / sizeof(source_examples[0]));
+    tcase_add_loop_test(tcase,
+                        after_an_outage_a_failover_waits_for_the_delay_and_keeps_the_maximum_age, 0,
+                        sizeof(outage_examples) / sizeof(outage_examples[0]));
+    tcase_add_loop_test(tcase, the_reported_loss_ends_with_the_lease_and_ignores_a_wrong_clock, 0,
+                        2);
+    tcase_add_loop_test(tcase, a_stopping_agent_gives_up_the_lease_of_a_volume_in_use, 0, 2);
     tcase_add_test(tcase, no_refresh_starts_while_the_driver_would_ask_a_former_node);
     tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,

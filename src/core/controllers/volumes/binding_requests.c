@@ -53,6 +53,11 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
     json_auto_t *json = model_binding_encode(binding);
     if (idle_id != 0)
         (void)json_object_set_new(json, "idle", json_integer(idle_id));
+    /* Voters forget a value's age when they restart. A value with a move has no space for this. */
+    if (binding->leased && binding->node == ctx->control->config.node && !binding->promoting &&
+        binding->moving_to == 0)
+        (void)json_object_set_new(json, "renewed",
+                                  json_integer((json_int_t)ctx->view->now.wall_ms));
     MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     *request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
                                         .is_write = sequence != SEQUENCE_READ,
@@ -74,6 +79,7 @@ static void note_response(struct binding_request *request,
     request->sequence = response->sequence;
     request->age_ms = response->age_ms;
     request->idle_id = (uint32_t)field_number(json, "idle", 0);
+    request->renewed_wall_ms = (wall_ms_t)field_number(json, "renewed", 0);
 }
 
 void replication_on_response(struct control *control,
@@ -164,6 +170,7 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
         volume->read_boot_ms = request.sent_boot_ms;
         volume->written_boot_ms = (int64_t)ctx->view->now.boot_ms - (int64_t)volume->age_ms;
         volume->stored_idle_id = request.idle_id;
+        volume->renewed_wall_ms = request.renewed_wall_ms;
         /* Only a write rules out that an earlier, undecided one still takes effect. */
         volume->may_store_idle = request.idle_id != 0 || (volume->may_store_idle && !has_written);
         return has_written;

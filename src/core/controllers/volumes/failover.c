@@ -86,7 +86,7 @@ static bool is_turn(const struct reconcile_context *ctx, const struct volume_gro
     struct failover_choice choice;
     for (size_t i = 0; i < group->count; i++) {
         const struct model_binding *binding = &group->volumes[i].binding;
-        if (binding->node != self && (!binding->leased || !is_down(ctx->view, binding->node)))
+        if (binding->node != self && !is_down(ctx->view, binding->node))
             return false;
         if (control_volume_has_newer_orphan(ctx->view, group->volumes[i].key, NULL))
             return false;
@@ -131,6 +131,7 @@ static void take(const struct reconcile_context *ctx, struct tracked_volume *vol
     struct model_binding binding = volume->claim.binding;
     ASSERT(volume->replica.is_verified && volume->sequence != 0);
     ASSERT(fencing_has_expired(volume) || (volume->off_node == binding.node && !binding.leased));
+    volume->attempt = failover_measure(ctx, volume, binding.revision + 1);
     binding_set_node(ctx->view, &binding, ctx->control->config.node);
     binding.moved_from = binding.moved_digest = 0;
     binding.epoch = ++binding.revision;
@@ -143,7 +144,7 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
                        bool is_automatic)
 {
     struct tracked_volume *first = NULL;
-    bool is_ready = true;
+    bool is_ready = true, lacks_lease = false;
     for (size_t i = 0; i < group->count; i++) {
         const struct group_volume *member = &group->volumes[i];
         struct tracked_volume *volume =
@@ -153,11 +154,16 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
         /* Wait if the register has shown a change that the decision did not take into account. */
         if (volume == NULL || volume->claim.binding.revision != member->binding.revision)
             return;
+        first = first != NULL ? first : volume;
+        if (is_automatic && !member->binding.leased) {
+            lacks_lease = true;
+            continue;
+        }
         volume->waits_for = prepare(ctx, volume);
         is_ready = is_ready && volume->waits_for == NULL;
-        first = first != NULL ? first : volume;
     }
-    if (is_ready && first != NULL && !(is_automatic && failover_withhold(ctx, group)))
+    if (is_ready && first != NULL && !(is_automatic && failover_withhold(ctx, group)) &&
+        !lacks_lease)
         take(ctx, first);
 }
 
@@ -184,11 +190,11 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
     const struct local_replica *replica = &volume->replica;
     volume->waits_for = "the replica is being promoted";
     volume->requested_until_boot_ms = volume->committed_until_boot_ms = 0;
+    failover_announce(ctx, volume);
     if (replica->promoted_epoch != binding.epoch) {
         if (replica->task.verb != REPLICA_PROMOTE || replica->task.epoch != binding.epoch) {
             effects_trace(ctx->output->effects, "%s: failing over to this node, epoch %u",
                           volume->claim.key, binding.epoch);
-            failover_announce(ctx, volume);
             commit_group(ctx, volume);
         }
         replica_start_task(ctx, volume, REPLICA_PROMOTE);
@@ -224,7 +230,8 @@ static enum failover_phase advance_failover(const struct reconcile_context *ctx,
         !view->may_heal || view->leaving || member_of(view, ctx->control->config.node) == NULL)
         return FAILOVER_NONE;
     /* After a partition, the voters' ages are high. Give the volume's node time to come back. */
-    if (!is_wanted && (!binding->leased || !is_down(view, binding->node) || view->lacks_majority))
+    const bool is_automatic = binding->leased || volume->plan.fails_over;
+    if (!is_wanted && (!is_automatic || !is_down(view, binding->node) || view->lacks_majority))
         return FAILOVER_NONE;
     struct volume_group *group = group_find(ctx->control, view, volume->claim.key);
     bool takes = group != NULL && (is_wanted || is_turn(ctx, group));

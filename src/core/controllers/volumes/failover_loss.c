@@ -1,12 +1,15 @@
-/* Limits and reports the writes that a failover loses (docs/adr/0144).
+/* Limits and reports the writes that a failover loses (docs/adr/0144, docs/adr/0187).
  *
  * A replica's age counts up to the last renewal of the volume's lease, so it does not grow while
  * the volume's node is down. Both times are on this node's boot clock, so wall clocks that are
- * wrong cannot make a replica look newer than it is. */
+ * wrong cannot make a replica look newer than it is. Only after a restart of this agent
+ * is nothing left but the wall clock of the volume's node. */
 #include <stdio.h>
 
 #include "model/units/timestamp.h"
 #include "replication.h"
+
+#define AGE_UNKNOWN INT64_MAX
 
 static bool has_replaced_data(const struct tracked_volume *volume)
 {
@@ -29,37 +32,71 @@ static bool may_lack_writes_elsewhere(const struct tracked_volume *volume)
            !(binding->promoting && binding->revision == volume->replica.source.revision + 1);
 }
 
-/* Returns true, with the reason, if the replica may not be promoted automatically. */
-static bool loses_too_much(const struct tracked_volume *volume, uint64_t age_ms_max,
-                           char ret_reason[static MODEL_REPLICA_TEXT_BYTES])
+/* Returns the replica's age at the last renewal by the clock of the volume's node, or AGE_UNKNOWN.
+ * A replica from after the end of that lease shows that the time in the register is wrong. */
+static int64_t age_by_wall_clock(const struct tracked_volume *volume)
 {
-    const char *name = strrchr(volume->claim.key, '/') + 1;
-    int64_t age_ms = volume->written_boot_ms - volume->replica.captured_boot_ms;
-    char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];
-    if (has_every_write(volume))
-        return false;
+    const wall_ms_t instant_wall_ms = volume->replica.instant_wall_ms;
+    const wall_ms_t latest_wall_ms = volume->renewed_wall_ms + tracked_rewrite_ms(volume);
+    if (volume->renewed_wall_ms == 0 || instant_wall_ms >= latest_wall_ms + LEASE_MS)
+        return AGE_UNKNOWN;
+    return (int64_t)latest_wall_ms - (int64_t)instant_wall_ms;
+}
+
+static int64_t age_at_last_renewal(const struct tracked_volume *volume)
+{
+    const struct local_replica *replica = &volume->replica;
+    return replica->knows_age ? volume->written_boot_ms - replica->captured_boot_ms
+                              : age_by_wall_clock(volume);
+}
+
+/* ---- Withholding */
+
+/* Returns what is wrong with the replica, apart from its age, or NULL. */
+static const char *find_defect(const struct tracked_volume *volume)
+{
     if (has_replaced_data(volume))
+        return "is from before its data was restored or adopted";
+    if (volume->stored_idle_id != 0)
+        return "was not refreshed after its pod stopped";
+    if (may_lack_writes_elsewhere(volume))
+        return "has not been refreshed since the volume changed nodes, and may be older than it "
+               "appears";
+    if (age_at_last_renewal(volume) == AGE_UNKNOWN)
+        return "has not been refreshed since its agent started";
+    return NULL;
+}
+
+/* Returns true, with the reason, if the replica may not be promoted automatically. */
+static bool must_wait(const struct reconcile_context *ctx, const struct volume_group *group,
+                      const struct tracked_volume *volume,
+                      char ret_reason[static MODEL_REPLICA_TEXT_BYTES])
+{
+    const char *name = strrchr(volume->claim.key, '/') + 1, *defect = find_defect(volume);
+    const int64_t age_ms = age_at_last_renewal(volume);
+    const boot_ms_t outage_boot_ms = volume->replica.outage_boot_ms;
+    const bool may_lose = !has_every_write(volume);
+    char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];
+    if (!volume->claim.binding.leased)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the replica of PVC %.63s is from before its data was restored or adopted",
+                       "the node of PVC %.63s holds no lease, for example because its agent was "
+                       "stopped, and the pod may still be running",
                        name);
-    else if (volume->stored_idle_id != 0)
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the replica of PVC %.63s was not refreshed after its pod stopped", name);
-    else if (!volume->replica.knows_age)
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the replica of PVC %.63s has not been refreshed since its agent started",
-                       name);
-    else if (may_lack_writes_elsewhere(volume))
-        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
-                       "the replica of PVC %.63s has not been refreshed since the volume changed "
-                       "nodes, and may be older than it appears",
-                       name);
-    else if (age_ms > (int64_t)age_ms_max)
+    else if (may_lose && defect != NULL)
+        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES, "the replica of PVC %.63s %s", name,
+                       defect);
+    else if (may_lose && age_ms > (int64_t)group->failover_age_ms_max)
         (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
                        "the replica of PVC %.63s was up to %s old when the volume's node failed, "
                        "and " MODEL_VOLUME_FAILOVER_MAX_AGE " is %s",
                        name, duration_format((uint64_t)age_ms + 999, age),
-                       duration_format(age_ms_max, limit));
+                       duration_format(group->failover_age_ms_max, limit));
+    else if (outage_boot_ms != 0 &&
+             ctx->view->now.boot_ms < outage_boot_ms + group->outage_delay_ms)
+        (void)snprintf(ret_reason, MODEL_REPLICA_TEXT_BYTES,
+                       "other nodes were down too, so the node of PVC %.63s gets %s to return "
+                       "(" MODEL_VOLUME_FAILOVER_OUTAGE_DELAY ")",
+                       name, duration_format(group->outage_delay_ms, limit));
     else
         return false;
     return true;
@@ -89,8 +126,7 @@ bool failover_withhold(const struct reconcile_context *ctx, const struct volume_
         if (group->volumes[i].binding.node == ctx->control->config.node)
             return false; /* The failover has begun, and the rest of the group must follow. */
     for (size_t i = 0; i < group->count && !withholds; i++)
-        withholds = loses_too_much(tracked_member(ctx, &group->volumes[i]),
-                                   group->failover_age_ms_max, reason);
+        withholds = must_wait(ctx, group, tracked_member(ctx, &group->volumes[i]), reason);
     for (size_t i = 0; i < group->count; i++) {
         struct tracked_volume *volume = tracked_member(ctx, &group->volumes[i]);
         if (withholds && volume->withheld[0] == '\0') {
@@ -103,18 +139,62 @@ bool failover_withhold(const struct reconcile_context *ctx, const struct volume_
     return withholds;
 }
 
+/* ---- Reporting */
+
+/* Returns for how long pods may have written since the replica's data was captured. */
+static uint64_t bound_loss(const struct control_view *view, const struct tracked_volume *volume)
+{
+    const struct model_binding *binding = &volume->claim.binding;
+    const struct local_replica *replica = &volume->replica;
+    const int64_t now_boot_ms = (int64_t)view->now.boot_ms;
+    const int64_t lease_end_boot_ms = volume->written_boot_ms + LEASE_MS;
+    const bool has_ended =
+        binding->leased && volume->sequence != 0 && lease_end_boot_ms < now_boot_ms;
+    const int64_t end_boot_ms = has_ended ? lease_end_boot_ms : now_boot_ms;
+    int64_t lost_ms =
+        end_boot_ms > replica->captured_boot_ms ? end_boot_ms - replica->captured_boot_ms : 1;
+    if (!replica->knows_age) { /* Either node's wall clock may be wrong, so use the worse result. */
+        const int64_t age_ms = age_by_wall_clock(volume);
+        lost_ms = (int64_t)view->now.wall_ms - (now_boot_ms - end_boot_ms) -
+                  (int64_t)replica->instant_wall_ms;
+        if (age_ms != AGE_UNKNOWN && age_ms + LEASE_MS > lost_ms)
+            lost_ms = age_ms + LEASE_MS;
+    }
+    /* Two clocks may each drift by 1%. */
+    return lost_ms > 0 ? (uint64_t)(lost_ms + lost_ms / 50) : MODEL_LOST_UNKNOWN;
+}
+
+struct model_failover failover_measure(const struct reconcile_context *ctx,
+                                       const struct tracked_volume *volume, uint32_t epoch)
+{
+    const struct local_replica *replica = &volume->replica;
+    const struct instant now = ctx->view->now;
+    struct model_failover failover = {.epoch = epoch, .wall_ms = now.wall_ms};
+    if (has_every_write(volume))
+        return failover;
+    failover.undoes_replacement = replica->exists && has_replaced_data(volume);
+    failover.lost_ms = !replica->exists || may_lack_writes_elsewhere(volume)
+                           ? MODEL_LOST_UNKNOWN
+                           : bound_loss(ctx->view, volume);
+    /* The instant is too late if the clock of the volume's node was ahead. */
+    const wall_ms_t captured_wall_ms =
+        now.wall_ms - (uint64_t)((int64_t)now.boot_ms - replica->captured_boot_ms);
+    failover.since_wall_ms = replica->knows_age && captured_wall_ms < replica->instant_wall_ms
+                                 ? captured_wall_ms
+                                 : replica->instant_wall_ms;
+    return failover;
+}
+
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
+    const struct model_binding *binding = &volume->claim.binding;
     struct buf message = BUF_INIT;
-    char time[TIMESTAMP_TEXT_BYTES_MAX];
-    buf_printf(&message, "the volume failed over to the replica on %s",
-               volume->claim.binding.node_name);
-    if (has_every_write(volume))
-        buf_append_text(&message, ", which has every write");
-    else if (volume->replica.exists)
-        buf_printf(&message, "; writes since %s may be lost",
-                   timestamp_format(volume->replica.instant_wall_ms, time));
-    if (volume->replica.exists && has_replaced_data(volume))
-        buf_append_text(&message, ", and a later restore or adoption is undone");
+    if (volume->replica.failover.epoch == binding->epoch)
+        return;
+    /* There is no attempt if the agent has restarted since it took the volume. */
+    volume->replica.failover = volume->attempt.epoch == binding->epoch
+                                   ? volume->attempt
+                                   : failover_measure(ctx, volume, binding->epoch);
+    model_failover_describe(&volume->replica.failover, binding->node_name, &message);
     warn(ctx, volume, "FailedOver", &message);
 }

@@ -64,11 +64,13 @@ static json_t *describe(const struct control_view *view, const struct volume_gro
             group_replica(view->store, volume, choice->node, &replica))
             (void)json_array_append_new(
                 claims,
-                json_pack("{s:s, s:s, s:I, s:b, s:I, s:b}", "name", name_of(volume), "from",
+                json_pack("{s:s, s:s, s:I, s:b, s:I, s:b, s:b}", "name", name_of(volume), "from",
                           volume->binding.node_name, "epoch", (json_int_t)volume->binding.epoch,
                           "fenced", volume->binding.leased || volume->binding.promoting,
                           "instantMs", (json_int_t)replica.instant_wall_ms, "replaced",
-                          model_binding_has_replaced(&volume->binding, replica.epoch)));
+                          model_binding_has_replaced(&volume->binding, replica.epoch), "uncertain",
+                          !model_replica_source_is_current(replica.source, replica.epoch,
+                                                           &volume->binding)));
     }
     (void)snprintf(id, sizeof(id), "%016" PRIx64, choice->node);
     why_name_node(view, choice->node, &name);

@@ -10,7 +10,10 @@
  * lifts the deadlines after it has cleared the flag.
  *
  * While no pod uses the volume, the lease also names an idle period. A replica from that period is
- * complete, because no pod starts before a write has removed the period from the register. */
+ * complete, because no pod starts before a write has removed the period from the register.
+ *
+ * An agent that stops in order gives up the leases of the volumes that are in use. Their pods then
+ * keep running, and no node takes them over (docs/adr/0187). */
 #include "base/hash.h"
 #include "replication.h"
 
@@ -109,13 +112,15 @@ static bool may_be_written(const struct reconcile_context *ctx, const struct tra
     return false;
 }
 
-/* Begins an idle period once the last pod is gone. Pods are known only if `may_heal` is set. */
+/* Begins an idle period once the last pod is gone. A node that is not ready to heal may still get
+ * pods back, unless it is leaving. */
 static void update_idle_period(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct control_config *config = &ctx->control->config;
     if (may_be_written(ctx, volume))
         volume->idle_id = 0;
-    else if (volume->idle_id == 0 && tenure_is_confirmed(volume) && ctx->view->may_heal)
+    else if (volume->idle_id == 0 && tenure_is_confirmed(volume) &&
+             (ctx->view->may_heal || ctx->view->leaving))
         volume->idle_id =
             1 | (uint32_t)hash64_pair(hash64_pair(config->node, config->generation),
                                       ++ctx->control->replication->idle_periods_count);
@@ -141,8 +146,22 @@ bool fencing_has_expired(const struct tracked_volume *volume)
            (binding->promoting || (binding->leased && volume->age_ms >= LEASE_MS + DRIFT_MS));
 }
 
-static bool wants_lease(const struct tracked_volume *volume)
+bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms)
 {
+    const bool is_leased = volume->claim.binding.leased;
+    if (volume->tenure == TENURE_NONE || volume->tenure == TENURE_LOST ||
+        volume->claim_state == CLAIM_DELETED || (!is_leased && !volume->plan.fails_over) ||
+        now_boot_ms < volume->yields_until_boot_ms)
+        return true;
+    if (volume->idle_id == 0)
+        return volume->tenure == TENURE_HELD;
+    return is_leased && volume->stored_idle_id == volume->idle_id;
+}
+
+static bool wants_lease(const struct control *control, const struct tracked_volume *volume)
+{
+    if (control->replication->is_stopping && volume->idle_id == 0)
+        return false;
     if (volume->plan.node != 0)
         return volume->plan.fails_over;
     return volume->claim_state != CLAIM_BOUND && tenure_is_fenced(volume);
@@ -152,7 +171,7 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
 {
     if (!tenure_is_fenced(volume))
         volume->fenced_disk_sequence = ctx->view->disk_requested;
-    bool is_leased = volume->claim.binding.leased || wants_lease(volume);
+    bool is_leased = volume->claim.binding.leased || wants_lease(ctx->control, volume);
     tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
     volume->until_boot_ms = volume->read_boot_ms + LEASE_MS - DRIFT_MS;
 }
@@ -162,11 +181,19 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
 static bool next_leased(const struct reconcile_context *ctx, const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
-    if (binding->moving_to != 0)
+    if (binding->moving_to != 0 && !ctx->control->replication->is_stopping)
         return binding->leased;
-    return wants_lease(volume) &&
+    return wants_lease(ctx->control, volume) &&
            (binding->leased || (volume->tenure == TENURE_LEASED &&
                                 ctx->view->disk_reached >= volume->fenced_disk_sequence));
+}
+
+/* After an outage, only the time in the register shows until when pods ran. */
+static bool needs_new_time(const struct reconcile_context *ctx, const struct tracked_volume *volume)
+{
+    return volume->claim.binding.leased && volume->idle_id == 0 && tracked_rewrite_ms(volume) > 0 &&
+           ctx->view->now.boot_ms + VOLUME_TICK_MS >
+               volume->read_boot_ms + tracked_rewrite_ms(volume);
 }
 
 static void renew(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -175,16 +202,18 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
     struct model_binding binding = volume->claim.binding;
     bool is_renewed = tenure_is_confirmed(volume) && last->result == CONTROL_REGISTER_WRITTEN;
     bool is_fresh_read = !last->is_write && volume->sequence != 0;
-    bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0);
+    bool wants = wants_lease(ctx->control, volume);
+    bool is_outdated = volume->stored_idle_id != (binding.leased ? volume->idle_id : 0) ||
+                       binding.leased != next_leased(ctx, volume) ||
+                       (wants && volume->tenure == TENURE_HELD) || needs_new_time(ctx, volume);
     boot_ms_t due_boot_ms = last->sent_boot_ms + (is_renewed ? (is_outdated ? 0 : LEASE_RENEW_MS)
                                                   : is_fresh_read ? 0
                                                                   : RETRY_MS);
-    if (last->number != 0 ||
-        (volume->tenure == TENURE_HELD && !wants_lease(volume) && !volume->may_store_idle))
+    if (last->number != 0 || (volume->tenure == TENURE_HELD && !wants && !volume->may_store_idle))
         return;
     if (binding.leased && ctx->view->now.boot_ms < volume->yields_until_boot_ms)
         return;
-    if (tenure_is_confirmed(volume) && binding.leased && wants_lease(volume) && !is_outdated &&
+    if (tenure_is_confirmed(volume) && binding.leased && wants && !is_outdated &&
         ctx->control->replication->requests_count >= BUSY_REQUESTS &&
         !fencing_has_pods(ctx->control, volume))
         return;

@@ -70,6 +70,8 @@ static void add_settings(const struct store *store, struct volume_group *group,
         group->interval_ms = policy.replication_interval_ms;
     if (is_first || policy.failover_age_ms_max < group->failover_age_ms_max)
         group->failover_age_ms_max = policy.failover_age_ms_max;
+    if (is_first || policy.outage_delay_ms > group->outage_delay_ms)
+        group->outage_delay_ms = policy.outage_delay_ms;
     if (policy.replicas > group->replicas)
         group->replicas = policy.replicas;
 }

@@ -23,18 +23,13 @@
 /* A replica of which nothing is known is given up after this time. For as long, a node that was
  * full is avoided. */
 #define FORGET_MS 600000
-/* A volume needs this many revisions to leave a node and return: one that completes a move, and two
- * for the move back. */
-#define RETURN_REVISIONS 3
 
 /* ---- Tasks */
 
 bool replica_source_is_current(const struct tracked_volume *volume)
 {
-    const struct model_binding *binding = &volume->claim.binding;
-    const struct replica_source *source = &volume->replica.source;
-    return binding->node == source->node && binding->epoch == volume->replica.epoch &&
-           (binding->moved_from == 0 || binding->revision < source->revision + RETURN_REVISIONS);
+    return model_replica_source_is_current(volume->replica.source, volume->replica.epoch,
+                                           &volume->claim.binding);
 }
 
 /* The driver finds the source in the VolumeBinding, which lags if this node cannot store it. */
@@ -91,8 +86,8 @@ void replica_start_task(const struct reconcile_context *ctx, struct tracked_volu
     /* Accept a capture that was taken for another replica or another volume of the group. */
     uint64_t age_ms_max = lacks_last_writes(volume) ? 0 : volume->plan.interval_ms / 4;
     replica->refresh_idle_id = source_idle_id(volume);
-    replica->refresh_source = (struct replica_source){.node = volume->claim.binding.node,
-                                                      .revision = volume->claim.binding.revision};
+    replica->refresh_source = (struct model_replica_source){
+        .node = volume->claim.binding.node, .revision = volume->claim.binding.revision};
     replica->task = (struct replica_task){.verb = verb,
                                           .number = ++replication->tasks_count,
                                           .claim_key = volume->claim.key,
@@ -152,6 +147,7 @@ static void end_task(struct local_replica *replica, const struct error *error)
     replica->is_verified = error == NULL && replica->task.verb == REPLICA_VERIFY;
     if (error == NULL && replica->task.verb == REPLICA_REFRESH) {
         replica->knows_age = true;
+        replica->outage_boot_ms = 0;
         replica->captured_boot_ms =
             (int64_t)replica->started_boot_ms - (int64_t)replica->task.age_ms_max;
         replica->idle_id = replica->refresh_idle_id;
@@ -185,6 +181,7 @@ void replica_take_report(struct control *control, const struct replica_report *r
     if (!replica->exists) {
         replica->knows_age = false;
         replica->idle_id = 0;
+        replica->source = (struct model_replica_source){.node = 0};
     }
 }
 
@@ -211,7 +208,8 @@ static bool refresh_is_due(const struct reconcile_context *ctx, const struct tra
     uint64_t period_ms = lead_ms < interval_ms / 2 ? interval_ms - lead_ms : interval_ms / 2;
     if (!replica->exists || replica->is_damaged || replica->failures_count > 0 ||
         replica->epoch != volume->claim.binding.epoch || lacks_last_writes(volume) ||
-        (replica->knows_age && !replica_source_is_current(volume)))
+        (replica->knows_age && !replica_source_is_current(volume)) ||
+        (replica->outage_boot_ms != 0 && replica->outage_boot_ms < now.boot_ms))
         return true;
     /* The instant is by the clock of the volume's node, which may be ahead or behind. */
     uint64_t since_ms =
@@ -395,8 +393,12 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)model_replica_key(volume->claim.key, volume->claim.binding.claim_uid, shown.node, key);
     bool was_full = replica->is_full && ctx->view->now.boot_ms < replica->ended_boot_ms + FORGET_MS;
+    /* The object would keep a volume tracked that is no longer replicated. */
+    if (volume->plan.replicas > 0 ||
+        model_failover_is_recent(&replica->failover, ctx->view->now.wall_ms))
+        shown.failover = replica->failover;
     if (!replica->exists && !is_listed && !was_full && !volume->claim.binding.promoting &&
-        replica->orphan_revision == 0) {
+        replica->orphan_revision == 0 && shown.failover.epoch == 0) {
         if (store_object(ctx->view->store, key) != NULL)
             (void)ctx->output->write_object(ctx->output->context,
                                             &(struct control_write){.key = key});
@@ -415,6 +417,7 @@ static void publish(const struct reconcile_context *ctx, const struct tracked_vo
         shown.instant_wall_ms = replica->instant_wall_ms;
         shown.epoch = replica->epoch;
         shown.idle_id = replica->idle_id;
+        shown.source = replica->source;
     }
     tracked_publish(ctx, &volume->claim, key, model_replica_encode(&shown));
 }
@@ -423,10 +426,16 @@ void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *
 {
     struct local_replica *replica = &volume->replica;
     struct model_replica shown;
-    if (replica->exists && replica->started_boot_ms == 0 &&
-        group_replica(ctx->view->store, &volume->claim, ctx->control->config.node, &shown) &&
-        shown.instant_wall_ms == replica->instant_wall_ms && shown.epoch == replica->epoch)
+    if (replica->started_boot_ms != 0 ||
+        !group_replica(ctx->view->store, &volume->claim, ctx->control->config.node, &shown))
+        return;
+    if (replica->failover.epoch == 0)
+        replica->failover = shown.failover;
+    if (replica->exists && shown.instant_wall_ms == replica->instant_wall_ms &&
+        shown.epoch == replica->epoch) {
         replica->idle_id = shown.idle_id;
+        replica->source = shown.source;
+    }
 }
 
 void replica_reconcile(const struct reconcile_context *ctx, struct tracked_volume *volume,

@@ -22,12 +22,7 @@ struct binding_request {
     struct model_binding value;
     uint64_t sequence, age_ms;
     uint32_t idle_id;
-};
-
-/* The node that a refresh copies from, and the revision of the binding that named it. */
-struct replica_source {
-    uint64_t node;
-    uint32_t revision;
+    wall_ms_t renewed_wall_ms;
 };
 
 /* This node's replica. */
@@ -42,10 +37,13 @@ struct local_replica {
      * had the volume. */
     bool knows_age;
     int64_t captured_boot_ms;
-    struct replica_source source, refresh_source; /* Of its data, and of its last refresh. */
+    struct model_replica_source source, refresh_source; /* Of its data, and of its last refresh. */
     /* The idle periods in which its data was captured and its last refresh began, or 0. */
     uint32_t idle_id, refresh_idle_id;
     uint32_t orphan_revision; /* See `struct model_replica`. */
+    /* When this agent last started or lacked a majority; 0 if a refresh has succeeded since. */
+    boot_ms_t outage_boot_ms;
+    struct model_failover failover; /* The last one to this node, which has been reported. */
 
     struct replica_task task;                 /* Its number is 0 if no task is running. */
     boot_ms_t started_boot_ms, ended_boot_ms; /* Of the last task. */
@@ -78,9 +76,10 @@ struct tracked_volume {
     /* The latest time at which that value can have been written, and the idle period in it. */
     int64_t written_boot_ms;
     uint32_t stored_idle_id;
-    bool lacks_majority; /* The last request had no definite result. */
-    bool is_doubted;     /* The VolumeBinding went back to a lower revision, so the register must be
-                            read. */
+    wall_ms_t renewed_wall_ms; /* When it was written, by the clock of the volume's node; or 0. */
+    bool lacks_majority;       /* The last request had no definite result. */
+    bool is_doubted; /* The VolumeBinding went back to a lower revision, so the register must be
+                        read. */
 
     /* ---- fencing.c */
     enum tenure tenure;
@@ -101,10 +100,17 @@ struct tracked_volume {
     wall_ms_t promised_wall_ms;        /* The instant that the administrator agreed to. */
     uint64_t off_node;                 /* The node that the administrator says is off, or 0. */
     boot_ms_t committed_until_boot_ms; /* Part of the group has failed over to this node. */
+    struct model_failover attempt;     /* What the last write that took the volume would lose. */
     const char *waits_for;             /* What the failover waits for; a literal or NULL. */
     char withheld[MODEL_REPLICA_TEXT_BYTES]; /* See `struct model_replica`. */
 };
 RB_HEAD(tracked_volumes, tracked_volume);
+
+/* While pods use a leased volume, its node writes `renewed_wall_ms` at least this often. */
+static inline uint64_t tracked_rewrite_ms(const struct tracked_volume *volume)
+{
+    return volume->plan.interval_ms / 2;
+}
 
 struct move_expiry {
     boot_ms_t due_boot_ms;
@@ -124,7 +130,8 @@ struct register_restore {
 struct replication {
     struct tracked_volumes volumes; /* Ordered by key, then by UID. */
     boot_ms_t due_boot_ms;
-    bool is_loaded; /* The driver has reported all replicas on this node's disk. */
+    bool is_loaded;   /* The driver has reported all replicas on this node's disk. */
+    bool is_stopping; /* The agent is about to exit (docs/adr/0187). */
     uint64_t tasks_count, idle_periods_count;
     size_t requests_count; /* Outstanding requests of `volumes` to registers. */
 
@@ -166,7 +173,13 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
                        bool has_written);
 /* Returns true if the register's last value shows that no pod runs on the volume's node. */
 bool fencing_has_expired(const struct tracked_volume *volume);
+/* Returns true once the register is as a stopping agent must leave it: the volume has no lease, or
+ * one that names its idle period. */
+bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms);
 void fencing_note_replaced(struct control *control, const char *claim_key);
+
+/* ---- handover.c: the volume's node */
+void handover_begin(struct control *control);
 
 /* ---- replica_nodes.c: the volume's node */
 /* Chooses the nodes that keep the replicas of the volume's group. */
@@ -179,7 +192,7 @@ bool replica_is_complete(const struct control_view *view, const struct group_vol
 void replica_take_report(struct control *control, const struct replica_report *report);
 void replica_take_orphans(struct control *control, const struct replica_orphan *orphans,
                           size_t count);
-/* Reads the replica's idle period from what this node published before its agent restarted. */
+/* Reads what this node published about its replica before its agent restarted. */
 void replica_recall(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Returns true if the binding shows that the volume has stayed on the replica's source. */
 bool replica_source_is_current(const struct tracked_volume *volume);
@@ -195,11 +208,14 @@ uint64_t replica_start_copy(const struct reconcile_context *ctx, const struct gr
                             enum replica_verb verb, uint64_t ticket);
 void replica_cancel_copy(const struct reconcile_context *ctx, const struct group_volume *claim);
 
-/* ---- failover_loss.c: a node with a replica. Both need the register's last value. */
+/* ---- failover_loss.c: a node with a replica. All need the register's last value. */
 /* Returns true if an automatic failover of the group would lose too much. Sets `withheld` of its
  * volumes accordingly, and records an Event when that begins. */
 bool failover_withhold(const struct reconcile_context *ctx, const struct volume_group *group);
-/* Records the Event for a volume whose replica is being promoted. */
+/* Returns what a promotion of the replica for `epoch` would lose. */
+struct model_failover failover_measure(const struct reconcile_context *ctx,
+                                       const struct tracked_volume *volume, uint32_t epoch);
+/* Reports the loss of a volume whose replica is being promoted, unless that has been done. */
 void failover_announce(const struct reconcile_context *ctx, struct tracked_volume *volume);
 
 /* ---- failover_request.c */

@@ -135,6 +135,9 @@ void control_volume_event(struct control *control, const struct control_view *vi
     case VOLUME_FAILOVER_REQUESTED:
         failover_take_request(control, view, event);
         return;
+    case VOLUME_AGENT_STOPPING:
+        handover_begin(control);
+        return;
     case VOLUME_MOVE_RENEWED:
         control->replication->expiry.renewed_boot_ms = view->now.boot_ms;
         return;
@@ -153,6 +156,8 @@ static void load(const struct reconcile_context *ctx, struct tracked_volume *vol
     const struct store *store = ctx->view->store;
     struct model_binding *binding = &volume->claim.binding, published;
     const struct store_object *pvc = store_object(store, volume->claim.key);
+    if (volume->tracked_boot_ms == 0 || ctx->view->lacks_majority || ctx->view->may_lose)
+        volume->replica.outage_boot_ms = ctx->view->now.boot_ms;
     if (volume->tracked_boot_ms == 0)
         volume->tracked_boot_ms = ctx->view->now.boot_ms;
     read_plan(store, volume->claim.key, binding->claim_uid, &volume->plan);

@@ -1,9 +1,14 @@
 #include "shoal/shutdown.h"
 
+#include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "shoal/volume_replicas.h"
 
 /* Time that a pod may need beyond its grace period: to drain, to be killed and to be removed. */
 #define SHUTDOWN_EXTRA_MS (CONTROL_DRAIN_MS_MAX + 30000)
+/* Time for the last refresh of the replicas. A volume whose replicas are not complete by then does
+ * not fail over automatically. */
+#define SHUTDOWN_HANDOVER_MS 60000
 
 /* Tells the peers not to wait for this node to fill the slots that it releases. The cordon also
  * moves its floating addresses and fails its load balancer health check. */
@@ -31,6 +36,18 @@ bool core_shutdown_is_done(const struct core *core)
     return core->shutdown.step == SHUTDOWN_DONE;
 }
 
+static void hand_over(struct core *core, const struct control_view *view)
+{
+    const char *claim_key = control_volume_awaiting_replica(core->control, view);
+    const bool is_released = core_volumes_release(core) == CORE_RELEASE_DONE;
+    if ((claim_key != NULL || !is_released) && strong_sees_majority(core) &&
+        core->now.boot_ms < core->shutdown.until_boot_ms)
+        return;
+    core->shutdown.step = SHUTDOWN_DONE;
+    if (claim_key != NULL)
+        effects_warn(core->effects, "shutting down: a replica of %s is not complete", claim_key);
+}
+
 void shutdown_tick(struct core *core)
 {
     struct shutdown *shutdown = &core->shutdown;
@@ -43,16 +60,26 @@ void shutdown_tick(struct core *core)
     if (shutdown->step == SHUTDOWN_REQUESTED) {
         shutdown->step = SHUTDOWN_STOPPING;
         shutdown->until_boot_ms = core->now.boot_ms + stopping.grace_ms_max + SHUTDOWN_EXTRA_MS;
+        control_volume_event(core->control, &view,
+                             &(struct volume_event){.kind = VOLUME_AGENT_STOPPING});
         effects_trace(core->effects, "shutting down: stopping %zu pods", stopping.pods_count);
     }
-    if (stopping.pods_count > 0 && core->now.boot_ms < shutdown->until_boot_ms)
-        return;
-    shutdown->step = SHUTDOWN_DONE;
-    if (stopping.pods_count > 0)
-        effects_warn(core->effects, "shutting down: %zu pods did not stop", stopping.pods_count);
+    if (shutdown->step == SHUTDOWN_STOPPING) {
+        if (stopping.pods_count > 0 && core->now.boot_ms < shutdown->until_boot_ms)
+            return;
+        shutdown->step = SHUTDOWN_HANDING_OVER;
+        shutdown->until_boot_ms = core->now.boot_ms + SHUTDOWN_HANDOVER_MS;
+        if (stopping.pods_count > 0)
+            effects_warn(core->effects, "shutting down: %zu pods did not stop",
+                         stopping.pods_count);
+    }
+    hand_over(core, &view);
 }
 
 boot_ms_t shutdown_deadline(const struct core *core)
 {
-    return core->shutdown.step == SHUTDOWN_STOPPING ? core->shutdown.until_boot_ms : BOOT_MS_NEVER;
+    const struct shutdown *shutdown = &core->shutdown;
+    return shutdown->step == SHUTDOWN_STOPPING || shutdown->step == SHUTDOWN_HANDING_OVER
+               ? shutdown->until_boot_ms
+               : BOOT_MS_NEVER;
 }

@@ -29,6 +29,13 @@ bool core_volume_has_newer_orphan(struct core *core, const struct core_object *c
     return control_volume_has_newer_orphan(&view, claim->key, advice);
 }
 
+enum core_release core_volumes_release(const struct core *core)
+{
+    if (control_volumes_are_released(core->control, core->now.boot_ms))
+        return CORE_RELEASE_DONE;
+    return strong_sees_majority(core) ? CORE_RELEASE_PENDING : CORE_RELEASE_BLOCKED;
+}
+
 json_t *core_failover_plan(struct core *core, const char *claim_key, uint64_t node,
                            struct error *error)
 {

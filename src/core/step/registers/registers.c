@@ -341,6 +341,11 @@ bool strong_has_majority(const struct core *core)
     return has_majority(core, VOTER_STABLE_MS);
 }
 
+bool strong_sees_majority(const struct core *core)
+{
+    return has_majority(core, 0);
+}
+
 static void report_lost_majority(struct core *core)
 {
     bool is_lost = !core->config.safe_mode && swim_start_hold_over(core) && !has_majority(core, 0);

@@ -68,6 +68,9 @@ enum volume_event_kind {
      * request lapses unless it is repeated every second or so, and is ignored if it is invalid.
      * Volumes that are not fenced need `node_is_off`. */
     VOLUME_FAILOVER_REQUESTED,
+    /* The agent is about to exit, and should first wait for `core_volumes_release`. This cannot be
+     * canceled. */
+    VOLUME_AGENT_STOPPING,
     VOLUME_MOVE_RENEWED, /* A client is still working on its moves to this node. */
     /* The client of the CORE_VOLUME request with `ticket` has gone. The request stops, unless it is
      * already writing the binding, and still gets a reply. */

@@ -28,6 +28,27 @@ struct model_replication {
     char problem[MODEL_REPLICA_TEXT_BYTES]; /* Why the settings cannot be met, or "". */
 };
 
+/* The node that a refresh copied from, and the revision of the binding that named it. */
+struct model_replica_source {
+    uint64_t node; /* 0 if it is not known. */
+    uint32_t revision;
+};
+
+#define MODEL_LOST_UNKNOWN UINT64_MAX
+/* For this long, a failover is reported as a problem. */
+#define MODEL_FAILOVER_RECENT_MS (60 * 60 * 1000)
+
+/* What a failover has lost (docs/adr/0187). */
+struct model_failover {
+    uint32_t epoch; /* The epoch that it began; 0 if there was no failover. */
+    wall_ms_t wall_ms;
+    /* The lost writes span at most this time. 0 if there are none, or MODEL_LOST_UNKNOWN. */
+    uint64_t lost_ms;
+    /* No earlier write is lost, unless `lost_ms` is unknown. 0 if there is no such time. */
+    wall_ms_t since_wall_ms;
+    bool undoes_replacement; /* The replica was from before a restore or an adoption. */
+};
+
 struct model_replica {
     uint64_t node;
     char node_name[MODEL_NAMESPACE_CHARS_MAX + 1];
@@ -43,6 +64,8 @@ struct model_replica {
     /* The node has an orphaned volume that was the PVC's data at this revision of the binding,
      * although the binding is at an earlier one. Otherwise 0. */
     uint32_t orphan_revision;
+    struct model_replica_source source;
+    struct model_failover failover; /* The last one to this node. */
 };
 
 /* Builds the key of a PVC's VolumeReplication. Returns false if `claim_key` is not a key. */
@@ -62,6 +85,21 @@ bool model_replica_read(struct bytes canonical, struct model_replica *ret_replic
 bool model_replication_lists(const struct model_replication *replication, uint64_t node);
 /* Returns true if `a` has later data than `b`. */
 bool model_replica_is_newer(const struct model_replica *a, const struct model_replica *b);
+/* Returns true if the binding shows that the volume has stayed on the node from which a replica got
+ * its data of `epoch`. Otherwise that node may have been serving outdated data. */
+bool model_replica_source_is_current(struct model_replica_source source, uint32_t epoch,
+                                     const struct model_binding *binding);
+
+/* Returns a new reference to {epoch, timeMs, lostMs, sinceMs, undoesReplacement}. "lostMs" is
+ * missing if it is unknown. */
+json_t *model_failover_encode(const struct model_failover *failover);
+/* `json` may be NULL, which stands for no failover. */
+struct model_failover model_failover_decode(const json_t *json);
+/* Returns true within MODEL_FAILOVER_RECENT_MS of the failover, in either direction. */
+bool model_failover_is_recent(const struct model_failover *failover, wall_ms_t now_wall_ms);
+/* Appends a sentence that says where the volume has gone, and what may be lost. */
+void model_failover_describe(const struct model_failover *failover, const char *node_name,
+                             struct buf *text);
 /* Appends the sentence for a replica whose `withheld` is `reason`. It names the command that fails
  * the PVC over anyway. */
 void model_replica_explain_withheld(const char *claim_key, const char *reason, struct buf *text);

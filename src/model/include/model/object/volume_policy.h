@@ -7,13 +7,14 @@
 #include "model/kind.h"
 #include "model/units/cron.h"
 
-#define MODEL_VOLUME_REPLICAS             "shoal.dev/replicas"
-#define MODEL_VOLUME_REPLICATION_INTERVAL "shoal.dev/replication-interval"
-#define MODEL_VOLUME_FAILOVER             "shoal.dev/failover"
-#define MODEL_VOLUME_FAILOVER_MAX_AGE     "shoal.dev/failover-max-age"
-#define MODEL_VOLUME_SNAPSHOT_SCHEDULE    "shoal.dev/snapshot-schedule"
-#define MODEL_VOLUME_SNAPSHOT_KEEP        "shoal.dev/snapshot-keep"
-#define MODEL_VOLUME_BACKUP               "shoal.dev/backup"
+#define MODEL_VOLUME_REPLICAS              "shoal.dev/replicas"
+#define MODEL_VOLUME_REPLICATION_INTERVAL  "shoal.dev/replication-interval"
+#define MODEL_VOLUME_FAILOVER              "shoal.dev/failover"
+#define MODEL_VOLUME_FAILOVER_MAX_AGE      "shoal.dev/failover-max-age"
+#define MODEL_VOLUME_FAILOVER_OUTAGE_DELAY "shoal.dev/failover-outage-delay"
+#define MODEL_VOLUME_SNAPSHOT_SCHEDULE     "shoal.dev/snapshot-schedule"
+#define MODEL_VOLUME_SNAPSHOT_KEEP         "shoal.dev/snapshot-keep"
+#define MODEL_VOLUME_BACKUP                "shoal.dev/backup"
 
 #define MODEL_VOLUME_REPLICAS_MAX      4
 #define MODEL_VOLUME_SNAPSHOT_KEEP_MAX 1000
@@ -25,6 +26,8 @@ struct model_volume_policy {
     bool fails_over;                  /* Failover is automatic. */
     /* The oldest replica that is promoted automatically; by default three intervals. */
     uint64_t failover_age_ms_max;
+    /* How long the volume's node is waited for after the cluster was down; by default 15m. */
+    uint64_t outage_delay_ms;
     bool has_snapshot_schedule;
     struct model_schedule snapshot_schedule; /* In UTC. */
     uint32_t snapshot_keep;                  /* Snapshots to retain; by default 7. */

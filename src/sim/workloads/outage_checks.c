@@ -1,0 +1,170 @@
+/* Outages after the faults of the `--replicas` mode, in which the volume's data still exists: a
+ * stopped agent, a shutdown, and a power failure of all or most nodes (invariant 187). */
+#include "replicas.h"
+#include "shoal/shutdown.h"
+
+/* The StatefulSet's volume. */
+#define OUTAGE_VOLUME 2
+/* As in the agent. */
+#define RELEASE_MS_MAX  15000
+#define GOSSIP_MS       300
+#define SHUTDOWN_MS_MAX 180000
+/* Long enough for a node that stays up to notice that the majority is gone. */
+#define POWER_FAILURE_MS 12000
+
+void outage_stop_agent(struct sim *sim, struct sim_node *node)
+{
+    const uint64_t give_up_ms = sim->now_ms + RELEASE_MS_MAX, incarnation = node->incarnation;
+    sim_trace(sim, "m%u: the agent is asked to stop", node->index);
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_VOLUME,
+                              .volume = &(struct volume_event){.kind = VOLUME_AGENT_STOPPING}});
+    while (node->incarnation == incarnation && sim->now_ms < give_up_ms &&
+           core_volumes_release(node->core) == CORE_RELEASE_PENDING &&
+           replicas_run_for(sim, REPLICAS_TICK_MS))
+        continue;
+    (void)replicas_run_for(sim, GOSSIP_MS);
+    node_kill_agent(sim, node);
+}
+
+static bool uses_volume(struct sim *sim)
+{
+    return replica_disks_writer(sim, OUTAGE_VOLUME) != NULL;
+}
+
+static bool expect_no_failover(struct sim *sim, uint64_t duration_ms, const char *situation)
+{
+    const uint32_t reports_count = sim->replicas->reports_counts[OUTAGE_VOLUME];
+    sim->replicas->withheld_count = 0;
+    if (!replicas_run_for(sim, duration_ms))
+        return false;
+    if (sim->replicas->reports_counts[OUTAGE_VOLUME] != reports_count)
+        sim_break(sim, "invariant 187: a volume fails over %s", situation);
+    else if (sim->replicas->withheld_count == 0)
+        sim_break(sim, "invariant 187: no Event says that a failover is withheld %s", situation);
+    return !sim->result->broken;
+}
+
+static bool bring_back(struct sim *sim, const struct sim_node *node)
+{
+    sim->replicas->captures_fail_until_ms = 0;
+    replicas_boot_later(sim, node, 1000);
+    return replicas_run_for(sim, 15000) && replicas_await_protection(sim);
+}
+
+static bool check_stopped_agent(struct sim *sim)
+{
+    struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
+    outage_stop_agent(sim, writer);
+    if (!expect_no_failover(sim, REPLICAS_FAILOVER_MS_MAX + 5000, "while its agent is stopped"))
+        return false;
+    if (replica_disks_writer(sim, OUTAGE_VOLUME) != writer)
+        sim_break(sim, "invariant 187: a pod does not outlive its stopped agent");
+    return bring_back(sim, writer);
+}
+
+/* Returns the node, which is off. */
+static struct sim_node *shut_writer_down(struct sim *sim)
+{
+    struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
+    const uint64_t give_up_ms = sim->now_ms + SHUTDOWN_MS_MAX;
+    sim_trace(sim, "m%u shuts down", writer->index);
+    node_step(sim, writer, &(struct event){.kind = EVENT_SHUTDOWN});
+    while (replicas_run_for(sim, REPLICAS_TICK_MS) && !core_shutdown_is_done(writer->core))
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "invariant 187: the shutdown of m%u does not end", writer->index);
+    (void)replicas_run_for(sim, GOSSIP_MS);
+    node_power_off(sim, writer);
+    return writer;
+}
+
+static bool check_shutdown(struct sim *sim)
+{
+    const struct sim_node *former = shut_writer_down(sim);
+    const uint64_t written_ms = sim->replicas->written_ms[OUTAGE_VOLUME];
+    if (!replicas_await(sim, uses_volume, REPLICAS_FAILOVER_MS_MAX,
+                        "invariant 187: no replica takes over after a shutdown"))
+        return false;
+    const struct sim_node *successor = replica_disks_writer(sim, OUTAGE_VOLUME);
+    if (replica_disks_copies(sim, successor, OUTAGE_VOLUME)->replica_until_ms < written_ms)
+        sim_break(sim, "invariant 187: m%u lacks writes from before a shutdown", successor->index);
+    return bring_back(sim, former);
+}
+
+static bool check_shutdown_without_refresh(struct sim *sim)
+{
+    sim->replicas->captures_fail_until_ms = UINT64_MAX;
+    const struct sim_node *former = shut_writer_down(sim);
+    return expect_no_failover(sim, REPLICAS_FAILOVER_MS_MAX + 5000, "to an incomplete replica") &&
+           bring_back(sim, former);
+}
+
+static struct sim_node *find_promoter(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        const struct sim_copies *copies = replica_disks_copies(sim, &sim->nodes[i], OUTAGE_VOLUME);
+        if (copies->task.number != 0 && copies->task.verb == REPLICA_PROMOTE)
+            return &sim->nodes[i];
+    }
+    return NULL;
+}
+
+/* The failover must be reported once, although the agent restarts in the middle of it. */
+static bool expect_one_failover(struct sim *sim, uint64_t within_ms)
+{
+    const uint32_t reports_count = sim->replicas->reports_counts[OUTAGE_VOLUME];
+    const uint64_t give_up_ms = sim->now_ms + within_ms;
+    while (replicas_run_for(sim, REPLICAS_TICK_MS) && find_promoter(sim) == NULL)
+        if (sim->now_ms > give_up_ms)
+            sim_break(sim, "invariant 187: no replica takes over after the outage delay");
+    struct sim_node *promoter = find_promoter(sim);
+    if (sim->result->broken)
+        return false;
+    replica_disks_copies(sim, promoter, OUTAGE_VOLUME)->done_ms = UINT64_MAX;
+    (void)replicas_run_for(sim, 1000);
+    fault_crash(sim, promoter, 500);
+    if (replicas_await(sim, uses_volume, 2 * REPLICAS_OUTAGE_DELAY_MS,
+                       "invariant 187: an interrupted failover does not end") &&
+        sim->replicas->reports_counts[OUTAGE_VOLUME] != reports_count + 1)
+        sim_break(sim, "invariant 187: m%u reports a failover twice", promoter->index);
+    return !sim->result->broken;
+}
+
+/* Every node but `survivor`, which may be NULL, loses power. The volume's node is last to boot. */
+static bool check_power_failure(struct sim *sim, const struct sim_node *survivor)
+{
+    const struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        if (node != survivor)
+            node_power_off(sim, node);
+        if (node != survivor && node != writer)
+            replicas_boot_later(sim, node, POWER_FAILURE_MS);
+    }
+    return expect_no_failover(sim, POWER_FAILURE_MS + REPLICAS_OUTAGE_DELAY_MS - 2000,
+                              "right after an outage") &&
+           expect_one_failover(sim, REPLICAS_OUTAGE_DELAY_MS) && bring_back(sim, writer);
+}
+
+static const struct sim_node *find_newest_replica(struct sim *sim)
+{
+    const struct sim_node *newest = NULL;
+    wall_ms_t newest_wall_ms = 0;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        const struct sim_copies *copies = replica_disks_copies(sim, &sim->nodes[i], OUTAGE_VOLUME);
+        if (copies->has_replica && copies->instant_wall_ms > newest_wall_ms) {
+            newest = &sim->nodes[i];
+            newest_wall_ms = copies->instant_wall_ms;
+        }
+    }
+    return newest;
+}
+
+bool outage_check(struct sim *sim)
+{
+    if (sim->options.seed % 3 != 2) /* These checks make a run half as long again. */
+        return true;
+    return replicas_await_protection(sim) && check_stopped_agent(sim) && check_shutdown(sim) &&
+           check_shutdown_without_refresh(sim) && check_power_failure(sim, NULL) &&
+           check_power_failure(sim, find_newest_replica(sim));
+}
