@@ -6,4 +6,7 @@
 
 #include "shoal/core.h"
 
+/* Reservations of volumes, and default StorageClasses (docs/adr/0193). */
+#define CORE_FEATURE_STORAGE_CLASSES 13
+
 #endif

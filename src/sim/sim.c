@@ -106,11 +106,11 @@ bool sim_await_quiet(struct sim *sim, const char *when)
 static void settle(struct sim *sim)
 {
     static void (*const checks[])(struct sim * sim) = {
-        check_settled,   leases_check,       check_watches,  check_one_death, check_rollouts,
-        check_priority,  check_undo,         check_canary,   check_drains,    check_alone,
-        check_services,  check_duplicates,   check_copies,   check_counter,   check_clocks,
-        check_deletions, check_certificates, check_floating, check_quotas,    check_evictions,
-        check_alerts,    check_scale_down,   check_identity};
+        check_settled,   leases_check,       check_watches,  check_one_death,   check_rollouts,
+        check_priority,  check_undo,         check_canary,   check_drains,      check_alone,
+        check_services,  check_duplicates,   check_copies,   check_counter,     check_clocks,
+        check_deletions, check_certificates, check_floating, check_quotas,      check_evictions,
+        check_alerts,    check_scale_down,   check_identity, check_reservations};
     uint64_t begin_ms = sim->now_ms;
     faults_end(sim);
     if (sim->options.run_once) {

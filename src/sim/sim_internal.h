@@ -699,6 +699,9 @@ void check_undo(struct sim *sim);
 /* ---- checks/duplicate_pvcs.c */
 void check_duplicates(struct sim *sim);
 
+/* ---- checks/reservations.c */
+void check_reservations(struct sim *sim);
+
 /* ---- checks/deletions.c */
 void check_deletions(struct sim *sim);
 

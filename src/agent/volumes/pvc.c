@@ -50,7 +50,8 @@ bool pvc_of_binding(const struct agent *agent, const struct core_object *binding
                     struct bound_pvc *ret_bound)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    return model_owners_of(binding->body, owners) > 0 &&
+    return model_binding_read(binding->body, &ret_bound->binding) && /* It is no reservation. */
+           model_owners_of(binding->body, owners) > 0 &&
            pvc_find(agent, owners[0].key, ret_bound) &&
            memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
 }

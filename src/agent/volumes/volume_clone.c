@@ -169,7 +169,7 @@ static bool find_source(const struct agent *agent, const char *source_key,
 {
     struct error ignored = ERROR_INIT;
     if (!pvc_find(agent, source_key, ret_bound) || ret_bound->binding.node != agent->identity.id ||
-        ret_bound->binding.moving_to != 0)
+        ret_bound->binding.anywhere || ret_bound->binding.moving_to != 0)
         return false;
     json_auto_t *data = pvc_data(agent, source_key, &ret_bound->binding, &ignored);
     return json_is_string(data);

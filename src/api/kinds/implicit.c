@@ -38,7 +38,7 @@ bool implicit_exists(struct api *api, const struct resource_path *path)
     const struct implicit *implicit = implicit_at(path);
     struct core_object stored;
     return implicit != NULL && (implicit->read_only || !implicit_find_stored(api, path, &stored)) &&
-           namespace_exists(api, path->namespace_name);
+           (!path->kind->namespaced || namespace_exists(api, path->namespace_name));
 }
 
 bool implicit_is_writable(struct api *api, const struct resource_path *path)
@@ -54,7 +54,9 @@ json_t *implicit_present(struct api *api, const struct resource_path *path)
 {
     const struct implicit *implicit = implicit_at(path);
     json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", path->kind->api_version, "kind",
-                               path->kind->name, "metadata", implicit_metadata(api, path));
+                               path->kind->name, "metadata",
+                               path->kind->namespaced ? implicit_metadata(api, path)
+                                                      : implicit_cluster_metadata(api, path->name));
     if (implicit->fill != NULL)
         implicit->fill(api, object);
     return object;
@@ -83,7 +85,8 @@ void implicit_note_namespace(struct api *api, const char *key, enum effect_chang
                                      .namespace_name = namespace.name};
         const struct implicit *implicit = NULL;
         struct core_object stored;
-        while ((implicit = implicit_next(path.kind, namespace.name, implicit)) != NULL) {
+        while (path.kind->namespaced &&
+               (implicit = implicit_next(path.kind, namespace.name, implicit)) != NULL) {
             path.name = implicit->name;
             if (!implicit_find_stored(api, &path, &stored) && implicit_key_of(&path, text))
                 change_note(api, text, change, (struct bytes){.data = NULL});
@@ -175,7 +178,7 @@ bool implicit_each(struct api *api, const struct resource_path *path, struct lis
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
     struct merge merge = {
         .api = api, .kind = path->kind, .cursor = cursor, .add = add, .context = context};
-    bool all = path->namespace_name[0] == '\0';
+    bool all = path->kind->namespaced && path->namespace_name[0] == '\0';
     if (all)
         collect_all(&merge);
     else

@@ -6,7 +6,7 @@
 #include "resource/resource.h"
 
 struct implicit {
-    const char *namespace_name; /* NULL if every namespace has the object. */
+    const char *namespace_name; /* NULL if every namespace has the object, or its kind has none. */
     const char *name;
     /* Optional. Adds the content to `object`, which has its type and metadata. */
     void (*fill)(struct api *api, json_t *object);
@@ -16,7 +16,8 @@ struct implicit {
     const struct implicit *next; /* Optional. Another object of the kind. */
 };
 
-extern const struct implicit implicit_api_service, implicit_default_account, implicit_root_ca;
+extern const struct implicit implicit_api_service, implicit_default_account, implicit_root_ca,
+    implicit_storage_class;
 
 /* Enumerates the kind's implicit objects in a namespace. `after` is NULL for the first one. Returns
  * NULL after the last. */

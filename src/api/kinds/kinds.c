@@ -153,6 +153,7 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_PERSISTENTVOLUME] = {.status = volume_status,
                                      .initial_status = pending_volume_status,
                                      .enrich = volume_enrich},
+    [MODEL_KIND_STORAGECLASS] = {.implicit = &implicit_storage_class},
     [MODEL_KIND_ENDPOINTS] = {.each = endpoints_each,
                               .find = endpoints_find,
                               .follows_services = true,

@@ -124,6 +124,8 @@ bool autoscaled_decision(struct api *api, const char *target, struct core_object
 /* ---- volumes/volumes.c: hooks for `struct api_kind` */
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json);
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* Rejects a larger request unless the volume can grow. */
+bool pvc_admit(struct api_request *request, const struct model_object *object);
 json_t *pvc_status(struct api *api, const struct core_object *object);
 void volume_enrich(struct api *api, const struct core_object *object, json_t *json);
 bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json);

@@ -18,7 +18,8 @@ static json_t *list_implicit(struct api *api, const char *namespace_name)
         const struct implicit *implicit = NULL;
         char text[MODEL_KEY_TEXT_BYTES_MAX];
         struct model_key key;
-        while ((implicit = implicit_next(info, namespace_name, implicit)) != NULL)
+        while (info->namespaced &&
+               (implicit = implicit_next(info, namespace_name, implicit)) != NULL)
             if (model_key_set(&key, info->kind, namespace_name, implicit->name) &&
                 implicit_exists(
                     api, &(struct resource_path){info, namespace_name, implicit->name, NULL}))

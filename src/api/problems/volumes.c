@@ -191,7 +191,7 @@ static bool diagnose_restore(struct problem_scan *scan, const json_t *pvc, struc
         finding.label = prefix;
     } else if (json_object_get(field_at(pvc, "metadata.annotations"), MODEL_ANNOTATION_ADOPTING) !=
                    NULL &&
-               strcmp(field_text(pvc, "status.phase"), "Pending") == 0) {
+               model_claim_awaits_data(pvc)) {
         finding.hint = HINT_ADOPTING;
     } else {
         return false;

@@ -7,10 +7,15 @@
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/object/storage_class.h"
 #include "model/object/volume.h"
+#include "model/object/volume_policy.h"
+#include "model/units/quantity.h"
 #include "replicas.h"
+#include "shoal/storage_classes.h"
 
 /* ---- Protection finalizers. They are always shown, but only a PVC that was deleted while a pod
  * used it stores one (docs/adr/0165). A node keeps the data of a volume until no pod uses it,
@@ -38,17 +43,42 @@ static void add_protection(json_t *json, const char *finalizer)
     (void)json_array_append_new(json_object_get(metadata, "finalizers"), json_string(finalizer));
 }
 
-void volume_enrich(struct api *api, const struct core_object *object, json_t *json)
+/* Gives a field of the spec its stored value, or removes it if it has none. */
+static void restore_stored(json_t *json, const json_t *stored, const char *field)
 {
-    (void)api, (void)object;
-    add_protection(json, VOLUME_PROTECTION);
+    json_t *value = json_object_get(json_object_get(stored, "spec"), field);
+    if (value != NULL)
+        (void)json_object_set(json_object_get(json, "spec"), field, value);
+    else
+        (void)json_object_del(json_object_get(json, "spec"), field);
 }
 
-bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
+/* ---- The built-in class, which objects do not store (docs/adr/0193) */
+
+static void show_class(json_t *json)
 {
-    (void)request, (void)path;
-    remove_protection(json, VOLUME_PROTECTION);
-    return true;
+    if (model_claim_lacks_class(json))
+        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
+                                  json_string(MODEL_CLASS_BUILTIN));
+}
+
+static void hide_class(json_t *json, const json_t *stored)
+{
+    if (stored != NULL && model_claim_lacks_class(stored) &&
+        strcmp(field_text(json, "spec.storageClassName"), MODEL_CLASS_BUILTIN) == 0)
+        (void)json_object_del(json_object_get(json, "spec"), "storageClassName");
+}
+
+/* A new PVC without a class gets the default one. A manifest that is applied again keeps it. */
+static void choose_class(struct api *api, json_t *json, const json_t *stored)
+{
+    const char *name = stored == NULL
+                           ? core_default_storage_class(api->host.core)
+                           : json_string_value(field_at(stored, "spec.storageClassName"));
+    if (name != NULL && model_claim_lacks_class(json))
+        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
+                                  json_string(name));
+    hide_class(json, stored);
 }
 
 /* ---- Bindings */
@@ -62,36 +92,115 @@ bool binding_find(struct api *api, const struct core_object *pvc, struct model_b
            model_binding_read(object.body, ret_binding);
 }
 
+/* Gets the name of the volume that the PVC is bound to or has reserved. */
+static bool find_volume_name(struct api *api, const struct core_object *pvc,
+                             char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    return ((model_binding_key(pvc->key, pvc->uid, key) &&
+             core_object(api->host.core, key, &object)) ||
+            (model_reservation_key(pvc->key, pvc->uid, key) &&
+             core_object(api->host.core, key, &object))) &&
+           model_binding_read_volume(object.body, ret_name);
+}
+
+/* Returns a new reference to the PersistentVolume with this name, or NULL. */
+static json_t *read_volume(struct api *api, const char *name)
+{
+    struct core_object object;
+    return lookup_object(api->host.core, &model_kind_persistentvolume, "", name, &object)
+               ? present_body(api, &object)
+               : NULL;
+}
+
+static bool is_user_defined(const json_t *volume)
+{
+    return volume != NULL && field_at(volume, "spec.csi") == NULL;
+}
+
 void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
 {
-    struct model_binding binding;
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     add_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (binding_find(api, object, &binding))
-        (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
-                                  json_string(binding.volume));
+    show_class(json);
+    if (find_volume_name(api, object, volume))
+        (void)json_object_set_new(json_object_get(json, "spec"), "volumeName", json_string(volume));
 }
 
 /* Removes the values that `pvc_enrich` added, if the client only sent them back. */
 bool pvc_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     struct core_object pvc;
-    struct model_binding binding;
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     bool exists = path->name != NULL &&
                   lookup_object(request->api->host.core, &model_kind_persistentvolumeclaim,
                                 path->namespace_name, path->name, &pvc);
+    json_auto_t *stored = exists ? present_body(request->api, &pvc) : NULL;
+    choose_class(request->api, json, stored);
     if (!exists || !model_deletion_of(pvc.body).protects)
         remove_protection(json, MODEL_FINALIZER_PVC_PROTECTION);
-    if (!exists || !binding_find(request->api, &pvc, &binding) ||
-        strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
-        return true;
-    json_auto_t *stored = present_body(request->api, &pvc);
-    json_t *written = field_at(stored, "spec.volumeName");
-    if (written != NULL)
-        (void)json_object_set(json_object_get(json, "spec"), "volumeName", written);
-    else
-        (void)json_object_del(json_object_get(json, "spec"), "volumeName");
+    if (exists && find_volume_name(request->api, &pvc, volume) &&
+        strcmp(field_text(json, "spec.volumeName"), volume) == 0)
+        restore_stored(json, stored, "volumeName");
     return true;
 }
+
+/* ---- Sizes */
+
+static uint64_t storage_bytes(const json_t *quantity)
+{
+    uint64_t size_bytes = 0;
+    (void)model_quantity_parse_whole(json_text(quantity), &size_bytes);
+    return size_bytes;
+}
+
+static uint64_t requested_bytes(struct bytes pvc)
+{
+    json_auto_t *json = model_body_parse(pvc);
+    return storage_bytes(field_at(json, "spec.resources.requests.storage"));
+}
+
+/* A class that is not stored stands for the built-in one, if Shoal has provisioned the volume. */
+static bool allows_expansion(struct api *api, const struct core_object *pvc, const char *name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object class;
+    if (model_claim_class_key(pvc->body, key) && core_object(api->host.core, key, &class))
+        return model_class_decode(class.body).allows_expansion;
+    json_auto_t *volume = read_volume(api, name);
+    return !is_user_defined(volume);
+}
+
+bool pvc_admit(struct api_request *request, const struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    char key[MODEL_KEY_TEXT_BYTES_MAX], volume[MODEL_NAME_CHARS_MAX + 1];
+    struct core_object pvc;
+    if (!core_object(request->api->host.core, model_key_format(&object->key, key), &pvc) ||
+        !find_volume_name(request->api, &pvc, volume) ||
+        requested_bytes(body) <= requested_bytes(pvc.body) ||
+        allows_expansion(request->api, &pvc, volume))
+        return true;
+    respond_failure(request, 403, "Forbidden", NULL,
+                    "persistentvolumeclaims \"%s\" is forbidden: only dynamically provisioned pvc "
+                    "can be resized and the storageclass that provisions the pvc must support "
+                    "resize; set allowVolumeExpansion in the StorageClass",
+                    object->key.name);
+    return false;
+}
+
+/* A provisioned volume has the requested size at once, and its object follows. */
+static json_t *capacity_of(const json_t *pvc, const json_t *volume)
+{
+    json_t *requested = field_at(pvc, "spec.resources.requests.storage");
+    json_t *capacity = field_at(volume, "spec.capacity.storage");
+    return is_user_defined(volume) || storage_bytes(capacity) > storage_bytes(requested)
+               ? capacity
+               : requested;
+}
+
+/* ---- The status of PVCs */
 
 /* Returns the node's current name, which may differ from the name stored in the binding. */
 static const char *node_name_of(struct api *api, const struct model_binding *binding,
@@ -102,50 +211,99 @@ static const char *node_name_of(struct api *api, const struct model_binding *bin
     return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
 }
 
-json_t *pvc_status(struct api *api, const struct core_object *object)
+static json_t *placement_status(struct api *api, const struct core_object *object)
 {
     struct model_binding binding;
     char name[256];
     if (!binding_find(api, object, &binding))
-        return json_pack("{s:s}", "phase", "Pending");
-    json_auto_t *json = present_body(api, object);
-    const char *node = binding.anywhere ? NULL : node_name_of(api, &binding, name);
-    json_t *status =
-        json_pack("{s:s, s:O*, s:{s:O*}, s:{s:s*, s:o*}}", "phase", "Bound", "accessModes",
-                  field_at(json, "spec.accessModes"), "capacity", "storage",
-                  field_at(json, "spec.resources.requests.storage"), "shoal", "node", node,
-                  "replication", replicas_status(api, object, &binding));
-    offsite_add_time(api, object, json_object_get(status, "shoal"));
+        return json_pack("{s:b}", "reserved", 1);
+    json_t *status = json_pack("{s:s*, s:o*}", "node",
+                               binding.anywhere ? NULL : node_name_of(api, &binding, name),
+                               "replication", replicas_status(api, object, &binding));
+    offsite_add_time(api, object, status);
     return status;
 }
+
+json_t *pvc_status(struct api *api, const struct core_object *object)
+{
+    char name[MODEL_NAME_CHARS_MAX + 1];
+    if (!find_volume_name(api, object, name))
+        return json_pack("{s:s}", "phase", "Pending");
+    json_auto_t *json = present_body(api, object);
+    json_auto_t *volume = read_volume(api, name);
+    return json_pack("{s:s, s:O*, s:{s:O*}, s:o}", "phase", "Bound", "accessModes",
+                     field_at(is_user_defined(volume) ? volume : json, "spec.accessModes"),
+                     "capacity", "storage", capacity_of(json, volume), "shoal",
+                     placement_status(api, object));
+}
+
+/* ---- PersistentVolumes */
 
 struct holder_search {
     const char *volume;
     bool found;
-    wall_ms_t since_wall_ms;
+    struct core_object binding;
 };
 
 static bool note_holder(void *context, const struct core_object *object)
 {
     struct holder_search *search = context;
-    struct model_binding binding;
+    char volume[MODEL_NAME_CHARS_MAX + 1];
     search->found =
-        model_binding_read(object->body, &binding) && strcmp(binding.volume, search->volume) == 0;
-    search->since_wall_ms = object->created_wall_ms;
+        model_binding_read_volume(object->body, volume) && strcmp(volume, search->volume) == 0;
+    search->binding = *object;
     return !search->found;
 }
 
-/* Returns true if a binding refers to this user-created volume, and then sets `*ret_since_wall_ms`
- * to the binding's creation time. O(bindings). */
-static bool is_held(struct api *api, const char *volume, wall_ms_t *ret_since_wall_ms)
+/* Finds a binding or a reservation that refers to this user-created volume. O(bindings). */
+static bool find_holder(struct api *api, const json_t *volume, struct core_object *ret_binding)
 {
-    struct holder_search search = {.volume = volume};
+    struct holder_search search = {.volume = field_text(volume, "metadata.name")};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     core_each_object(api->host.core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
                      note_holder, &search);
-    if (search.found)
-        *ret_since_wall_ms = search.since_wall_ms;
+    *ret_binding = search.binding;
     return search.found;
+}
+
+/* Returns a new claimRef for a user-defined volume that is bound, or NULL. It is not stored,
+ * because the volume passes on to the namespace's next PVC. */
+static json_t *claim_ref_of(struct api *api, const json_t *volume)
+{
+    struct core_object binding;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct model_key key;
+    char uid[MODEL_UID_TEXT_BYTES];
+    if (!is_user_defined(volume) || !find_holder(api, volume, &binding) ||
+        model_owners_of(binding.body, owners) == 0 || !model_key_parse(owners[0].key, &key))
+        return NULL;
+    return json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", "v1", "kind",
+                     model_kind_persistentvolumeclaim.name, "name", key.name, "namespace",
+                     key.namespace_name, "uid", model_uid_format(owners[0].uid, uid));
+}
+
+void volume_enrich(struct api *api, const struct core_object *object, json_t *json)
+{
+    json_t *claim_ref = claim_ref_of(api, json);
+    (void)object;
+    add_protection(json, VOLUME_PROTECTION);
+    if (claim_ref != NULL)
+        (void)json_object_set_new(json_object_get(json, "spec"), "claimRef", claim_ref);
+    if (!is_user_defined(json))
+        show_class(json);
+}
+
+/* Removes the values that `volume_enrich` added, if the client only sent them back. */
+bool volume_choose(struct api_request *request, const struct resource_path *path, json_t *json)
+{
+    json_auto_t *stored = path->name != NULL ? read_volume(request->api, path->name) : NULL;
+    json_auto_t *shown = claim_ref_of(request->api, stored);
+    remove_protection(json, VOLUME_PROTECTION);
+    if (json_equal(shown, field_at(json, "spec.claimRef")))
+        restore_stored(json, stored, "claimRef");
+    if (!is_user_defined(json))
+        hide_class(json, stored);
+    return true;
 }
 
 static bool has_pvc(struct api *api, const json_t *volume)
@@ -163,13 +321,15 @@ json_t *volume_status(struct api *api, const struct core_object *object)
 {
     json_auto_t *json = present_body(api, object);
     const char *phase = "Available";
+    struct core_object binding;
     wall_ms_t since_wall_ms = object->created_wall_ms;
     if (field_text(json, "spec.claimRef.uid")[0] != '\0') {
         phase = has_pvc(api, json) ? "Bound" : "Released";
         since_wall_ms =
             object->version.hlc >> 16; /* The write that set claimRef, or a later one. */
-    } else if (is_held(api, field_text(json, "metadata.name"), &since_wall_ms)) {
+    } else if (find_holder(api, json, &binding)) {
         phase = "Bound";
+        since_wall_ms = binding.created_wall_ms;
     }
     return json_pack("{s:s, s:o}", "phase", phase, "lastPhaseTransitionTime",
                      present_time(since_wall_ms));

@@ -122,7 +122,7 @@ static int plan_data(struct volume_restore *restore, struct backup_object *pvc, 
                      const json_t *current, struct error *error)
 {
     pvc->is_handled = true;
-    if (strcmp(field_text(current, "status.phase"), "Bound") == 0)
+    if (!model_claim_awaits_data(current))
         return skip_bound(restore, pvc, current, error);
     if (find_snapshot(restore, pvc, source, error) < 0)
         return -1;

@@ -6,6 +6,7 @@
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/object/storage_class.h"
 #include "output/output.h"
 #include "restore_owners.h"
 
@@ -110,6 +111,11 @@ int restore_write(const struct restore *restore, const struct backup_object *obj
     if (kind->is_custom || kind->defines_resource) /* These kinds have no unconditional update. */
         (void)json_object_set(json_object_get(json, "metadata"), "resourceVersion",
                               field_at(current, "metadata.resourceVersion"));
+    /* A PVC keeps the built-in class, even if another one has become the default. */
+    if (current == NULL && kind->owns_volume_data && kind->namespaced &&
+        model_claim_lacks_class(json))
+        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
+                                  json_string(MODEL_CLASS_BUILTIN));
     if (current != NULL)
         (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
                                   json_string(field_text(current, "metadata.uid")));

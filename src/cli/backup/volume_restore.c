@@ -76,7 +76,8 @@ static int check_claim(struct replacement *replacement, struct error *error)
     if (volume[0] != '\0' && !string_has_prefix(volume, "pvc-"))
         return error_set(error, ERROR_INVALID, "its volume %s was not provisioned by Shoal",
                          volume);
-    if (volume[0] != '\0' && !cli_flag(replacement->offsite.arguments, "replace", false))
+    if (!model_claim_awaits_data(replacement->claim) &&
+        !cli_flag(replacement->offsite.arguments, "replace", false))
         return error_set(error, ERROR_EXISTS,
                          "it has data; add --replace to restart its pods and move that data to the "
                          "trash");

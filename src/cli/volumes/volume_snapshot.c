@@ -117,7 +117,7 @@ static int take(const struct snapshot *snapshot, struct error *error)
                      snapshot->claim, &claim, error) < 0)
         return -1;
     resource_path(&model_kind_persistentvolumeclaim, snapshot->namespace_name, NULL, &path);
-    int result = strcmp(field_text(claim, "status.phase"), "Bound") == 0
+    int result = !model_claim_awaits_data(claim)
                      ? 0
                      : error_set(error, ERROR_INVALID,
                                  "persistentvolumeclaim/%s has no data yet: its volume is created "

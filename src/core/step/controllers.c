@@ -11,6 +11,7 @@
 #include "model/object/status_register.h"
 #include "records/deletion_scope.h"
 #include "records/pod_objects.h"
+#include "shoal/features.h"
 #include "shoal/pod_objects.h"
 #include "writes/commits.h"
 
@@ -51,6 +52,11 @@ static uint64_t disk_patience_ms(const struct core *core, uint32_t congestion)
     return patience_ms < DISK_LATE_MS_MAX ? patience_ms : DISK_LATE_MS_MAX;
 }
 
+static bool all_know_classes(void *context)
+{
+    return core_all_support(context, CORE_FEATURE_STORAGE_CLASSES);
+}
+
 struct control_view control_view_of(struct core *core)
 {
     const uint32_t congestion =
@@ -79,6 +85,7 @@ struct control_view control_view_of(struct core *core)
         .disk_reached = core->persisted_sequence,
         .find_node = find_node,
         .has_clients = has_clients,
+        .all_know_classes = all_know_classes,
         .context = core,
     };
 }

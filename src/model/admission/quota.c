@@ -1,5 +1,6 @@
 /* Follows "Resource Quotas" in the Kubernetes documentation and pkg/quota/v1/evaluator/core. */
 #include "model/admission/quota.h"
+#include "model/object/storage_class.h"
 
 #include <string.h>
 
@@ -145,7 +146,8 @@ static uint64_t service_usage(const json_t *service, const char *resource)
 static uint64_t pvc_usage(const json_t *claim, const char *resource)
 {
     const char *class = strstr(resource, CLASS_INFIX);
-    const char *name = field_text(claim, "spec.storageClassName");
+    const char *name = model_claim_lacks_class(claim) ? MODEL_CLASS_BUILTIN
+                                                      : field_text(claim, "spec.storageClassName");
     if (class == NULL && strcmp(resource, "requests.storage") != 0)
         return 0;
     if (class != NULL &&

@@ -6,6 +6,7 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "schema/tables.h"
@@ -29,10 +30,22 @@ static model_access_modes_t decode_modes(const json_t *spec)
     return modes;
 }
 
+static const char *decode_class(struct model_decoder *decoder, const json_t *spec)
+{
+    const char *name = model_decode_text(decoder, spec, "storageClassName");
+    return strcmp(name, MODEL_CLASS_BUILTIN) != 0 ? name : "";
+}
+
 model_access_modes_t model_claim_modes(struct bytes canonical)
 {
     json_auto_t *json = model_body_parse(canonical);
     return decode_modes(json_object_get(json, "spec"));
+}
+
+bool model_claim_awaits_data(const json_t *claim)
+{
+    return strcmp(field_text(claim, "status.phase"), "Bound") != 0 ||
+           field_true(claim, "status.shoal.reserved");
 }
 
 bool model_claim_decode(struct bytes canonical, struct model_claim *ret_claim)
@@ -48,7 +61,7 @@ bool model_claim_decode(struct bytes canonical, struct model_claim *ret_claim)
     *ret_claim = (struct model_claim){
         .size_bytes = model_decode_whole(&decoder, field_at(spec, "resources.requests"), "storage"),
         .modes = decode_modes(spec),
-        .class = model_decode_text(&decoder, spec, "storageClassName"),
+        .class = decode_class(&decoder, spec),
         .volume = model_decode_text(&decoder, spec, "volumeName"),
         .source = model_decode_text(&decoder, source, "name"),
         .snapshot = model_decode_text(&decoder, field_at(json, "metadata.annotations"),
@@ -58,8 +71,8 @@ bool model_claim_decode(struct bytes canonical, struct model_claim *ret_claim)
         .selects = selector != NULL,
         .selector = model_decode_selector(&decoder, spec, "selector"),
     };
-    ret_claim->class_is_empty =
-        json_object_get(spec, "storageClassName") != NULL && ret_claim->class[0] == '\0';
+    ret_claim->class_is_empty = json_object_get(spec, "storageClassName") != NULL &&
+                                field_text(spec, "storageClassName")[0] == '\0';
     if (model_decode_end(&decoder, &ignored) < 0) {
         *ret_claim = (struct model_claim){.memory = NULL};
         return false;
@@ -74,11 +87,10 @@ void model_claim_fini(struct model_claim *claim)
     *claim = (struct model_claim){.memory = NULL};
 }
 
-/* Decodes the volume's nodeAffinity by wrapping it as the equivalent pod affinity field. */
-static void decode_node_affinity(struct model_decoder *decoder, const json_t *spec,
+/* Decodes a node selector by wrapping it as the equivalent pod affinity field. */
+static void decode_node_selector(struct model_decoder *decoder, json_t *required,
                                  struct model_pv *disk)
 {
-    json_t *required = field_at(spec, "nodeAffinity.required");
     if (required == NULL)
         return;
     json_auto_t *pod =
@@ -87,10 +99,57 @@ static void decode_node_affinity(struct model_decoder *decoder, const json_t *sp
     model_decode_affinity(decoder, pod, &disk->where);
 }
 
+static bool end_pv(struct model_decoder *decoder, struct model_pv *disk)
+{
+    struct error ignored = ERROR_INIT;
+    if (model_decode_end(decoder, &ignored) < 0) {
+        *disk = (struct model_pv){.memory = NULL};
+        return false;
+    }
+    disk->memory = decoder->arena.chunks;
+    return true;
+}
+
+/* Returns a new node selector, or NULL if the class allows all nodes. */
+static json_t *selector_of_class(const json_t *class)
+{
+    json_auto_t *terms = json_array();
+    JSON_ARRAY_FOREACH (topology, json_object_get(class, "allowedTopologies")) {
+        json_t *expressions = json_deep_copy(json_object_get(topology, "matchLabelExpressions"));
+        JSON_ARRAY_FOREACH (expression, expressions)
+            (void)json_object_set_new(expression, "operator", json_string("In"));
+        (void)json_array_append_new(terms, json_pack("{s:o*}", "matchExpressions", expressions));
+    }
+    return json_array_size(terms) > 0 ? json_pack("{s:O}", "nodeSelectorTerms", terms) : NULL;
+}
+
+bool model_topology_decode(struct bytes canonical, struct model_pv *ret_pv)
+{
+    struct model_decoder decoder;
+    json_auto_t *json = begin(canonical, &decoder);
+    json_auto_t *allowed = selector_of_class(json);
+    *ret_pv = (struct model_pv){.memory = NULL};
+    decode_node_selector(
+        &decoder, allowed != NULL ? allowed : field_at(json, "spec.nodeAffinity.required"), ret_pv);
+    return end_pv(&decoder, ret_pv);
+}
+
+static bool names_one_node(const json_t *required)
+{
+    const json_t *terms = json_object_get(required, "nodeSelectorTerms");
+    bool is_named = field_at(json_array_get(terms, 0), "matchFields") != NULL;
+    JSON_ARRAY_FOREACH (item, field_at(json_array_get(terms, 0), "matchFields"))
+        is_named = is_named && strcmp(field_text(item, "operator"), "In") == 0;
+    JSON_ARRAY_FOREACH (item, field_at(json_array_get(terms, 0), "matchExpressions"))
+        is_named = is_named || (strcmp(field_text(item, "key"), "kubernetes.io/hostname") == 0 &&
+                                strcmp(field_text(item, "operator"), "In") == 0 &&
+                                json_array_size(json_object_get(item, "values")) == 1);
+    return is_named && json_array_size(terms) == 1;
+}
+
 bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
 {
     struct model_decoder decoder;
-    struct error ignored = ERROR_INIT;
     json_auto_t *json = begin(canonical, &decoder);
     const json_t *metadata = model_decode_object(&decoder, json, "metadata");
     const json_t *spec = model_decode_object(&decoder, json, "spec");
@@ -100,21 +159,17 @@ bool model_pv_decode(struct bytes canonical, struct model_pv *ret_pv)
         .size_bytes = model_decode_whole(&decoder, model_decode_object(&decoder, spec, "capacity"),
                                          "storage"),
         .modes = decode_modes(spec),
-        .class = model_decode_text(&decoder, spec, "storageClassName"),
+        .class = decode_class(&decoder, spec),
         .labels = model_decode_pairs(&decoder, metadata, "labels"),
         .is_provisioned = json_object_get(spec, "csi") != NULL,
         .is_remote = model_volume_remote_type_of(spec) != NULL,
+        .is_on_one_node = names_one_node(field_at(spec, "nodeAffinity.required")),
         .claim_namespace = model_decode_text(&decoder, claim, "namespace"),
         .claim_name = model_decode_text(&decoder, claim, "name"),
         .claim_uid = model_decode_text(&decoder, claim, "uid"),
     };
-    decode_node_affinity(&decoder, spec, ret_pv);
-    if (model_decode_end(&decoder, &ignored) < 0) {
-        *ret_pv = (struct model_pv){.memory = NULL};
-        return false;
-    }
-    ret_pv->memory = decoder.arena.chunks;
-    return true;
+    decode_node_selector(&decoder, field_at(spec, "nodeAffinity.required"), ret_pv);
+    return end_pv(&decoder, ret_pv);
 }
 
 void model_pv_fini(struct model_pv *disk)
@@ -136,9 +191,20 @@ static bool is_reserved_for(const struct model_pv *disk, const struct model_key 
 bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
                    const struct model_key *key, const char *uid)
 {
-    bool named = claim->volume[0] != '\0';
-    return is_reserved_for(disk, key, uid) && (!named || strcmp(claim->volume, disk->name) == 0) &&
-           strcmp(claim->class, disk->class) == 0 && claim->size_bytes <= disk->size_bytes &&
-           (claim->modes & ~disk->modes) == 0 &&
-           (!claim->selects || model_selector_matches(&claim->selector, &disk->labels));
+    const bool named = claim->volume[0] != '\0';
+    /* As in Kubernetes, a volume that names its PVC is exempt from the class and the selector. A
+     * PVC may also name a volume without a class, even if it was given the default class. */
+    const bool is_wanted =
+        disk->claim_name[0] != '\0' ||
+        ((strcmp(claim->class, disk->class) == 0 || (named && disk->class[0] == '\0')) &&
+         (!claim->selects || model_selector_matches(&claim->selector, &disk->labels)));
+    return is_wanted && is_reserved_for(disk, key, uid) &&
+           (!named || strcmp(claim->volume, disk->name) == 0) &&
+           claim->size_bytes <= disk->size_bytes && (claim->modes & ~disk->modes) == 0;
+}
+
+bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_modes)
+{
+    return disk->is_remote || (!disk->is_provisioned && !disk->is_on_one_node &&
+                               (claim_modes & (MODEL_ACCESS_MANY | MODEL_ACCESS_READ_MANY)) != 0);
 }

@@ -8,6 +8,7 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
 
 bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
@@ -20,6 +21,25 @@ bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16]
     model_progress_key(&key, MODEL_KIND_VOLUMEBINDING, claim_uid);
     (void)model_key_format(&key, ret_key);
     return true;
+}
+
+bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    struct model_key key;
+    if (!model_key_parse(claim_key, &key))
+        return false;
+    key.kind = MODEL_KIND_VOLUMEBINDING;
+    (void)model_uid_format(claim_uid, key.name);
+    (void)model_key_format(&key, ret_key);
+    return true;
+}
+
+bool model_binding_read_volume(struct bytes canonical,
+                               char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    return slice_text(slice_member(slice_from_member(canonical, "spec"), "volume"), ret_name,
+                      MODEL_NAME_CHARS_MAX + 1);
 }
 
 void model_binding_volume_name(const uint8_t claim_uid[static 16],
@@ -39,7 +59,7 @@ bool model_binding_volume_key(const char *binding_key,
         !model_key_parse(binding_key, &binding))
         return false;
     const char *dot = strrchr(binding.name, '.');
-    if (dot == NULL || !model_uid_parse(dot + 1, uid))
+    if (!model_uid_parse(dot != NULL ? dot + 1 : binding.name, uid))
         return false;
     model_binding_volume_name(uid, name);
     if (!model_key_set(&volume, MODEL_KIND_PERSISTENTVOLUME, "", name))

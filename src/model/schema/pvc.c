@@ -3,14 +3,12 @@
 
 #include "base/json_foreach.h"
 #include "encoding/json/json.h"
+#include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "model/units/quantity.h"
 #include "tables.h"
 #include "validation/checker.h"
-
-/* Predecessor of storageClassName (before Kubernetes 1.6), still found in Helm charts. */
-#define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
 
 static bool has_other_mode(const json_t *modes, const char *mode)
 {
@@ -157,7 +155,7 @@ void model_check_claim(struct model_checker *checker, json_t *object, const stru
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "dataSource"),
                            MODEL_REASON_REQUIRED,
                            "must name the PVC that has the snapshot in " MODEL_ANNOTATION_RESTORE);
-    name = json_object_get(annotations, ANNOTATION_CLASS);
+    name = json_object_get(annotations, MODEL_ANNOTATION_CLASS);
     if (name != NULL && spec != NULL && json_object_get(spec, "storageClassName") == NULL)
         model_json_put(spec, "storageClassName", json_incref(name));
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 
 static struct address address_of(size_t peer)
@@ -179,6 +180,10 @@ void cluster_start(struct cluster *cluster, size_t index)
     config->self.node = peer->node;
     config->self.generation = 1000 + cluster->now_ms;
     config->self.name = (struct bytes){(const uint8_t *)names + 2 * index, 2};
+    struct wire_label hostname = {.name = bytes_of_string("kubernetes.io/hostname"),
+                                  .value = config->self.name};
+    config->self.labels = &hostname;
+    config->self.labels_count = cluster->has_hostname_labels;
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
     config->self.capacity =

@@ -8,7 +8,9 @@
 #include "claims/duplicates.h"
 #include "claims/matching.h"
 #include "control_internal.h"
+#include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
+#include "model/encoding/json_search.h"
 #include "model/object/finalizers.h"
 #include "model/object/replication.h"
 #include "model/units/quantity.h"
@@ -47,15 +49,20 @@ __attribute__((format(printf, 2, 3))) static void forbid(struct volume_constrain
     place->nowhere = true;
 }
 
-/* Adds the constraints of a network volume. It does not pin the pod, but its PersistentVolume may
- * restrict the nodes. */
-static void note_remote(const struct control_view *view, const struct model_binding *binding,
-                        struct volume_constraints *place)
+/* Restricts the pod to the nodes that a PersistentVolume or a StorageClass allows. Accepts NULL. */
+static void note_topology(const struct store_object *object, struct volume_constraints *place)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume) && place->pv == NULL)
-        place->pv = store_object(view->store, model_key_format(&key, text));
+    if (object == NULL || (!model_json_contains(object->body, "\"nodeAffinity\"", 5) &&
+                           !model_json_contains(object->body, "\"allowedTopologies\"", 8)))
+        return;
+    for (size_t i = 0; i < place->topologies_count; i++)
+        if (place->topologies[i] == object)
+            return;
+    if (place->topologies_count < VOLUME_TOPOLOGIES_MAX)
+        place->topologies[place->topologies_count++] = object;
+    else
+        forbid(place, "the pod has more than %d volumes with a node affinity",
+               VOLUME_TOPOLOGIES_MAX);
 }
 
 static void note_binding(struct volume_constraints *place, const struct store_object *object,
@@ -100,7 +107,7 @@ static void note_copy(const struct control_view *view, const struct store_object
                source);
     else if (binding.anywhere)
         forbid(place,
-               "claim \"%.60s\" cannot clone \"%.60s\", which is on a server: copy the data with a "
+               "claim \"%.60s\" cannot clone \"%.60s\", which nodes share: copy the data with a "
                "pod that mounts both volumes",
                name, source);
     else
@@ -121,9 +128,10 @@ static void note_free(const struct control_view *view, const struct store_object
                name);
     else if (choice.kind == PV_NONE)
         forbid(place, "no PersistentVolume matches claim \"%.100s\"", name);
-    else if (choice.kind == PV_FOUND)
-        place->pv = choice.object;
-    else if (choice.size_bytes > place->size_bytes)
+    else
+        note_topology(choice.kind == PV_FOUND ? choice.object : control_class_of(view->store, pvc),
+                      place);
+    if (choice.kind == PV_NEW && choice.size_bytes > place->size_bytes)
         place->size_bytes = choice.size_bytes;
 }
 
@@ -151,7 +159,7 @@ void volume_constraints(const struct control_view *view, const struct model_work
                  !duplicates_find_bound(view->store, pvc, &binding))
             note_free(view, pvc, key.name, ret_place);
         else if (binding.anywhere)
-            note_remote(view, &binding, ret_place);
+            note_topology(pv_find(view->store, binding.volume), ret_place);
         else
             note_binding(ret_place, pvc, &binding);
     }
@@ -165,9 +173,12 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
         memcpy(reason, place->reason, sizeof(place->reason));
         return false;
     }
-    if (place->pv != NULL && !pv_is_on_node(place->pv, member)) {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "the node cannot access PersistentVolume %.60s",
-                       strchr(place->pv->key, '/') + 2);
+    for (size_t i = 0; i < place->topologies_count; i++) {
+        const char *key = place->topologies[i]->key;
+        if (pv_is_on_node(place->topologies[i], member))
+            continue;
+        (void)snprintf(reason, PLACE_REASON_BYTES, "the node cannot access %s %.60s",
+                       model_key_kind(key)->name, strrchr(key, '/') + 1);
         return false;
     }
     if (disk_bytes == 0 || place->size_bytes <= disk_bytes)

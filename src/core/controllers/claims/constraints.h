@@ -20,6 +20,8 @@ const struct store_object *volumes_pvc(const struct control_view *view,
 bool volumes_binding(const struct control_view *view, const struct store_object *pvc,
                      struct model_binding *ret_binding);
 
+#define VOLUME_TOPOLOGIES_MAX 32
+
 /* The placement constraints that follow from one pod's PVCs. */
 struct volume_constraints {
     /* No node qualifies, for example because a PVC is missing or two are on different nodes. */
@@ -28,8 +30,9 @@ struct volume_constraints {
     const struct store_object *pvc; /* One of those PVCs. */
     bool fails_over;                /* Its failover is automatic. */
     uint64_t size_bytes;            /* Size of the largest unbound PVC. */
-    /* A PersistentVolume that one of the PVCs uses or will get, or NULL. */
-    const struct store_object *pv;
+    /* The PersistentVolumes and StorageClasses that allow only some nodes. */
+    const struct store_object *topologies[VOLUME_TOPOLOGIES_MAX];
+    size_t topologies_count;
     size_t read_bytes; /* Size of the objects that were decoded. */
     /* Explains the constraint, if `nowhere` or `node` is set. */
     char reason[PLACE_REASON_BYTES];
@@ -52,6 +55,13 @@ bool volumes_why(const struct control_view *view, const struct model_workload *s
  * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
 bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct control_pod *pod, const struct model_workload *spec);
+/* Takes the register of an existing volume for a PVC without a pod. That is `wanted`, unless this
+ * node has begun to take another one. Returns the volume once it belongs to the PVC. Otherwise
+ * returns NULL, and sets when to call again. */
+const struct store_object *volumes_take(const struct reconcile_context *ctx,
+                                        const struct store_object *pvc,
+                                        const struct store_object *wanted,
+                                        boot_ms_t *ret_again_boot_ms);
 void volumes_fini(struct control *control);
 /* Writes the object `key`, which `pvc` owns. Takes ownership of `spec`. */
 void volumes_write_owned(const struct reconcile_context *ctx, const struct store_object *pvc,

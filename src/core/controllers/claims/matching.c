@@ -16,11 +16,48 @@ struct search {
     char own_volume[MODEL_NAME_CHARS_MAX + 1];
     uint64_t best_bytes;
     const char *best_key; /* Points into the store. */
-    bool class_has_pvs;   /* The class has user-defined PersistentVolumes. */
-    const char *volume;   /* The volume whose binding `note_holder` searches for. */
+    bool best_names_pvc;
+    bool class_has_pvs; /* The class has user-defined PersistentVolumes. */
+    const char *volume; /* The volume whose binding `note_holder` searches for. */
     bool is_held;
     size_t read_bytes;
 };
+
+const struct store_object *pv_find(const struct store *store, const char *name)
+{
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", name)
+               ? store_object(store, model_key_format(&key, text))
+               : NULL;
+}
+
+bool pv_may_satisfy_claims(const struct store_object *object)
+{
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    return kind == &model_kind_storageclass ||
+           (kind == &model_kind_persistentvolume && !model_uid_is_generated(object->uid));
+}
+
+const struct store_object *pv_binding_or_reservation(const struct store *store,
+                                                     const struct store_object *pvc)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        model_binding_key(pvc->key, pvc->uid, key) ? store_object(store, key) : NULL;
+    return object == NULL && model_reservation_key(pvc->key, pvc->uid, key)
+               ? store_object(store, key)
+               : object;
+}
+
+/* A reservation no longer counts once its PVC has a binding, or was replaced by a duplicate. */
+static bool is_in_effect(const struct store *store, const struct store_object *reservation)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    const struct store_object *pvc =
+        model_owners_of(reservation->body, owners) > 0 ? store_object(store, owners[0].key) : NULL;
+    return pvc != NULL && pv_binding_or_reservation(store, pvc) == reservation;
+}
 
 static bool note_holder(void *context, const struct store_object *object)
 {
@@ -28,7 +65,9 @@ static bool note_holder(void *context, const struct store_object *object)
     struct model_binding binding;
     search->read_bytes += object->body.size_bytes;
     search->is_held =
-        model_binding_read(object->body, &binding) && strcmp(binding.volume, search->volume) == 0;
+        model_binding_read_volume(object->body, binding.volume) &&
+        strcmp(binding.volume, search->volume) == 0 &&
+        (model_binding_read(object->body, &binding) || is_in_effect(search->view->store, object));
     return !search->is_held;
 }
 
@@ -68,64 +107,81 @@ static bool note_pv(void *context, const struct store_object *object)
         return true;
     bool same_class = !pv.is_provisioned && strcmp(pv.class, search->pvc.class) == 0;
     search->class_has_pvs = search->class_has_pvs || (same_class && pv.class[0] != '\0');
-    if ((same_class || is_handed_on(search, &pv)) &&
+    const bool names_pvc = pv.claim_name[0] != '\0';
+    const bool is_better = names_pvc != search->best_names_pvc
+                               ? names_pvc
+                               : search->best_key == NULL || pv.size_bytes < search->best_bytes;
+    if ((same_class || is_handed_on(search, &pv)) && is_better &&
         model_pv_fits(&pv, &search->pvc, &search->key, search->uid) &&
-        (search->best_key == NULL || pv.size_bytes < search->best_bytes) &&
         is_somewhere(search->view, &pv) && !is_held(search, pv.name)) {
         search->best_bytes = pv.size_bytes;
         search->best_key = object->key;
+        search->best_names_pvc = names_pvc;
     }
     model_pv_fini(&pv);
     return true;
+}
+
+static void choose_free(struct search *search, struct pv_choice *choice)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct model_claim *claim = &search->pvc;
+    store_each_object(search->view->store,
+                      model_key_prefix(&model_kind_persistentvolume, NULL, prefix), note_pv,
+                      search);
+    choice->read_bytes += search->read_bytes;
+    if (search->best_key != NULL) {
+        choice->kind = PV_FOUND;
+        choice->object = store_object(search->view->store, search->best_key);
+        choice->is_named = search->best_names_pvc || claim->volume[0] != '\0';
+    } else if (!search->class_has_pvs && !claim->class_is_empty && !claim->selects &&
+               claim->volume[0] == '\0') {
+        choice->kind = PV_NEW;
+    }
 }
 
 void pv_choose(const struct control_view *view, const struct store_object *pvc,
                struct pv_choice *ret_choice)
 {
     struct search search = {.view = view};
-    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    char reserved[MODEL_NAME_CHARS_MAX + 1];
     *ret_choice = (struct pv_choice){.kind = PV_NONE, .read_bytes = pvc->body.size_bytes};
-    if (!model_claim_decode(pvc->body, &search.pvc) || !model_key_parse(pvc->key, &search.key))
+    if (!model_key_parse(pvc->key, &search.key) || !model_claim_decode(pvc->body, &search.pvc))
         return;
-    if (search.pvc.adopts) {
-        ret_choice->adopts = true;
-        model_claim_fini(&search.pvc);
-        return;
-    }
-    if (search.pvc.source[0] != '\0') {
-        ret_choice->kind = PV_COPY;
-        (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.pvc.source);
-        model_claim_fini(&search.pvc);
-        return;
-    }
+    const struct store_object *reservation = pv_binding_or_reservation(view->store, pvc);
     (void)model_uid_format(pvc->uid, search.uid);
     model_binding_volume_name(pvc->uid, search.own_volume);
-    store_each_object(view->store, model_key_prefix(&model_kind_persistentvolume, NULL, prefix),
-                      note_pv, &search);
-    ret_choice->read_bytes += search.read_bytes;
-    if (search.best_key != NULL) {
-        ret_choice->kind = PV_FOUND;
-        ret_choice->object = store_object(view->store, search.best_key);
-    } else if (!search.class_has_pvs && !search.pvc.class_is_empty && !search.pvc.selects &&
-               search.pvc.volume[0] == '\0') {
+    ret_choice->size_bytes = search.pvc.size_bytes;
+    if (search.pvc.adopts) {
+        ret_choice->adopts = true;
+    } else if (search.pvc.source[0] != '\0') {
+        ret_choice->kind = PV_COPY;
+        (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.pvc.source);
+    } else if (reservation == NULL || !model_binding_read_volume(reservation->body, reserved)) {
+        choose_free(&search, ret_choice);
+    } else if (strcmp(reserved, search.own_volume) == 0) {
         ret_choice->kind = PV_NEW;
-        ret_choice->size_bytes = search.pvc.size_bytes;
+    } else {
+        ret_choice->object = pv_find(view->store, reserved);
+        ret_choice->kind = ret_choice->object != NULL ? PV_FOUND : PV_NONE;
     }
     model_claim_fini(&search.pvc);
 }
 
-bool pv_is_on_node(const struct store_object *pv, const struct wire_member *member)
+bool pv_is_on_node(const struct store_object *object, const struct wire_member *member)
 {
     struct model_pv decoded;
-    bool is_at = model_pv_decode(pv->body, &decoded) && place_matches_node(&decoded.where, member);
+    bool is_at =
+        model_topology_decode(object->body, &decoded) && place_matches_node(&decoded.where, member);
     model_pv_fini(&decoded);
     return is_at;
 }
 
-bool pv_is_remote(const struct store_object *pv)
+bool pv_is_shared(const struct store_object *pv, const struct store_object *pvc)
 {
     struct model_pv decoded;
-    bool is_remote = model_pv_decode(pv->body, &decoded) && decoded.is_remote;
+    bool is_shared = model_pv_decode(pv->body, &decoded) &&
+                     model_pv_is_shared(&decoded, model_claim_modes(pvc->body));
     model_pv_fini(&decoded);
-    return is_remote;
+    return is_shared;
 }

@@ -15,18 +15,27 @@ enum pv_choice_kind {
 struct pv_choice {
     size_t read_bytes; /* Size of the objects that were decoded for this choice. */
     enum pv_choice_kind kind;
-    bool adopts; /* For PV_NONE: the PVC waits to be given a volume. */
+    bool adopts;   /* For PV_NONE: the PVC waits to be given a volume. */
+    bool is_named; /* For PV_FOUND: the PVC names the volume, or the volume names the PVC. */
     uint64_t size_bytes;
     const struct store_object *object;
     char source[MODEL_NAME_CHARS_MAX + 1];
 };
-/* Chooses the smallest free matching volume on a live node. Chooses a new volume if the storage
- * class has no user-defined volumes. Every node makes the same choice. O(volumes * bindings). */
+/* Chooses the volume that is reserved for the PVC, or one that names it, or else the smallest free
+ * matching volume on a live node. Chooses a new volume if the storage class has no user-defined
+ * volumes. Every node makes the same choice. O(volumes * bindings). */
 void pv_choose(const struct control_view *view, const struct store_object *pvc,
                struct pv_choice *ret_choice);
-/* Returns true if the volume is on a server that all nodes can reach. */
-bool pv_is_remote(const struct store_object *pv);
-/* Returns true if the volume is available on `member`. */
-bool pv_is_on_node(const struct store_object *pv, const struct wire_member *member);
+/* Returns true for a StorageClass, and for a PersistentVolume that a user has written. */
+bool pv_may_satisfy_claims(const struct store_object *object);
+/* Returns the PersistentVolume with this name, or NULL. */
+const struct store_object *pv_find(const struct store *store, const char *name);
+/* Returns the PVC's binding, or else its reservation, or else NULL. */
+const struct store_object *pv_binding_or_reservation(const struct store *store,
+                                                     const struct store_object *pvc);
+/* Returns true if the PVC's pods could use the volume on several nodes. */
+bool pv_is_shared(const struct store_object *pv, const struct store_object *pvc);
+/* Returns true if `object`, a PersistentVolume or a StorageClass, allows volumes on `member`. */
+bool pv_is_on_node(const struct store_object *object, const struct wire_member *member);
 
 #endif

@@ -1,6 +1,7 @@
 /* Decides which objects a change concerns, and runs their controllers. */
 #include <string.h>
 
+#include "claims/matching.h"
 #include "control_internal.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -25,16 +26,24 @@
 /* ConfigMaps and Secrets that change within this time cause a single restart. */
 #define RELOAD_DELAY_MS 200
 
-static const struct object_controller *const controllers[] = {
-    &object_controller_garbage,       &object_controller_adoption,
-    &object_controller_revisions,     &object_controller_autoscaler,
-    &object_controller_job,           &object_controller_cronjob,
-    &object_controller_pipeline,      &object_controller_pipelinerun,
-    &object_controller_volumes,       &object_controller_claim_templates,
-    &object_controller_rollout,       &object_controller_canary,
-    &object_controller_duplicates,    &object_controller_reloader,
-    &object_controller_namespaces,    &object_controller_custom_objects,
-    &object_controller_pvc_protection};
+static const struct object_controller *const controllers[] = {&object_controller_garbage,
+                                                              &object_controller_adoption,
+                                                              &object_controller_revisions,
+                                                              &object_controller_autoscaler,
+                                                              &object_controller_job,
+                                                              &object_controller_cronjob,
+                                                              &object_controller_pipeline,
+                                                              &object_controller_pipelinerun,
+                                                              &object_controller_volumes,
+                                                              &object_controller_claim_templates,
+                                                              &object_controller_rollout,
+                                                              &object_controller_canary,
+                                                              &object_controller_duplicates,
+                                                              &object_controller_reloader,
+                                                              &object_controller_namespaces,
+                                                              &object_controller_custom_objects,
+                                                              &object_controller_pvc_protection,
+                                                              &object_controller_reservations};
 
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
@@ -142,6 +151,14 @@ static void mark_config_users(struct marking *marking, const char *config_key)
     }
 }
 
+static bool mark_unbound(void *context, const struct store_object *pvc)
+{
+    const struct marking *marking = context;
+    if (pv_binding_or_reservation(marking->store, pvc) == NULL)
+        task_due(&marking->control->tasks, pvc->key, marking->now.boot_ms, false);
+    return true;
+}
+
 static void mark_owners(const struct marking *marking, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -191,6 +208,9 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_key(&marking, target);
     if (kind != NULL && kind->affects_placement)
         workloads_schedule_unsettled(control, now.boot_ms);
+    if (object != NULL && pv_may_satisfy_claims(object))
+        store_each_object(store, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, target),
+                          mark_unbound, &marking);
     if (here && object != NULL && kind != NULL && kind->holds_data)
         mark_config_users(&marking, key);
     if (object != NULL) {

@@ -36,7 +36,8 @@ struct control_query {
     TAILQ_ENTRY(control_query) link;
     uint8_t subject_uid[16]; /* UID of the PVC or PersistentVolume. */
     uint64_t number;
-    uint8_t workload_uid[16]; /* The workload to reconcile when the response arrives. */
+    /* The workload to reconcile when the response arrives, or a PVC whose controller polls. */
+    uint8_t waiter_uid[16];
     bool responded;
     bool decided; /* `value` holds the register's value. */
     char value[VALUE_BYTES_MAX];
@@ -75,7 +76,7 @@ void volumes_fini(struct control *control)
 
 /* Writes `value` to the subject's register if the current value has this `sequence` (0 if the
  * register is empty). Takes ownership of `value`. */
-static void send_query(const struct reconcile_context *ctx, const struct control_workload *workload,
+static void send_query(const struct reconcile_context *ctx, const uint8_t waiter_uid[static 16],
                        const struct store_object *subject, json_t *value, uint64_t sequence)
 {
     struct control *control = ctx->control;
@@ -89,7 +90,7 @@ static void send_query(const struct reconcile_context *ctx, const struct control
     if (control->queries_count < QUERIES_MAX) {
         struct control_query *query = MEM_NEW(struct control_query);
         memcpy(query->subject_uid, subject->uid, sizeof(query->subject_uid));
-        memcpy(query->workload_uid, workload->uid, sizeof(query->workload_uid));
+        memcpy(query->waiter_uid, waiter_uid, sizeof(query->waiter_uid));
         query->number = ++control->queries_sent_count;
         TAILQ_INSERT_TAIL(&control->queries, query, link);
         control->queries_count++;
@@ -117,7 +118,7 @@ void control_on_register_response(struct control *control,
             query->value_bytes = response->value.size_bytes;
             memcpy(query->value, response->value.data, response->value.size_bytes);
         }
-        struct control_workload *workload = workload_find(control, query->workload_uid);
+        struct control_workload *workload = workload_find(control, query->waiter_uid);
         if (workload != NULL)
             workload_schedule(control, workload, now_boot_ms);
         return;
@@ -143,9 +144,9 @@ static void report_waiting(const struct reconcile_context *ctx, const struct con
 
 struct binder {
     const struct reconcile_context *ctx;
-    struct control_workload *workload;
-    const struct control_pod *pod;
-    boot_ms_t again_boot_ms; /* When to retry. */
+    const uint8_t *waiter_uid;
+    const struct control_pod *pod; /* NULL for a reservation. */
+    boot_ms_t again_boot_ms;       /* When to retry. */
 };
 
 /* Returns a new reference to the value of the subject's register, or NULL if it is not known yet.
@@ -162,8 +163,9 @@ static json_t *read_register(struct binder *binder, const struct store_object *s
         return model_stored_parse(query->value, query->value_bytes);
     }
     if (query != NULL && query->responded) {
-        report_waiting(binder->ctx, binder->pod, "VolumeBinding",
-                       "cannot bind the volume until a majority of the voters is reachable");
+        if (binder->pod != NULL)
+            report_waiting(binder->ctx, binder->pod, "VolumeBinding",
+                           "cannot bind the volume until a majority of the voters is reachable");
         binder->again_boot_ms = query->responded_boot_ms + RETRY_MS;
         if (now_boot_ms >= binder->again_boot_ms) {
             drop(control, query);
@@ -171,7 +173,7 @@ static json_t *read_register(struct binder *binder, const struct store_object *s
         }
     }
     if (query == NULL)
-        send_query(binder->ctx, binder->workload, subject, wanted, 0);
+        send_query(binder->ctx, binder->waiter_uid, subject, wanted, 0);
     else
         json_decref(wanted);
     return NULL;
@@ -183,7 +185,7 @@ static void take_over(struct binder *binder, const struct store_object *subject,
     struct control_query *query = query_of(binder->ctx->control, subject->uid);
     uint64_t sequence = query->sequence;
     drop(binder->ctx->control, query);
-    send_query(binder->ctx, binder->workload, subject, wanted, sequence);
+    send_query(binder->ctx, binder->waiter_uid, subject, wanted, sequence);
 }
 
 static void retry_later(struct binder *binder, const struct store_object *subject)
@@ -238,6 +240,26 @@ static bool reserve_pv(struct binder *binder, const struct store_object *pv,
     return holds;
 }
 
+const struct store_object *volumes_take(const struct reconcile_context *ctx,
+                                        const struct store_object *pvc,
+                                        const struct store_object *wanted,
+                                        boot_ms_t *ret_again_boot_ms)
+{
+    struct binder binder = {.ctx = ctx, .waiter_uid = pvc->uid};
+    const struct store_object *pv = wanted, *begun = NULL;
+    const struct control_query *query = NULL;
+    /* Changing to a better volume would leave the first one taken, and of use to nobody. */
+    TAILQ_FOREACH (query, &ctx->control->queries, link)
+        if (memcmp(query->waiter_uid, pvc->uid, sizeof(pvc->uid)) == 0 &&
+            (begun = store_object_by_uid(ctx->view->store, query->subject_uid)) != NULL)
+            pv = begun;
+    const bool holds = reserve_pv(&binder, pv, pvc);
+    if (holds)
+        drop(ctx->control, query_of(ctx->control, pv->uid));
+    *ret_again_boot_ms = binder.again_boot_ms;
+    return holds ? pv : NULL;
+}
+
 void volumes_write_owned(const struct reconcile_context *ctx, const struct store_object *pvc,
                          const char *key, json_t *spec)
 {
@@ -280,7 +302,7 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
                                     .node = ctx->control->config.node};
     struct model_key key;
     memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
-    binding.anywhere = pv != NULL && pv_is_remote(pv);
+    binding.anywhere = pv != NULL && pv_is_shared(pv, pvc);
     if (pv != NULL && model_key_parse(pv->key, &key))
         memcpy(binding.volume, key.name, sizeof(binding.volume));
     else
@@ -342,7 +364,7 @@ static bool seek_holder(struct binder *binder, const struct store_object *pvc,
     if (ctx->view->now.boot_ms < query->responded_boot_ms + RETRY_MS)
         return true;
     drop(ctx->control, query);
-    send_query(ctx, binder->workload, pvc, wanted_binding(ctx, pvc, pv), 0);
+    send_query(ctx, binder->waiter_uid, pvc, wanted_binding(ctx, pvc, pv), 0);
     query = query_of(ctx->control, pvc->uid);
     if (query != NULL)
         query->fetches_count = fetches_count;
@@ -436,7 +458,7 @@ static bool waits_for_fencing(const struct reconcile_context *ctx, struct contro
 bool volumes_ready(const struct reconcile_context *ctx, struct control_workload *workload,
                    struct control_pod *pod, const struct model_workload *spec)
 {
-    struct binder binder = {.ctx = ctx, .workload = workload, .pod = pod};
+    struct binder binder = {.ctx = ctx, .waiter_uid = workload->uid, .pod = pod};
     const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
     if (waits_for_predecessor(ctx, workload, pod, spec)) {
         report_waiting(ctx, pod, "VolumeInUse",

@@ -15,12 +15,14 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
+#include "controllers/storage_classes.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/annotation.h"
 #include "model/object/owner.h"
+#include "model/object/storage_class.h"
 #include "model/pod/mirror.h"
 #include "objects/object_controller.h"
 #include "store/lineage.h"
@@ -179,6 +181,11 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     (void)json_object_set_new(metadata, "labels", labels);
     (void)json_object_set_new(metadata, "name", json_string(key->name));
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
+    const char *class =
+        model_claim_lacks_class(pvc) ? control_default_class(claim_sync->view->cluster) : NULL;
+    if (class != NULL)
+        (void)json_object_set_new(json_object_get(pvc, "spec"), "storageClassName",
+                                  json_string(class));
     return pvc;
 }
 

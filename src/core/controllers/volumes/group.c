@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
 #include "volumes/replication.h"
@@ -14,9 +15,7 @@
 void group_read_policy(const struct store *store, const struct store_object *pvc,
                        struct model_volume_policy *ret_policy)
 {
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *class =
-        model_claim_class_key(pvc->body, key) ? store_object(store, key) : NULL;
+    const struct store_object *class = control_class_of(store, pvc);
     model_volume_policy_decode(
         pvc->body, class != NULL ? class->body : (struct bytes){.data = NULL}, ret_policy);
 }

@@ -1,18 +1,25 @@
 /* Manages the PersistentVolumes of PVCs that are bound to a node's disk. A volume object is created
- * once its PVC is bound, and is deleted with the PVC unless its reclaim policy is Retain. The data
- * follows the object (src/node/volume). */
+ * once its PVC has a reservation or a binding, grows with its request, and is deleted with the PVC
+ * unless its reclaim policy is Retain. The data follows the object (src/node/volume). */
 #include <string.h>
 
+#include "base/memory_auto.h"
+#include "claims/matching.h"
+#include "controllers/storage_classes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/volume.h"
+#include "model/validation/canonical.h"
 #include "objects/object_controller.h"
+#include "writes/writer.h"
 
 /* Delay before deleting a PersistentVolume. The volume's node must see its last version, or it
  * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */
 #define RECLAIM_DELAY_MS 2000
+/* Delay before checking that an update has succeeded. */
+#define UPDATE_CHECK_MS 2000
 
 static bool was_deleted(const struct store *store, const char *volume)
 {
@@ -24,19 +31,25 @@ static bool was_deleted(const struct store *store, const char *volume)
 
 /* Returns the reclaim policy of the PVC's StorageClass, by default Delete. Returns Retain if the
  * PersistentVolume was deleted before, because its original policy is unknown. */
-static const char *reclaim_policy(const struct store *store, const json_t *pvc, const char *volume)
+static const char *reclaim_policy(const struct store *store, const struct store_object *pvc,
+                                  const char *volume)
 {
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (was_deleted(store, volume))
         return "Retain";
-    const char *name = field_text(pvc, "spec.storageClassName");
-    const struct store_object *object = model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name)
-                                            ? store_object(store, model_key_format(&key, text))
-                                            : NULL;
+    const struct store_object *object = control_class_of(store, pvc);
     json_auto_t *class = object != NULL ? model_body_parse(object->body) : NULL;
     bool retains = strcmp(field_text(class, "reclaimPolicy"), "Retain") == 0;
     return retains ? "Retain" : "Delete";
+}
+
+/* Returns NULL for a reservation, which has no node. */
+static json_t *affinity_of(const struct model_binding *binding)
+{
+    return binding->node == 0
+               ? NULL
+               : json_pack("{s:{s:[{s:[{s:s, s:s, s:[s]}]}]}}", "required", "nodeSelectorTerms",
+                           "matchExpressions", "key", "kubernetes.io/hostname", "operator", "In",
+                           "values", binding->node_name);
 }
 
 static json_t *volume_of(const struct store *store, const struct store_object *pvc,
@@ -49,17 +62,15 @@ static json_t *volume_of(const struct store *store, const struct store_object *p
     (void)model_key_parse(pvc->key, &key);
     return json_pack(
         "{s:s, s:s, s:{s:s}, s:{s:{s:O*}, s:O*, s:{s:s, s:s, s:s, s:s, s:s}, s:s, s:O*,"
-        " s:{s:s, s:s}, s:{s:{s:[{s:[{s:s, s:s, s:[s]}]}]}}}}",
+        " s:{s:s, s:s}, s:o*}}",
         "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name", binding->volume, "spec",
         "capacity", "storage", field_at(spec, "resources.requests.storage"), "accessModes",
         json_object_get(spec, "accessModes"), "claimRef", "apiVersion", "v1", "kind",
         "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name, "uid",
         model_uid_format(pvc->uid, uid), "persistentVolumeReclaimPolicy",
-        reclaim_policy(store, json, binding->volume), "storageClassName",
+        reclaim_policy(store, pvc, binding->volume), "storageClassName",
         json_object_get(spec, "storageClassName"), "csi", "driver", MODEL_VOLUME_DRIVER,
-        "volumeHandle", binding->volume, "nodeAffinity", "required", "nodeSelectorTerms",
-        "matchExpressions", "key", "kubernetes.io/hostname", "operator", "In", "values",
-        binding->node_name);
+        "volumeHandle", binding->volume, "nodeAffinity", affinity_of(binding));
 }
 
 /* Sets the volume's claimRef. A retained volume records its new PVC, so that it is not free for
@@ -69,11 +80,7 @@ static void set_claim_ref(const struct object_view *view, const struct object_wr
                           const struct store_object *pvc, const struct model_binding *binding)
 {
     struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct store_object *object =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(view->store, model_key_format(&key, text))
-            : NULL;
+    const struct store_object *object = pv_find(view->store, binding->volume);
     json_auto_t *volume = object != NULL ? model_body_parse(object->body) : NULL;
     if (field_at(volume, "spec.csi") != NULL && field_at(volume, "spec.claimRef.uid") == NULL) {
         json_auto_t *created = volume_of(view->store, pvc, binding);
@@ -88,24 +95,71 @@ static void set_claim_ref(const struct object_view *view, const struct object_wr
     }
 }
 
-static boot_ms_t create_volume(const struct object_view *view, const struct object_writer *writer)
+static bool has_outgrown(const struct store_object *pvc, const struct store_object *pv)
 {
+    struct model_claim claim = {.size_bytes = 0};
+    struct model_pv volume = {.size_bytes = 0};
+    const bool is_larger = model_claim_decode(pvc->body, &claim) &&
+                           model_pv_decode(pv->body, &volume) &&
+                           claim.size_bytes > volume.size_bytes;
+    model_claim_fini(&claim);
+    model_pv_fini(&volume);
+    return is_larger;
+}
+
+/* Raises the capacity of a provisioned volume to its PVC's request, and adds the node of one that
+ * began as a reservation. The write is conditional, so that it cannot undo a change to Retain. */
+static boot_ms_t update_volume(const struct object_view *view, const struct object_writer *writer,
+                               const struct store_object *pvc, const struct model_binding *binding)
+{
+    const struct control_output *output = writer->ctx->output;
+    const struct store_object *pv = pv_find(view->store, binding->volume);
+    json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
+    json_t *spec = json_object_get(volume, "spec");
+    size_t size_bytes = 0;
+    if (json_object_get(spec, "csi") == NULL)
+        return BOOT_MS_NEVER;
+    const bool grows = has_outgrown(pvc, pv);
+    const bool lacks_node = binding->node != 0 && json_object_get(spec, "nodeAffinity") == NULL;
+    if (!grows && !lacks_node)
+        return BOOT_MS_NEVER;
+    json_auto_t *wanted = volume_of(view->store, pvc, binding);
+    if (grows)
+        (void)json_object_set(spec, "capacity", field_at(wanted, "spec.capacity"));
+    if (lacks_node)
+        (void)json_object_set(spec, "nodeAffinity", field_at(wanted, "spec.nodeAffinity"));
+    MEM_AUTO char *body = model_dump_generated(volume, &size_bytes);
+    if (!view->lacks_majority && !view->cluster->is_minority)
+        output->submit(output->context,
+                       &(struct control_request){.key = pv->key,
+                                                 .body = {(const uint8_t *)body, size_bytes},
+                                                 .is_coordinated = true,
+                                                 .base_hlc = pv->version.hlc});
+    return view->now.boot_ms + UPDATE_CHECK_MS;
+}
+
+static boot_ms_t provide_volume(const struct object_view *view, const struct object_writer *writer,
+                                const struct store_object *pvc)
+{
+    const struct store_object *object = pv_binding_or_reservation(view->store, pvc);
     struct model_binding binding;
-    struct model_owner owners[MODEL_OWNERS_MAX];
-    if (model_owners_of(view->object->body, owners) == 0 ||
-        !model_binding_read(view->object->body, &binding))
+    char own[MODEL_NAME_CHARS_MAX + 1], key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (object == NULL)
         return BOOT_MS_NEVER;
-    const struct store_object *pvc = store_object(view->store, owners[0].key);
-    char own[MODEL_NAME_CHARS_MAX + 1];
-    model_binding_volume_name(binding.claim_uid, own);
-    if (pvc == NULL || memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) != 0)
-        return BOOT_MS_NEVER;
+    if (!model_binding_read(object->body, &binding)) {
+        binding = (struct model_binding){.node = 0};
+        if (!model_binding_read_volume(object->body, binding.volume))
+            return BOOT_MS_NEVER;
+    }
+    model_binding_volume_name(pvc->uid, own);
+    memcpy(key, pvc->key, strlen(pvc->key) + 1);
     /* A PVC outlasts its pods, so a user who deletes both objects may delete the volume first. */
     if (strcmp(binding.volume, own) != 0)
         set_claim_ref(view, writer, pvc, &binding);
     else if (!model_deletion_of(pvc->body).marked || !was_deleted(view->store, own))
         object_write_once(writer, volume_of(view->store, pvc, &binding));
-    return BOOT_MS_NEVER;
+    pvc = store_object(view->store, key); /* A write invalidates objects. */
+    return pvc != NULL ? update_volume(view, writer, pvc, &binding) : BOOT_MS_NEVER;
 }
 
 /* Returns the version at which a provisioned volume's PVC was deleted, or 0. */
@@ -149,9 +203,15 @@ static bool concerns(const struct object_view *view)
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
-    if (model_key_kind(view->object->key) == &model_kind_volumebinding)
-        return create_volume(view, writer);
-    return reclaim(view, writer);
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (model_key_kind(view->object->key) != &model_kind_volumebinding)
+        return reclaim(view, writer);
+    const struct store_object *pvc = model_owners_of(view->object->body, owners) > 0
+                                         ? store_object(view->store, owners[0].key)
+                                         : NULL;
+    return pvc != NULL && memcmp(pvc->uid, owners[0].uid, sizeof(pvc->uid)) == 0
+               ? provide_volume(view, writer, pvc)
+               : BOOT_MS_NEVER;
 }
 
 const struct object_controller object_controller_volumes = {.concerns = concerns,

@@ -1,7 +1,15 @@
 #include "shoal/volume_replicas.h"
 
+#include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "shoal/storage_classes.h"
+
+const char *core_default_storage_class(struct core *core)
+{
+    const struct control_view view = control_view_of(core);
+    return control_default_class(&view);
+}
 
 void core_volume_policy(const struct core *core, const struct core_object *claim,
                         struct model_volume_policy *ret_policy)

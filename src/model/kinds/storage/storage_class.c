@@ -1,6 +1,6 @@
-/* storage.k8s.io/v1 StorageClass: sets the reclaim policy and the default settings
- * (model/object/volume_policy.h) for PVCs of this class. The provisioner is ignored: data is always
- * stored on a node's disk. */
+/* storage.k8s.io/v1 StorageClass: sets how PVCs of this class are bound
+ * (model/object/storage_class.h) and their default settings (model/object/volume_policy.h).
+ * Whatever the provisioner, data is stored on a node's disk. */
 #include "kinds/common.h"
 
 static const char *const policies[] = {"Delete", "Retain", NULL};
@@ -19,6 +19,26 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
                          REASON_LOCAL_DISK);
 }
 
+static const struct model_schema_field topology_label[] = {
+    {.name = "key", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED, .required = true},
+    {.name = "values",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = 100,
+     .required = true},
+};
+static const struct model_schema_object schema_topology_label = {
+    "TopologySelectorLabelRequirement", topology_label, MODEL_COUNT(topology_label), NULL};
+
+static const struct model_schema_field topology[] = {
+    {.name = "matchLabelExpressions",
+     MODEL_OBJECT(schema_topology_label),
+     .shape = MODEL_SHAPE_LIST,
+     .items_max = 16},
+};
+static const struct model_schema_object schema_topology = {"TopologySelectorTerm", topology,
+                                                           MODEL_COUNT(topology), NULL};
+
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
     {.name = "provisioner", .type = MODEL_TYPE_STRING, .required = true},
@@ -31,8 +51,9 @@ static const struct model_schema_field fields[] = {
     {.name = "allowVolumeExpansion", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "volumeBindingMode", MODEL_ONE_OF(binding_modes), .default_value = "Immediate"},
     {.name = "allowedTopologies",
+     MODEL_OBJECT(schema_topology),
      .shape = MODEL_SHAPE_LIST,
-     MODEL_IGNORE("the first pod determines the node; give the pod a nodeSelector")},
+     .items_max = 16},
 };
 static const struct model_schema_object schema = {"StorageClass", fields, MODEL_COUNT(fields),
                                                   check};

@@ -1,5 +1,6 @@
 /* shoal.dev/v1 VolumeBinding: the node that has a PersistentVolumeClaim's data
- * (model/object/volume.h). It is created when the first pod that uses the PVC starts. */
+ * (model/object/volume.h). It is created when the first pod that uses the PVC starts. One without a
+ * node is a reservation. */
 #include "kinds/common.h"
 
 static const struct model_column columns[] = {

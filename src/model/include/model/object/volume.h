@@ -40,8 +40,8 @@ struct model_binding {
     /* The destination of a move in progress, or 0. No pod uses the PVC during a move. */
     uint64_t moving_to;
     char moving_to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    /* The PVC is bound to a network volume. `node` is then just the node that created the
-     * binding. */
+    /* The PVC is bound to a network volume, or to a directory that several nodes have mounted.
+     * `node` is then just the node that created the binding. */
     bool anywhere;
     /* Increases with each phase of a move, so that stale copies can be detected. */
     uint32_t revision;
@@ -84,8 +84,16 @@ const char *model_binding_register(const char *key, char text[static MODEL_BINDI
 /* Builds the key of a PVC's VolumeBinding. Returns false if the name is too long. */
 bool model_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
                        char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
-/* Builds the key of the provisioned PersistentVolume from a VolumeBinding's key. Returns false for
- * any other key. */
+/* Builds the key of a PVC's reservation: a VolumeBinding that names a volume but no node, because
+ * no pod has used the PVC yet (docs/adr/0193). `model_binding_read` rejects it. Clients see such a
+ * PVC as Bound. Its binding, once it has one, overrides it. */
+bool model_reservation_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Reads the name of the volume from a canonical binding or reservation. */
+bool model_binding_read_volume(struct bytes canonical,
+                               char ret_name[static MODEL_NAME_CHARS_MAX + 1]);
+/* Builds the key of the provisioned PersistentVolume from the key of a binding or reservation.
+ * Returns false for any other key. */
 bool model_binding_volume_key(const char *binding_key,
                               char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
 /* Builds "pvc-UID", the name that Kubernetes gives to provisioned volumes. */
@@ -105,16 +113,20 @@ bool model_binding_read(struct bytes canonical, struct model_binding *ret_bindin
 
 /* A bitmask of access modes. The bits follow the order in the schema. */
 typedef uint32_t model_access_modes_t;
-#define MODEL_ACCESS_MANY     (UINT32_C(1) << 2) /* ReadWriteMany */
-#define MODEL_ACCESS_ONCE_POD (UINT32_C(1) << 3) /* ReadWriteOncePod */
+#define MODEL_ACCESS_READ_MANY (UINT32_C(1) << 1) /* ReadOnlyMany */
+#define MODEL_ACCESS_MANY      (UINT32_C(1) << 2) /* ReadWriteMany */
+#define MODEL_ACCESS_ONCE_POD  (UINT32_C(1) << 3) /* ReadWriteOncePod */
 /* Returns the access modes of a canonical PVC. */
 model_access_modes_t model_claim_modes(struct bytes canonical);
+
+/* Returns true if a PVC, as clients see it, is Pending or has only reserved its volume. */
+bool model_claim_awaits_data(const json_t *claim);
 
 /* A decoded PersistentVolumeClaim. */
 struct model_claim {
     uint64_t size_bytes;
     model_access_modes_t modes;
-    const char *class;
+    const char *class;    /* "" for MODEL_CLASS_BUILTIN, here and in `struct model_pv`. */
     bool class_is_empty;  /* storageClassName is explicitly "", which disables provisioning. */
     const char *volume;   /* Name of the requested volume, or "" for any. */
     const char *source;   /* The PVC in the same namespace to clone, or "". */
@@ -133,6 +145,7 @@ struct model_pv {
     struct model_pairs labels;
     bool is_provisioned; /* The volume's data is in a directory that Shoal manages. */
     bool is_remote;      /* A network volume that all nodes can reach. */
+    bool is_on_one_node; /* Its node affinity names a single node. */
     /* The PVC that the volume is reserved for, or "". */
     const char *claim_namespace, *claim_name, *claim_uid;
     /* Only `node_terms` is used: it selects the nodes that have the volume. */
@@ -149,6 +162,13 @@ void model_pv_fini(struct model_pv *disk);
  * rules. */
 bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
                    const struct model_key *key, const char *uid);
+
+/* Returns true if all nodes that may use the volume see the same files in it, as far as the volume
+ * and the access modes of its PVC tell. */
+bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_modes);
+/* Decodes the nodes that a canonical PersistentVolume is on, or that a canonical StorageClass may
+ * provision on, into `where` alone. */
+bool model_topology_decode(struct bytes canonical, struct model_pv *ret_pv);
 
 /* Makes the node affinity of a provisioned PersistentVolume name this node. Returns true if that
  * changed `volume`, which may be NULL. */

@@ -1,0 +1,13 @@
+/* The StorageClasses of PVCs. */
+#ifndef SHOAL_CONTROLLERS_STORAGE_CLASSES_H
+#define SHOAL_CONTROLLERS_STORAGE_CLASSES_H
+
+#include "controllers/control.h"
+
+/* Implements `core_default_storage_class`. */
+const char *control_default_class(const struct control_view *view);
+/* Returns the PVC's class, or NULL if it names none that is stored. */
+const struct store_object *control_class_of(const struct store *store,
+                                            const struct store_object *pvc);
+
+#endif

@@ -1,0 +1,28 @@
+/* What a StorageClass says about binding and growing volumes (docs/adr/0193). Its parameters are in
+ * volume_policy.h. Each `class` is a canonical StorageClass. */
+#ifndef SHOAL_MODEL_OBJECT_STORAGE_CLASS_H
+#define SHOAL_MODEL_OBJECT_STORAGE_CLASS_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+
+/* The class that exists without being stored. Clients see its name in every PVC and provisioned
+ * PersistentVolume that stores no class. */
+#define MODEL_CLASS_BUILTIN "shoal-disk"
+
+#define MODEL_ANNOTATION_DEFAULT_CLASS "storageclass.kubernetes.io/is-default-class"
+/* Predecessor of storageClassName (before Kubernetes 1.6), still found in Helm charts. */
+#define MODEL_ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
+
+struct model_class {
+    bool is_immediate; /* Its PVCs are bound without waiting for a pod. */
+    bool provisions;   /* False if it only groups the PersistentVolumes that users create. */
+    bool allows_expansion;
+};
+struct model_class model_class_decode(struct bytes class);
+bool model_class_is_default(struct bytes class);
+/* Returns true if the PVC leaves the choice of its class to the cluster. */
+bool model_claim_lacks_class(const json_t *claim);
+
+#endif

@@ -1,0 +1,126 @@
+/* Invariant 193: PVCs of an Immediate class are bound without a pod, and no two of them to the same
+ * PersistentVolume. More PVCs than volumes are created, on both sides of a partition. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "model/object/volume.h"
+#include "sim_internal.h"
+
+#define RESERVATION_SEEDS 2
+#define RIVALS_COUNT      5
+#define STATIC_COUNT      3
+#define LOOKS_COUNT       20
+#define LOOK_MS           500
+
+static void create_object(struct sim *sim, struct prng *prng, const char *key, const char *text)
+{
+    struct sim_node *node = &sim->nodes[prng_below(prng, sim->options.nodes)];
+    if (node->core != NULL)
+        request_to_core(sim, node,
+                        &(struct user_write){.verb = CORE_APPLY, .key = key, .manifest = text});
+}
+
+static void create_static_volumes(struct sim *sim, struct prng *prng)
+{
+    char key[64], text[512];
+    create_object(sim, prng, "storageclasses.storage.k8s.io//now",
+                  "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: now}, "
+                  "provisioner: kubernetes.io/no-provisioner}");
+    for (unsigned i = 0; i < STATIC_COUNT; i++) {
+        (void)snprintf(key, sizeof(key), "persistentvolumes//static-%u", i);
+        (void)snprintf(
+            text, sizeof(text),
+            "{apiVersion: v1, kind: PersistentVolume, metadata: {name: static-%u}, spec: "
+            "{storageClassName: now, accessModes: [ReadWriteOnce], capacity: {storage: "
+            "1Gi}, hostPath: {path: /data}}}",
+            i);
+        create_object(sim, prng, key, text);
+    }
+}
+
+static void create_rivals(struct sim *sim, struct prng *prng)
+{
+    char key[64], text[512];
+    for (unsigned i = 0; i < RIVALS_COUNT; i++) {
+        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/rival-%u", i);
+        (void)snprintf(text, sizeof(text),
+                       "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: rival-%u}, "
+                       "spec: {storageClassName: now, accessModes: [ReadWriteOnce], resources: "
+                       "{requests: {storage: 1Gi}}}}",
+                       i);
+        create_object(sim, prng, key, text);
+    }
+}
+
+struct rivalry {
+    struct sim *sim;
+    char volumes[RIVALS_COUNT][MODEL_NAME_CHARS_MAX + 1];
+    size_t pvcs_count, volumes_count, reserved_count;
+};
+
+static bool count_static_volume(void *context, const struct core_object *object)
+{
+    (void)object;
+    ((struct rivalry *)context)->volumes_count++;
+    return true;
+}
+
+static void note_rival(struct rivalry *rivalry, const struct core *core, const char *pvc_key)
+{
+    struct core_object object;
+    char key[MODEL_KEY_TEXT_BYTES_MAX], *volume = rivalry->volumes[rivalry->reserved_count];
+    if (!core_object(core, pvc_key, &object))
+        return;
+    rivalry->pvcs_count++;
+    if (!model_reservation_key(pvc_key, object.uid, key) || !core_object(core, key, &object) ||
+        !model_binding_read_volume(object.body, volume))
+        return;
+    for (size_t i = 0; i < rivalry->reserved_count; i++)
+        if (strcmp(rivalry->volumes[i], volume) == 0)
+            sim_break(rivalry->sim, "invariant 193: %s is reserved for two PVCs", volume);
+    rivalry->reserved_count++;
+}
+
+/* Returns true if every node sees as many reservations as are possible. */
+static bool are_rivals_settled(struct sim *sim)
+{
+    bool settled = true;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        const struct core *core = sim->nodes[i].core;
+        struct rivalry rivalry = {.sim = sim};
+        char key[64];
+        if (core == NULL)
+            continue;
+        core_each_object(core, "persistentvolumes//static-", count_static_volume, &rivalry);
+        for (unsigned rival = 0; rival < RIVALS_COUNT; rival++) {
+            (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/rival-%u", rival);
+            note_rival(&rivalry, core, key);
+        }
+        settled = settled && (rivalry.reserved_count == rivalry.volumes_count ||
+                              rivalry.reserved_count == rivalry.pvcs_count);
+    }
+    return settled;
+}
+
+void check_reservations(struct sim *sim)
+{
+    struct prng prng;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 193));
+    /* Skip the check if disks were lost, because the voters may lack a majority. */
+    if (prng_below(&prng, RESERVATION_SEEDS) != 0 || durability_lost_disks(sim))
+        return;
+    create_static_volumes(sim, &prng);
+    if (!sim_await_quiet(sim, "before PVCs compete for volumes"))
+        return;
+    sim->side[prng_below(&prng, sim->options.nodes)] = (uint32_t)prng_below(&prng, 2);
+    create_rivals(sim, &prng);
+    (void)sim_run_until(sim, sim->now_ms + prng_below(&prng, LOOKS_COUNT * LOOK_MS));
+    fault_heal(sim);
+    if (!sim_await_quiet(sim, "after PVCs competed for volumes"))
+        return;
+    for (int i = 0; i < LOOKS_COUNT; i++)
+        if (are_rivals_settled(sim) || !sim_run_until(sim, sim->now_ms + LOOK_MS))
+            return;
+    sim_break(sim, "invariant 193: a PVC stays Pending although a volume is free");
+}

@@ -1,0 +1,305 @@
+/* Tests which PVCs get a volume without a pod, and where their pods then run. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cluster.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/volume.h"
+#include "model/validation/canonical.h"
+
+#define PEERS 3
+
+#define NOW       "'storageClassName':'now',"
+#define LATER     "'storageClassName':'later',"
+#define NO_CLASS  "'storageClassName':'',"
+#define FOR_A     "'claimRef':{'namespace':'default','name':'a'},"
+#define ONCE      "'accessModes':['ReadWriteOnce'],"
+#define MANY      "'accessModes':['ReadWriteMany'],"
+#define READ_MANY "'accessModes':['ReadOnlyMany'],"
+#define HOSTNAME  "'kubernetes.io/hostname'"
+#define ON(hosts_)                                                                                 \
+    "'nodeAffinity':{'required':{'nodeSelectorTerms':[{'matchExpressions':[{'key':" HOSTNAME       \
+    ",'operator':'In','values':[" hosts_ "]}]}]}},"
+
+static struct cluster c;
+
+/* Applies a manifest that is written with single quotes. */
+__attribute__((format(printf, 2, 3))) static void put(const char *key, const char *format, ...)
+{
+    char text[2048], *body = NULL;
+    size_t size_bytes = 0;
+    struct error error = ERROR_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
+        *quote = '"';
+    json_auto_t *json = json_loads(text, 0, NULL);
+    ck_assert_msg(json != NULL && model_canonicalize(json, &body, &size_bytes, &error) == 0,
+                  "%s: %s", text, error.message);
+    (void)snprintf(text, sizeof(text), "%.*s", (int)size_bytes, body);
+    mem_free(body);
+    (void)cluster_write(&c, 0, CORE_APPLY, key, text, CORE_ACK_LOCAL, 0);
+}
+
+static const char *key_of(const char *prefix, const char *name)
+{
+    static char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(key, sizeof(key), "%s/%s", prefix, name);
+    return key;
+}
+
+static void put_class(const char *name, const char *fields)
+{
+    put(key_of("storageclasses.storage.k8s.io/", name),
+        "{'apiVersion':'storage.k8s.io/v1','kind':'StorageClass','metadata':{'name':'%s'},%s}",
+        name, fields);
+}
+
+static void put_volume(const char *name, const char *size, const char *fields)
+{
+    put(key_of("persistentvolumes/", name),
+        "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'%s'},'spec':{%s"
+        "'capacity':{'storage':'%s'},'hostPath':{'path':'/data'}}}",
+        name, fields, size);
+}
+
+static void put_claim(const char *name, const char *size, const char *fields)
+{
+    put(key_of("persistentvolumeclaims/default", name),
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'%s','namespace':"
+        "'default'},'spec':{%s'resources':{'requests':{'storage':'%s'}}}}",
+        name, fields, size);
+}
+
+/* The pods mount the PVCs "a" and `other`. */
+static void run_pods(int replicas, const char *other, const char *fields)
+{
+    cluster_run(&c, 500); /* A node that lacks the PVCs would decline the pods for a while. */
+    put("deployments.apps/default/w",
+        "{'apiVersion':'apps/v1','kind':'Deployment','metadata':{'name':'w','namespace':'default'},"
+        "'spec':{'replicas':%d,'selector':{'matchLabels':{'app':'w'}},'template':{'metadata':{"
+        "'labels':{'app':'w'}},'spec':{%s'containers':[{'image':'w','name':'main'}],'volumes':["
+        "{'name':'a','persistentVolumeClaim':{'claimName':'a'}},"
+        "{'name':'b','persistentVolumeClaim':{'claimName':'%s'}}]}}}}",
+        replicas, fields, other);
+    cluster_run(&c, 8000);
+}
+
+/* Returns a bit for each peer that runs a pod. */
+static unsigned peers_with_pods(void)
+{
+    unsigned peers = 0;
+    for (unsigned i = 0; i < PEERS; i++)
+        peers |= c.peers[i].pods_started > c.peers[i].pods_stopped ? 1U << i : 0;
+    return peers;
+}
+
+/* Returns the volume that is reserved for the PVC, or "". */
+static const char *reserved(const char *name)
+{
+    static char volume[MODEL_NAME_CHARS_MAX + 1];
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    ck_assert(
+        core_object(c.peers[1].core, key_of("persistentvolumeclaims/default", name), &object));
+    ck_assert(model_reservation_key(object.key, object.uid, key));
+    return core_object(c.peers[1].core, key, &object) &&
+                   model_binding_read_volume(object.body, volume)
+               ? volume
+               : "";
+}
+
+static json_t *read_volume(const char *name)
+{
+    struct core_object object;
+    ck_assert(core_object(c.peers[1].core, key_of("persistentvolumes/", name), &object));
+    return model_body_parse(object.body);
+}
+
+static void setup(void)
+{
+    cluster_init(&c, PEERS, 1000);
+    c.pods_run = c.has_hostname_labels = true;
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    put_class("now", "'provisioner':'a'");
+    put_class("later", "'provisioner':'a','volumeBindingMode':'WaitForFirstConsumer'");
+    put_class("static", "'provisioner':'kubernetes.io/no-provisioner'");
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static const struct {
+    const char *claim, *volume; /* `volume` is NULL if there is none. */
+    const char *expected;       /* The start of the reserved volume's name. */
+} cases[] = {
+    {ONCE NOW, NULL, "pvc-"},
+    {ONCE LATER, NULL, ""},
+    {ONCE, NULL, ""},
+    {ONCE "'storageClassName':'unknown',", NULL, ""},
+    {ONCE "'storageClassName':'static',", NULL, ""},
+    {ONCE NOW, ONCE NOW, "disk"},
+    {ONCE NOW, MANY NOW, ""},
+    {ONCE LATER, ONCE LATER, ""},
+    {ONCE LATER "'volumeName':'disk',", ONCE LATER, "disk"},
+    {ONCE LATER "'volumeName':'disk',", ONCE, "disk"},
+    {ONCE LATER "'volumeName':'disk',", ONCE NOW, ""},
+    {ONCE LATER, ONCE LATER FOR_A, "disk"},
+    {ONCE LATER, ONCE NOW FOR_A, "disk"},
+    {ONCE, ONCE, "disk"},
+    {ONCE NO_CLASS, ONCE, "disk"},
+    {ONCE "'storageClassName':'shoal-disk',", ONCE, "disk"},
+    {ONCE "'storageClassName':'manual',", ONCE "'storageClassName':'manual',", "disk"},
+};
+
+START_TEST(a_claim_is_bound_when_kubernetes_binds_it)
+{
+    if (cases[_i].volume != NULL)
+        put_volume("disk", "1Gi", cases[_i].volume);
+    put_claim("a", "1Gi", cases[_i].claim);
+    cluster_run(&c, 1000);
+    ck_assert_int_eq(strncmp(reserved("a"), cases[_i].expected, 4), 0);
+}
+END_TEST
+
+START_TEST(a_volume_goes_to_one_claim_and_then_to_the_next)
+{
+    put_claim("a", "1Gi", ONCE NO_CLASS);
+    put_claim("b", "1Gi", ONCE NO_CLASS);
+    cluster_run(&c, 3000);
+    put_volume("disk", "1Gi", ONCE);
+    cluster_run(&c, 1000);
+    const bool is_first = reserved("a")[0] != '\0';
+    ck_assert_str_eq(reserved("b"), is_first ? "" : "disk");
+    (void)cluster_write(&c, 0, CORE_DELETE,
+                        key_of("persistentvolumeclaims/default", is_first ? "a" : "b"), "",
+                        CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 10000);
+    ck_assert_str_eq(reserved(is_first ? "b" : "a"), "disk");
+}
+END_TEST
+
+START_TEST(a_volume_that_names_its_claim_beats_a_smaller_one)
+{
+    put_volume("a-small", "1Gi", ONCE);
+    put_volume("large", "2Gi", ONCE FOR_A);
+    put_volume("small", "1Gi", ONCE);
+    put_claim("a", "1Gi", ONCE);
+    cluster_run(&c, 1000);
+    ck_assert_str_eq(reserved("a"), "large");
+}
+END_TEST
+
+START_TEST(the_first_pod_chooses_the_node_of_its_reserved_volumes)
+{
+    char selector[64], node[16];
+    put_volume("disk", "2Gi", ONCE);
+    put_claim("a", "1Gi", ONCE NOW);
+    put_claim("b", "1Gi", ONCE);
+    cluster_run(&c, 2000);
+    put_volume("better", "1Gi", ONCE);
+    (void)snprintf(node, sizeof(node), "p%d", _i);
+    (void)snprintf(selector, sizeof(selector), "'nodeSelector':{" HOSTNAME ":'%s'},", node);
+    run_pods(1, "b", selector);
+    ck_assert_uint_eq(peers_with_pods(), 1U << _i);
+    json_auto_t *own = read_volume(reserved("a")), *better = read_volume("better");
+    ck_assert_ptr_nonnull(field_at(own, "spec.nodeAffinity"));
+    ck_assert(!model_pv_set_node(own, node));
+    ck_assert_ptr_null(field_at(better, "spec.claimRef"));
+}
+END_TEST
+
+START_TEST(a_class_provisions_only_in_its_topology)
+{
+    put_class("zone",
+              "'provisioner':'a','allowedTopologies':[{'matchLabelExpressions':[{'key':" HOSTNAME
+              ",'values':['p1']}]}]");
+    put_claim("a", "1Gi", ONCE NOW);
+    put_claim("b", "1Gi", ONCE "'storageClassName':'zone',");
+    run_pods(1, "b", "");
+    ck_assert_uint_eq(peers_with_pods(), 2);
+}
+END_TEST
+
+START_TEST(an_unused_volume_grows_and_is_deleted_with_its_claim)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    put_claim("a", "1Gi", ONCE NOW);
+    cluster_run(&c, 2000);
+    put_claim("a", "3Gi", ONCE NOW);
+    cluster_run(&c, 2000);
+    json_auto_t *volume = read_volume(reserved("a"));
+    ck_assert_str_eq(field_text(volume, "spec.capacity.storage"), "3Gi");
+    (void)snprintf(key, sizeof(key), "persistentvolumes//%s", reserved("a"));
+    (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumeclaims/default/a", "", CORE_ACK_LOCAL,
+                        0);
+    cluster_run(&c, 10000);
+    ck_assert(!cluster_has(&c, 1, key));
+}
+END_TEST
+
+static const struct {
+    const char *claim, *volume;
+    int nodes_count;
+} mounts[] = {
+    {MANY, MANY, 3},
+    {READ_MANY, READ_MANY, 3},
+    {MANY, MANY ON("'p0','p1'"), 2},
+    {MANY, MANY ON("'p1'"), 1},
+    {ONCE, "'accessModes':['ReadWriteOnce','ReadWriteMany'],", 1},
+    {MANY NOW, MANY, 1}, /* The PVC gets a new volume. */
+};
+
+START_TEST(a_shared_directory_is_used_on_all_of_its_nodes)
+{
+    put_volume("disk", "1Gi", mounts[_i].volume);
+    put_claim("a", "1Gi", mounts[_i].claim);
+    run_pods(3, "a", "");
+    ck_assert_int_eq(__builtin_popcount(peers_with_pods()), mounts[_i].nodes_count);
+}
+END_TEST
+
+START_TEST(a_pod_needs_a_node_that_has_all_of_its_shared_directories)
+{
+    put_volume("x", "1Gi", MANY ON("'p0','p1'"));
+    put_volume("y", "1Gi", MANY ON("'p1','p2'"));
+    put_claim("a", "1Gi", MANY "'volumeName':'x',");
+    put_claim("b", "1Gi", MANY "'volumeName':'y',");
+    run_pods(3, "b", "");
+    ck_assert_uint_eq(peers_with_pods(), 2);
+}
+END_TEST
+
+#define COUNT(array) (int)(sizeof(array) / sizeof((array)[0]))
+
+int main(void)
+{
+    Suite *suite = suite_create("core/step/reservations");
+    TCase *tcase = tcase_create("all");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, a_claim_is_bound_when_kubernetes_binds_it, 0, COUNT(cases));
+    tcase_add_test(tcase, a_volume_goes_to_one_claim_and_then_to_the_next);
+    tcase_add_test(tcase, a_volume_that_names_its_claim_beats_a_smaller_one);
+    tcase_add_loop_test(tcase, the_first_pod_chooses_the_node_of_its_reserved_volumes, 0, PEERS);
+    tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
+    tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
+    tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
+    tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
