@@ -1,7 +1,11 @@
 #include "contents.h"
 
 #include <endian.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 
+#include "base/hash.h"
+#include "extents.h"
 #include "index.h"
 #include "open.h"
 #include "os/clock.h"
@@ -13,15 +17,21 @@
 #define TICK_NS (SECOND_NS / 50)
 /* Covers file systems that store whole seconds, and writes that are still in progress. */
 #define MARGIN_NS (2 * SECOND_NS)
+/* Extents are compared in aligned pieces of this size, in files that have at least PIECES_MIN. */
+#define PIECE_BYTES ((uint64_t)32 << 10)
+#define PIECES_MIN  8
 
 /* ---- Deciding whether a file has changed */
 
 uint64_t reading_settled_ns(const struct dirtree_scan_options *options)
 {
     uint64_t now_ns = clock_ns(CLOCK_REALTIME);
-    if (now_ns < MARGIN_NS || (options->is_live && !settle_is_supported(options->dir_fd)))
+    if (now_ns < MARGIN_NS || (options->is_live && !dirtree_has_reliable_ctimes(options->dir_fd)))
         return 0;
-    return now_ns - (options->is_live ? MARGIN_NS : TICK_NS);
+    uint64_t settled_ns = now_ns - (options->is_live ? MARGIN_NS : TICK_NS);
+    return options->settled_wall_ms != 0 && options->settled_wall_ms < settled_ns / 1000000
+               ? options->settled_wall_ms * 1000000
+               : settled_ns;
 }
 
 static uint64_t ctime_ns(const struct stat *status)
@@ -52,7 +62,7 @@ int reading_check_time(const struct reading *reading)
 
 /* Hashes and writes the piece of a file that is in the buffer. */
 static int put_piece(const struct reading *reading, size_t size_bytes, uint64_t offset_bytes,
-                     uint64_t *hash)
+                     uint64_t extents_hash, uint64_t *hash)
 {
     uint64_t hashes[RECORD_BYTES_MAX / BLOCK_BYTES];
     size_t count = 0;
@@ -64,7 +74,7 @@ static int put_piece(const struct reading *reading, size_t size_bytes, uint64_t 
     }
     const struct record data = {RECORD_DATA, size_bytes, {offset_bytes}};
     const struct record blocks = {
-        RECORD_BLOCKS, count * sizeof(hashes[0]), {offset_bytes / BLOCK_BYTES}};
+        RECORD_BLOCKS, count * sizeof(hashes[0]), {offset_bytes / BLOCK_BYTES, extents_hash}};
     return reading->kind == READING_INDEX ? record_put(reading->out, blocks, hashes)
                                           : record_put(reading->out, data, reading->bytes);
 }
@@ -85,12 +95,115 @@ static int read_extents(const struct reading *reading, int fd, off_t size_bytes,
         wanted = size_bytes - at < (off_t)wanted ? (size_t)(size_bytes - at) : wanted;
         errno = EBUSY; /* Reported for a short read, which means that the file has changed. */
         if (wanted == 0 || pread(fd, reading->bytes, wanted, at) != (ssize_t)wanted ||
-            put_piece(reading, wanted, (uint64_t)at, hash) < 0 || reading_check_time(reading) < 0)
+            put_piece(reading, wanted, (uint64_t)at, 0, hash) < 0 ||
+            reading_check_time(reading) < 0)
             return -1;
         at += (off_t)wanted;
     }
     return 0;
 }
+
+/* ---- Reading only the changed extents of a file (docs/adr/0191) */
+
+struct comparison {
+    const struct reading *reading;
+    int fd;
+    uint64_t size_bytes;
+    uint64_t cache_at, cache_end; /* The file's remaining block records in the cache. */
+    /* The piece whose extents are being collected: */
+    uint64_t start_bytes, extents_hash;
+    bool has_data, is_unknown;
+};
+
+/* Returns the cached hashes of the piece, or NULL. */
+static const char *find_piece(struct comparison *file, struct record *ret_record)
+{
+    const uint64_t block = file->start_bytes / BLOCK_BYTES;
+    while (file->cache_at < file->cache_end) {
+        uint64_t at = file->cache_at;
+        const char *hashes = index_record(file->reading->cache, &at, ret_record);
+        if (ret_record->numbers[0] >= block)
+            return ret_record->numbers[0] == block &&
+                           ret_record->numbers[1] == file->extents_hash && file->extents_hash != 0
+                       ? hashes
+                       : NULL;
+        file->cache_at = at;
+    }
+    return NULL;
+}
+
+static int finish_piece(struct comparison *file, uint64_t *hash)
+{
+    const struct reading *reading = file->reading;
+    struct record record;
+    if (!file->has_data)
+        return 0;
+    uint64_t left_bytes = file->size_bytes - file->start_bytes;
+    size_t size_bytes = left_bytes < PIECE_BYTES ? left_bytes : PIECE_BYTES;
+    file->extents_hash = file->is_unknown ? 0 : hash64_pair(file->extents_hash, size_bytes) | 1;
+    const char *hashes = find_piece(file, &record);
+    for (size_t at = 0; hashes != NULL && at + sizeof(*hash) <= record.size_bytes;
+         at += sizeof(*hash))
+        *hash += index_decode_hash(hashes + at);
+    if (hashes != NULL)
+        return record_put(reading->out, record, hashes);
+    errno = EBUSY;
+    return pread(file->fd, reading->bytes, size_bytes, (off_t)file->start_bytes) ==
+                   (ssize_t)size_bytes
+               ? put_piece(reading, size_bytes, file->start_bytes, file->extents_hash, hash)
+               : -1;
+}
+
+static int add_extent(struct comparison *file, const struct extent *extent, uint64_t *hash)
+{
+    uint64_t end = extent->end_bytes < file->size_bytes ? extent->end_bytes : file->size_bytes;
+    for (uint64_t at = extent->start_bytes, next = 0; at < end; at = next) {
+        if (!file->has_data || at >= file->start_bytes + PIECE_BYTES) {
+            if (finish_piece(file, hash) < 0)
+                return -1;
+            file->start_bytes = at - at % PIECE_BYTES;
+            file->extents_hash = file->reading->btrfs_id;
+            file->has_data = true;
+            file->is_unknown = false;
+        }
+        next = end < file->start_bytes + PIECE_BYTES ? end : file->start_bytes + PIECE_BYTES;
+        file->extents_hash =
+            hash64_pair(hash64_pair(file->extents_hash, extent->identity), hash64_pair(at, next));
+        file->is_unknown = file->is_unknown || extent->identity == 0;
+    }
+    return 0;
+}
+
+static int read_changes(const struct reading *reading, int fd, const struct stat *status,
+                        uint64_t *hash)
+{
+    struct comparison file = {reading, fd, .size_bytes = (uint64_t)status->st_size};
+    const struct dirtree_index *cache = reading->cache;
+    uint32_t node = cache != NULL ? scratch_table_get(&cache->inodes, status->st_ino) : 0;
+    if (node != 0 && S_ISREG(cache->nodes[node].type)) {
+        file.cache_at = cache->nodes[node].blocks_at;
+        file.cache_end = cache->nodes[node].metadata_at;
+    }
+    struct extents *extents = extents_new(fd, status->st_ino);
+    struct extent extent;
+    int result = 0;
+    while (result == 0 && (result = extents_next(extents, &extent)) > 0)
+        result = extent.is_unwritten ? 0 : add_extent(&file, &extent, hash);
+    int errnum = errno;
+    extents_free(extents);
+    errno = errnum;
+    return result < 0 ? -1 : finish_piece(&file, hash);
+}
+
+/* A file with `chattr +C` is overwritten in place. */
+static bool compares_extents(const struct reading *reading, int fd, const struct stat *status)
+{
+    int flags = 0;
+    return reading->btrfs_id != 0 && (uint64_t)status->st_size >= PIECES_MIN * PIECE_BYTES &&
+           ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0;
+}
+
+/* ---- One file */
 
 static int read_file(const struct reading *reading, int fd, const struct stat *status,
                      uint64_t *hash)
@@ -100,7 +213,8 @@ static int read_file(const struct reading *reading, int fd, const struct stat *s
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     if (reading->is_live && reading_stamp(reading, status) != 0 && settle_contents(fd) < 0)
         return -1;
-    return read_extents(reading, fd, status->st_size, hash);
+    return compares_extents(reading, fd, status) ? read_changes(reading, fd, status, hash)
+                                                 : read_extents(reading, fd, status->st_size, hash);
 }
 
 static int copy_blocks(const struct reading *reading, uint32_t node, uint64_t *hash)

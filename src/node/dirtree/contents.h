@@ -12,6 +12,7 @@ struct reading {
     enum { READING_DATA, READING_INDEX, READING_METADATA } kind;
     bool is_live, from_disk;           /* See `struct dirtree_scan_options`. */
     const struct dirtree_index *cache; /* May be NULL. */
+    uint64_t btrfs_id;
     /* A file whose ctime is before this cannot change without getting another ctime. */
     uint64_t settled_ns;
     uint64_t end_ms; /* The deadline on the monotonic clock, or 0. */

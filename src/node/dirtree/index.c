@@ -14,7 +14,7 @@
 /* An index ends with an end record and a checksum record. */
 #define TRAILER_BYTES (2 * sizeof(struct record))
 
-static uint64_t decode_hash(const char *bytes)
+uint64_t index_decode_hash(const char *bytes)
 {
     uint64_t hash = 0;
     memcpy(&hash, bytes, sizeof(hash));
@@ -69,7 +69,7 @@ bool index_blocks_next(struct index_blocks *blocks)
             continue;
         }
         blocks->number++;
-        blocks->hash = decode_hash(blocks->hashes);
+        blocks->hash = index_decode_hash(blocks->hashes);
         blocks->hashes += sizeof(uint64_t);
         blocks->hashes_count--;
         if (blocks->hash != 0)
@@ -148,7 +148,7 @@ static bool load_record(struct loader *loader, uint64_t previous, uint64_t at,
     case RECORD_FINISH:
         if (record->size_bytes != sizeof(uint64_t))
             return false;
-        finish_node(loader, decode_hash(payload));
+        finish_node(loader, index_decode_hash(payload));
         return true;
     default:
         return record->type == RECORD_ATTRIBUTE;

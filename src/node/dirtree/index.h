@@ -33,6 +33,8 @@ struct dirtree_index {
 /* Decodes the record at `*at`, advances past it, and returns its payload. */
 const char *index_record(const struct dirtree_index *index, uint64_t *at,
                          struct record *ret_record);
+/* Decodes one hash of a payload. */
+uint64_t index_decode_hash(const char *bytes);
 /* Returns `ret_name`. */
 const char *index_name(const struct dirtree_index *index, uint32_t node,
                        char ret_name[static NAME_MAX + 1]);

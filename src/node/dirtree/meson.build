@@ -1,7 +1,9 @@
 dirtree_inc = include_directories('include')
 dirtree_lib = static_library('dirtree', files(
+    'compact.c',
     'contents.c',
     'delta.c',
+    'extents.c',
     'index.c',
     'journal.c',
     'match.c',

@@ -51,7 +51,9 @@ static void forget_entries_before(struct dirtree_mirror *mirror, uint64_t pass_n
 
 static int create_directory(int dir_fd, const char *name)
 {
-    return mkdirat(dir_fd, name, 0700) < 0 ? -1 : open_beneath(dir_fd, name, O_DIRECTORY);
+    return mkdirat(dir_fd, name, 0700) < 0 && errno != EEXIST
+               ? -1
+               : open_beneath(dir_fd, name, O_DIRECTORY);
 }
 
 static bool supports_reflinks(int dir_fd)

@@ -332,7 +332,7 @@ static int examine_file_system(struct refresh *refresh)
         return -1;
     refresh->clock_offset_ms = (int64_t)(ctime_ns(&status) / 1000000) - (int64_t)monotonic_ms();
     refresh->can_settle =
-        refresh->pass->deadline_boot_ms == 0 && settle_is_supported(refresh->pass->from_fd);
+        refresh->pass->deadline_boot_ms == 0 && dirtree_has_reliable_ctimes(refresh->pass->from_fd);
     return 0;
 }
 

@@ -20,7 +20,9 @@ enum record_type {
     RECORD_ERROR,     /* An error message. */
     RECORD_CHECKSUM,  /* The checksum of the records since the previous such record. */
     /* Only in indexes: */
-    RECORD_BLOCKS, /* The first block's number. Payload: a hash for each block. */
+    /* The first block's number, and a hash of the blocks' extents or 0. Payload: a hash for each
+     * block. */
+    RECORD_BLOCKS,
     /* Only in the journals of deltas: */
     RECORD_ENTER,   /* Payload: name of a directory. */
     RECORD_LEAVE,   /* Returns to the parent directory. */

@@ -327,6 +327,7 @@ int dirtree_scan(const struct dirtree_scan_options *options, struct dirtree_summ
                                     .is_live = options->is_live,
                                     .from_disk = options->from_disk,
                                     .cache = options->cache,
+                                    .btrfs_id = options->btrfs_id,
                                     .settled_ns = reading_settled_ns(options)};
     return run(reading, options->dir_fd, options->out_fd, options->cancelled, ret_summary, error);
 }

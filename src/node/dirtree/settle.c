@@ -6,7 +6,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-bool settle_is_supported(int fd)
+bool dirtree_has_reliable_ctimes(int fd)
 {
     struct statfs disk;
     return fstatfs(fd, &disk) == 0 &&

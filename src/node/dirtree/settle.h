@@ -2,14 +2,12 @@
 #ifndef SHOAL_DIRTREE_SETTLE_H
 #define SHOAL_DIRTREE_SETTLE_H
 
-#include <stdbool.h>
+#include "dirtree/dirtree.h"
 
-/* Returns true if, on the file system of `fd`, the first store to a clean mapped page updates the
- * file's ctime. */
-bool settle_is_supported(int fd);
-/* Makes sure that every write that a following read misses will update the ctime. A write(2) sets
- * the ctime when it starts, so the size from before this call can be outdated although the ctime is
- * not: compare both. Returns -1 with errno on failure. */
+/* Requires `dirtree_has_reliable_ctimes`. Makes sure that every write that a following read misses
+ * will update the ctime. A write(2) sets the ctime when it starts, so the size from before this
+ * call can be outdated although the ctime is not: compare both. Returns -1 with errno on failure.
+ */
 int settle_contents(int fd);
 
 #endif

@@ -13,6 +13,7 @@
 
 #include <stdbool.h>
 
+#include "base/time.h"
 #include "dirtree/stream.h"
 
 /* Maximum entries in an index. One ext4 directory can hold this many staged files. */
@@ -40,6 +41,12 @@ struct dirtree_scan_options {
     /* The tree may change during the scan, so the index is approximate. It is still exact as a
      * cache, even for files that are written through memory mappings. */
     bool is_live;
+    /* If not 0: a file whose ctime is later may since have changed without getting another ctime.
+     */
+    wall_ms_t settled_wall_ms;
+    /* If not 0: the tree is in a read-only snapshot of the Btrfs file system that this identifies.
+     * The parts of a changed file that still have the same extents are then not read again. */
+    uint64_t btrfs_id;
     bool from_disk; /* Drops each file from the page cache first. */
     const atomic_bool *cancelled;
 };

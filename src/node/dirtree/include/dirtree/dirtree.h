@@ -33,6 +33,15 @@ struct dirtree_size {
  * the tree. Stops after about `time_ms_max`. Uses 24 bytes per level. */
 void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct dirtree_size *size);
 
+/* Returns true on ext4, XFS and Btrfs, where even a store to a mapped page that is clean changes
+ * the file's ctime. */
+bool dirtree_has_reliable_ctimes(int fd);
+
+/* Rewrites the files on Btrfs that keep much overwritten data allocated, and returns about how many
+ * bytes it wrote. Changes no contents or times, and may run while a container modifies the tree.
+ * Stops if only `free_bytes_min` are free. Snapshots keep the old blocks until they are removed. */
+uint64_t dirtree_compact(int dir_fd, uint64_t free_bytes_min, const atomic_bool *cancelled);
+
 /* Applies Kubernetes' fsGroup to `dir_fd` recursively. Sets the group, and gives it rw on files and
  * rwx plus setgid on directories. The top directory is changed last, so its state shows whether the
  * whole tree is done. Ignores symbolic links. Returns -1 with errno if anything could not be

@@ -40,8 +40,9 @@ struct dirtree_pass_cost {
     uint64_t cpu_ms;
 };
 
-/* Creates an empty mirror in the empty directory `dir_fd`, which nothing else may write to. The
- * caller removes its contents after dirtree_mirror_free(). Returns NULL on failure. */
+/* Creates an empty mirror in `dir_fd`, which nothing else may write to. DIRTREE_MIRROR_COPY may
+ * exist if it is empty. The caller removes its contents after dirtree_mirror_free(). Returns NULL
+ * on failure. */
 struct dirtree_mirror *dirtree_mirror_new(int dir_fd, struct error *error);
 void dirtree_mirror_free(struct dirtree_mirror *mirror); /* Accepts NULL. */
 
