@@ -59,6 +59,8 @@ static const char *const invalid[][2] = {
     {CLAIM("\"shoal.dev/failover\":\"true\""), "\"automatic\" or \"manual\""},
     {CLAIM("\"shoal.dev/snapshot-schedule\":\"often\""), "snapshot-schedule"},
     {CLAIM("\"shoal.dev/snapshot-keep\":\"1001\""), "from 0 to 1000"},
+    {CLAIM("\"shoal.dev/snapshot-freeze-limit\":\"1m\""), "from 900ms to 30s"},
+    {CLAIM("\"shoal.dev/filesystem\":\"btrfs\""), "\"dedicated\" or \"host\""},
     {CLAIM("\"shoal.dev/restore-snapshot\":\"0123abcd\""),
      "must name the PVC that has the snapshot"},
     {CLAIM("\"shoal.dev/pre-snapshot-command\":\"[\\\"a\\\", 1]\""), "a JSON array of strings"},
@@ -91,6 +93,42 @@ START_TEST(a_valid_setting_causes_no_warning)
 }
 END_TEST
 
+static const struct {
+    const char *claim;
+    uint64_t size_gib;
+    bool has_backups;
+    struct model_volume_storage expected;
+} storages[] = {
+    {CLAIM(""), 8, false, {false, true, MODEL_CONVERSION_NEVER}},
+    {CLAIM(""), 8, true, {true, true, MODEL_CONVERSION_NEVER}},
+    {CLAIM("\"shoal.dev/backup\":\"false\""), 8, true, {false, true, MODEL_CONVERSION_NEVER}},
+    {CLAIM("\"shoal.dev/replicas\":\"1\""), 8, false, {true, true, MODEL_CONVERSION_IF_NEEDED}},
+    /* The default size of a Compose volume is never a limit. */
+    {CLAIM("\"shoal.dev/replicas\":\"1\""), 1, true, {false, false, MODEL_CONVERSION_IF_NEEDED}},
+    {CLAIM("\"shoal.dev/filesystem\":\"dedicated\""), 1, false, {true, true, MODEL_CONVERSION_NOW}},
+    {CLAIM(
+         "\"shoal.dev/filesystem\":\"dedicated\"},\"labels\":{\"shoal.dev/compose-project\":\"p\""),
+     1,
+     false,
+     {true, false, MODEL_CONVERSION_NOW}},
+    {CLAIM("\"shoal.dev/filesystem\":\"host\",\"shoal.dev/replicas\":\"1\""),
+     8,
+     true,
+     {false, true, MODEL_CONVERSION_NEVER}},
+};
+
+START_TEST(a_large_protected_volume_gets_a_file_system)
+{
+    struct model_volume_policy policy;
+    model_volume_policy_decode(bytes_of_string(storages[_i].claim), bytes_of_string(""), &policy);
+    const struct model_volume_storage storage =
+        model_volume_storage_of(&policy, storages[_i].size_gib << 30, storages[_i].has_backups);
+    ck_assert_int_eq(storage.is_dedicated, storages[_i].expected.is_dedicated);
+    ck_assert_int_eq(storage.is_limit, storages[_i].expected.is_limit);
+    ck_assert_int_eq(storage.conversion, storages[_i].expected.conversion);
+}
+END_TEST
+
 START_TEST(a_move_after_a_failover_confirms_no_earlier_receipt)
 {
     struct model_binding binding = {.node = 3, .moved_from = 2, .moved_digest = 9, .revision = 6};
@@ -109,6 +147,8 @@ int main(void)
     tcase_add_test(tcase, a_valid_annotation_overrides_the_class);
     tcase_add_loop_test(tcase, an_invalid_setting_is_reported, 0,
                         (int)(sizeof(invalid) / sizeof(invalid[0])));
+    tcase_add_loop_test(tcase, a_large_protected_volume_gets_a_file_system, 0,
+                        (int)(sizeof(storages) / sizeof(storages[0])));
     tcase_add_test(tcase, a_valid_setting_causes_no_warning);
     tcase_add_test(tcase, a_move_after_a_failover_confirms_no_earlier_receipt);
     suite_add_tcase(suite, tcase);

@@ -5,6 +5,7 @@
 #include "kinds/common.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
+#include "model/pod/compose_settings.h"
 #include "model/units/timestamp.h"
 
 /* Each refresh of a replica freezes the volume's pods for a moment, so very short intervals would
@@ -12,6 +13,12 @@
 #define INTERVAL_MS_MIN     5000
 #define INTERVAL_MS_MAX     (UINT64_C(7) * 24 * 3600 * 1000)
 #define INTERVAL_MS_DEFAULT 60000
+/* The default leaves time for the thaw itself, so that no pod stops for a whole second. */
+#define FREEZE_MS_DEFAULT 900
+#define FREEZE_MS_MAX     30000
+/* This much data can be compared during a freeze. It is also the size that a Compose volume gets
+ * without asking, so it is not enforced. */
+#define DIRECTORY_BYTES_MAX ((uint64_t)1 << 30)
 #define KEEP_DEFAULT        7
 /* By default, a failover accepts a replica that has missed one or two refreshes. */
 #define FAILOVER_AGE_INTERVALS 3
@@ -108,6 +115,30 @@ static int parse_backup(const char *text, struct model_volume_policy *policy, st
     return parse_choice(text, "true", "false", &policy->backs_up, error);
 }
 
+static int parse_freeze(const char *text, struct model_volume_policy *policy, struct error *error)
+{
+    uint64_t ms = 0;
+    if (duration_parse(text, &ms, &ERROR_INIT) < 0 || ms < FREEZE_MS_DEFAULT || ms > FREEZE_MS_MAX)
+        return error_set(error, ERROR_INVALID,
+                         "must be a duration from 900ms to 30s, such as \"5s\"");
+    policy->freeze_ms_max = (uint32_t)ms;
+    return 0;
+}
+
+static int parse_filesystem(const char *text, struct model_volume_policy *policy,
+                            struct error *error)
+{
+    static const char *const names[] = {[MODEL_FILESYSTEM_AUTO] = "auto",
+                                        [MODEL_FILESYSTEM_DEDICATED] = "dedicated",
+                                        [MODEL_FILESYSTEM_HOST] = "host"};
+    for (size_t i = 0; i < MODEL_COUNT(names); i++)
+        if (strcmp(text, names[i]) == 0) {
+            policy->filesystem = (enum model_filesystem)i;
+            return 0;
+        }
+    return error_set(error, ERROR_INVALID, "must be \"auto\", \"dedicated\" or \"host\"");
+}
+
 static const struct setting {
     const char *name;
     /* Leaves `policy` unchanged if it fails. */
@@ -118,6 +149,8 @@ static const struct setting {
     {MODEL_VOLUME_FAILOVER, parse_failover},
     {MODEL_VOLUME_SNAPSHOT_SCHEDULE, parse_schedule},
     {MODEL_VOLUME_SNAPSHOT_KEEP, parse_keep},
+    {MODEL_VOLUME_SNAPSHOT_FREEZE, parse_freeze},
+    {MODEL_VOLUME_FILESYSTEM, parse_filesystem},
     {MODEL_VOLUME_BACKUP, parse_backup},
     {MODEL_VOLUME_FAILOVER_MAX_AGE, parse_failover_age},
     {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, parse_outage_delay},
@@ -158,6 +191,9 @@ static void apply(struct bytes canonical, const char *path, struct model_volume_
 {
     json_auto_t *json = canonical.size_bytes > 0 ? model_body_parse(canonical) : NULL;
     const json_t *map = field_at(json, path);
+    /* The PVC comes last, and so decides this. */
+    policy->is_for_compose =
+        json_object_get(field_at(json, "metadata.labels"), MODEL_LABEL_COMPOSE_PROJECT) != NULL;
     for (size_t i = 0; i < MODEL_COUNT(settings); i++) {
         const char *text = json_string_value(json_object_get(map, settings[i].name));
         struct error ignored = ERROR_INIT;
@@ -172,10 +208,29 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
     *ret_policy = (struct model_volume_policy){.replication_interval_ms = INTERVAL_MS_DEFAULT,
                                                .outage_delay_ms = OUTAGE_DELAY_MS_DEFAULT,
                                                .snapshot_keep = KEEP_DEFAULT,
+                                               .freeze_ms_max = FREEZE_MS_DEFAULT,
                                                .backs_up = true};
     apply(class, "parameters", ret_policy);
     apply(claim, "metadata.annotations", ret_policy);
     if (ret_policy->failover_age_ms_max == 0)
         ret_policy->failover_age_ms_max =
             FAILOVER_AGE_INTERVALS * ret_policy->replication_interval_ms;
+}
+
+/* Backups are a setting of the cluster, so they alone never cause a restart. */
+struct model_volume_storage model_volume_storage_of(const struct model_volume_policy *policy,
+                                                    uint64_t size_bytes, bool has_backups)
+{
+    const bool is_large = size_bytes > DIRECTORY_BYTES_MAX;
+    const bool is_copied = policy->replicas > 0 || policy->has_snapshot_schedule;
+    /* A Compose volume has this size even if its StorageClass asks for a file system. */
+    const bool is_limit = !policy->is_for_compose || size_bytes != DIRECTORY_BYTES_MAX;
+    if (policy->filesystem == MODEL_FILESYSTEM_DEDICATED)
+        return (struct model_volume_storage){true, is_limit, MODEL_CONVERSION_NOW};
+    if (policy->filesystem == MODEL_FILESYSTEM_HOST)
+        return (struct model_volume_storage){false, is_large, MODEL_CONVERSION_NEVER};
+    return (struct model_volume_storage){
+        .is_dedicated = is_large && (is_copied || (has_backups && policy->backs_up)),
+        .is_limit = is_large,
+        .conversion = is_copied ? MODEL_CONVERSION_IF_NEEDED : MODEL_CONVERSION_NEVER};
 }

@@ -251,6 +251,8 @@ static const struct known table[] = {
     {MODEL_VOLUME_FAILOVER_OUTAGE_DELAY, .is_for_claims = true},
     {MODEL_VOLUME_SNAPSHOT_SCHEDULE, .is_for_claims = true},
     {MODEL_VOLUME_SNAPSHOT_KEEP, .is_for_claims = true},
+    {MODEL_VOLUME_SNAPSHOT_FREEZE, .is_for_claims = true},
+    {MODEL_VOLUME_FILESYSTEM, .is_for_claims = true},
     {MODEL_VOLUME_BACKUP, .is_for_claims = true},
     /* The following entries are labels, whose syntax has already been validated. */
     {MODEL_LABEL_RUN, .is_label = true},

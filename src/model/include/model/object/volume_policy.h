@@ -15,9 +15,13 @@
 #define MODEL_VOLUME_SNAPSHOT_SCHEDULE     "shoal.dev/snapshot-schedule"
 #define MODEL_VOLUME_SNAPSHOT_KEEP         "shoal.dev/snapshot-keep"
 #define MODEL_VOLUME_BACKUP                "shoal.dev/backup"
+#define MODEL_VOLUME_SNAPSHOT_FREEZE       "shoal.dev/snapshot-freeze-limit"
+#define MODEL_VOLUME_FILESYSTEM            "shoal.dev/filesystem"
 
 #define MODEL_VOLUME_REPLICAS_MAX      4
 #define MODEL_VOLUME_SNAPSHOT_KEEP_MAX 1000
+
+enum model_filesystem { MODEL_FILESYSTEM_AUTO, MODEL_FILESYSTEM_DEDICATED, MODEL_FILESYSTEM_HOST };
 
 struct model_volume_policy {
     uint32_t replicas;                /* Copies on other nodes; by default 0. */
@@ -32,7 +36,10 @@ struct model_volume_policy {
     struct model_schedule snapshot_schedule; /* In UTC. */
     uint32_t snapshot_keep;                  /* Snapshots to retain; by default 7. */
     bool sets_snapshot_keep;                 /* `snapshot_keep` was set. */
-    bool backs_up;                           /* Off-site backups include the volume (default). */
+    uint32_t freeze_ms_max; /* How long a snapshot may freeze the pods; by default 900. */
+    enum model_filesystem filesystem;
+    bool is_for_compose; /* The PVC belongs to a Compose project. */
+    bool backs_up;       /* Off-site backups include the volume (default). */
 };
 
 /* Builds the key of the StorageClass that a canonical PVC names. Returns false if it names none. */
@@ -42,5 +49,17 @@ bool model_claim_class_key(struct bytes claim, char ret_key[static MODEL_KEY_TEX
  * core use `core_volume_policy` (shoal/volume_replicas.h). */
 void model_volume_policy_decode(struct bytes claim, struct bytes class,
                                 struct model_volume_policy *ret_policy);
+
+/* Where a volume's data is kept (docs/adr/0191). */
+struct model_volume_storage {
+    bool is_dedicated; /* New data gets a file system of its own instead of a directory. */
+    bool is_limit;     /* Such a file system enforces the size. */
+    /* When data is moved from a directory into one, which restarts the pods. */
+    enum { MODEL_CONVERSION_NEVER, MODEL_CONVERSION_IF_NEEDED, MODEL_CONVERSION_NOW } conversion;
+};
+
+/* `size_bytes` is the PVC's request, and `has_backups` says whether the cluster makes any. */
+struct model_volume_storage model_volume_storage_of(const struct model_volume_policy *policy,
+                                                    uint64_t size_bytes, bool has_backups);
 
 #endif
