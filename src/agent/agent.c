@@ -55,6 +55,7 @@
 #include "state/step.h"
 #include "state/submit.h"
 #include "volumes/capture.h"
+#include "volumes/filesystems.h"
 #include "volumes/volumes.h"
 
 #define AGENT_SOFTWARE "shoal/" SHOAL_VERSION
@@ -272,6 +273,7 @@ static int open_all(struct agent *agent, struct error *error)
         service_range_check(agent, agent->service_range, error) < 0 ||
         labels_load(agent, error) < 0)
         return -1;
+    filesystems_open(agent);
     seeds_load(agent);
     if ((!agent->closing && join_run(agent, error) < 0) ||
         (!agent->closing &&

@@ -30,6 +30,7 @@
 #include "state/problems.h"
 #include "state/step.h"
 #include "volumes/capture.h"
+#include "volumes/filesystems.h"
 #include "volumes/replica_tasks.h"
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
@@ -51,6 +52,7 @@ static void on_adoption_done(void *user)
     volume_review_open(agent);
     replica_tasks_open(agent);
     captures_open(agent);
+    filesystems_watch(agent);
 }
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)

@@ -21,6 +21,7 @@
 #include "pods/pods.h"
 #include "shoal/quarantine.h"
 #include "state/step.h"
+#include "volumes/filesystems.h"
 #include "volumes/replica_tasks.h"
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
@@ -73,8 +74,10 @@ static void update_dependents(struct agent *agent, const char *text)
         volume_clone_check_soon(agent);
     if (dependents->challenges)
         update_challenges(agent, text);
-    if (dependents->volumes)
+    if (dependents->volumes) {
         volume_review_soon(agent);
+        filesystems_review_soon(agent);
+    }
     ingress_proxy_object_changed(agent, &key,
                                  model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
                                                                      : dependents->ingresses);

@@ -8,6 +8,7 @@
 #include "network/pod_network.h"
 #include "pods/secret_dir.h"
 #include "runtime/purge.h"
+#include "volume/filesystem.h"
 
 /* The default terminationGracePeriodSeconds. */
 #define GRACE_MS 30000
@@ -19,6 +20,7 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     network_name(data_dir, name);
     if (runtime_purge(cgroup_parent, run_dir, GRACE_MS, error) < 0 || podnet_purge(name, error) < 0)
         return -1;
+    volume_fs_close_all(data_dir);
     docker_rules_remove(data_dir);
     secret_dir_remove(run_dir);
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);

@@ -20,7 +20,7 @@ static void setup(void)
 {
     ck_assert_ptr_nonnull(mkdtemp(place));
     ck_assert_int_eq(chdir(place), 0);
-    ck_assert_int_eq(volume_create(place, "a", bytes_of_string("{}"), &error), 0);
+    ck_assert_int_eq(volume_create(place, "a", bytes_of_string("{}"), 0, &error), 0);
     data_fd = open("volumes/a/data", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
@@ -39,7 +39,7 @@ static enum error_code take(const char *name, wall_ms_t wall_ms)
     ck_assert_int_eq(fd_write_all(fd, name, strlen(name)), 0);
     fd_close(fd);
     error = ERROR_INIT;
-    const struct capture capture = {.fd = data_fd, .instant.wall_ms = wall_ms};
+    const struct capture capture = {.tree.fd = data_fd, .instant.wall_ms = wall_ms};
     return snapshot_store_update(&store, &capture, 2, &error) == 0 ? ERROR_NONE : error.code;
 }
 
@@ -52,7 +52,7 @@ static void restore_last(wall_ms_t expected_wall_ms)
     ck_assert_int_eq(field_number(last, "timeMs", 0), (int64_t)expected_wall_ms);
     error = ERROR_INIT;
     ck_assert_msg(snapshot_store_restore(&store, field_text(last, "id"), "b", bytes_of_string("{}"),
-                                         &error) == 0,
+                                         0, &error) == 0,
                   "%s", error.message);
     json_decref(list);
 }
@@ -64,8 +64,8 @@ START_TEST(the_last_snapshots_stay_even_if_the_clock_goes_back)
     ck_assert_int_eq(take("three", 7000), ERROR_NONE);
     restore_last(7000);
     ck_assert_int_eq(access("volumes/b/data/three", F_OK), 0);
-    ck_assert_int_eq(snapshot_store_restore(&store, "00000000", "c", bytes_of_string("{}"), &error),
-                     -1);
+    ck_assert_int_eq(
+        snapshot_store_restore(&store, "00000000", "c", bytes_of_string("{}"), 0, &error), -1);
     ck_assert_int_eq(error.code, ERROR_NOT_FOUND);
     ck_assert_int_ne(access("volumes/c", F_OK), 0);
 }

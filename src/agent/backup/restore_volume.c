@@ -1,17 +1,14 @@
 /* Restores a snapshot as the volume of a PVC that waits to adopt one. The volume appears only when
  * it is complete, and the client then binds it (api/volumes/adopt.c). */
-#include <errno.h>
-#include <sys/stat.h>
-
 #include "agent_internal.h"
 #include "base/memory_auto.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
 #include "operations.h"
-#include "os/file.h"
 #include "volume/volume.h"
 #include "volumes/pvc.h"
+#include "volumes/pvc_storage.h"
 #include "volumes/volume_reservation.h"
 
 static bool adopts(const struct core_object *pvc)
@@ -46,32 +43,22 @@ static int prepare(struct operation *operation, struct error *error)
     (void)json_object_set_new(about, "snapshot",
                               json_string(field_text(operation->request, "snapshot")));
     (void)json_object_update_new(operation->request,
-                                 json_pack("{s:s, s:o}", "volume", volume, "about", about));
+                                 json_pack("{s:s, s:o, s:I}", "volume", volume, "about", about,
+                                           "dedicatedBytes",
+                                           (json_int_t)pvc_dedicated_bytes(agent, key)));
     return 0;
 }
 
-static int create_directory(const char *path)
+static int extract(const struct target *target, const char *snapshot_id,
+                   const struct volume_staging *staging, struct error *error)
 {
-    return mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-}
-
-static int extract(const struct target *target, const char *snapshot_id, const char *path,
-                   struct error *error)
-{
-    buf_auto_t links = BUF_INIT;
-    buf_printf(&links, "%s-links", path);
     const struct repository_restore_options options = {.snapshot_id = snapshot_id,
                                                        .path = TARGET_VOLUME_DIR,
-                                                       .to_fd = create_directory(path),
-                                                       .links_fd =
-                                                           create_directory(buf_text(&links)),
-                                                       .free_percent_min = VOLUME_FREE_PERCENT_MIN};
-    int result = options.to_fd < 0 || options.links_fd < 0
-                     ? error_set_errno(error, errno, "cannot create %s", path)
-                     : repository_restore(target->repository, &options, error);
-    fd_close(options.to_fd);
-    fd_close(options.links_fd);
-    return result;
+                                                       .to_fd = staging->data_fd,
+                                                       .links_fd = staging->links_fd,
+                                                       .free_percent_min =
+                                                           staging->free_percent_min};
+    return repository_restore(target->repository, &options, error);
 }
 
 static int create_volume(const struct operation *operation, const struct target *target,
@@ -79,14 +66,17 @@ static int create_volume(const struct operation *operation, const struct target 
 {
     const char *data_dir = operation->agent->options->data_dir;
     const char *volume = field_text(operation->request, "volume");
-    buf_auto_t path = BUF_INIT;
+    const uint64_t dedicated_bytes =
+        (uint64_t)field_number(operation->request, "dedicatedBytes", 0);
+    struct volume_staging staging;
     size_t size_bytes = 0;
     MEM_AUTO char *about = model_dump_generated(field_at(operation->request, "about"), &size_bytes);
     bool created =
-        volume_receive(data_dir, volume, &path, error) == 0 &&
-        extract(target, field_text(operation->request, "snapshot"), buf_text(&path), error) == 0 &&
+        volume_receive(data_dir, volume, dedicated_bytes, &staging, error) == 0 &&
+        extract(target, field_text(operation->request, "snapshot"), &staging, error) == 0 &&
         volume_accept(data_dir, volume, (struct bytes){(const uint8_t *)about, size_bytes},
                       error) == 0;
+    volume_staging_close(&staging);
     volume_forget_received(data_dir);
     return created ? 0 : -1;
 }

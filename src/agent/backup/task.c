@@ -62,7 +62,8 @@ static const char *find_parent(const struct target *target, const char *tree)
 static int store_volume(struct backup_task *task, struct target *target, json_t *tags,
                         wall_ms_t *ret_wall_ms, struct error *error)
 {
-    const struct repository_source source = {.name = TARGET_VOLUME_DIR, .fd = task->capture->fd};
+    const struct repository_source source = {.name = TARGET_VOLUME_DIR,
+                                             .fd = task->capture->tree.fd};
     struct repository_backup_result result;
     char tree[17];
     (void)snprintf(tree, sizeof(tree), "%016" PRIx64, task->capture->tree_id);
@@ -74,8 +75,15 @@ static int store_volume(struct backup_task *task, struct target *target, json_t 
                                                       .sources_count = 1,
                                                       .time_ms = *ret_wall_ms,
                                                       .host = task->agent->name,
-                                                      .parent_id = find_parent(target, tree)};
-    return target_store(target, options, tags, &result, error);
+                                                      .parent_id = find_parent(target, tree),
+                                                      .settled_ms =
+                                                          task->capture->tree.settled_wall_ms,
+                                                      .revoked = &task->capture->is_revoked};
+    if (target_store(target, options, tags, &result, error) == 0)
+        return 0;
+    if (error->code == ERROR_CONFLICT)
+        (void)capture_check(task->capture, error);
+    return -1;
 }
 
 /* A missing image or an unreadable Secret sets `warning`, and the rest is still backed up. */

@@ -20,6 +20,7 @@
 #include "podspec/podspec.h"
 #include "state/crash_quarantine.h"
 #include "state/step.h"
+#include "volumes/capture.h"
 #include "volumes/write_conflicts.h"
 
 /* Backoff for pods that the runtime rejects. It matches Kubernetes' CrashLoopBackOff. */
@@ -185,6 +186,7 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     }
     pulls_leave(pod);
     pod_logs_set_origin(agent, pod->uid, podspec);
+    captures_note_pod(agent, &podspec->pod);
     if (writers_admit(agent, podspec, &error) < 0) {
         report_waiting(agent, pod, WRITERS_REASON, error.message);
     } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {

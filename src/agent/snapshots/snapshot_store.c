@@ -9,7 +9,6 @@
 
 #include "base/bytes.h"
 #include "base/memory_auto.h"
-#include "dirtree/mirror.h"
 #include "model/object/volume.h"
 #include "os/file.h"
 #include "repository/repository.h"
@@ -98,12 +97,14 @@ static int add(struct session *session, const struct capture *capture, struct er
     char tag[40];
     (void)snprintf(tag, sizeof(tag), SEQUENCE "=%" PRIu64,
                    last != NULL ? sequence_of(last) + 1 : 1);
-    const struct repository_source source = {.name = SOURCE, .fd = capture->fd};
+    const struct repository_source source = {.name = SOURCE, .fd = capture->tree.fd};
     const struct repository_backup_options options = {.sources = &source,
                                                       .sources_count = 1,
                                                       .time_ms = capture->instant.wall_ms,
                                                       .tags = (const char *const[]){tag, NULL},
-                                                      .parent_id = last != NULL ? last->id : NULL};
+                                                      .parent_id = last != NULL ? last->id : NULL,
+                                                      .settled_ms = capture->tree.settled_wall_ms,
+                                                      .revoked = &capture->is_revoked};
     struct repository_backup_result result;
     return repository_backup(session->repository, &options, &result, error);
 }
@@ -202,35 +203,26 @@ static const char *find_id(const struct session *session, const char *id, struct
     return NULL;
 }
 
-static int create_directory(int dir_fd, const char *name)
-{
-    return mkdirat(dir_fd, name, 0700) < 0
-               ? -1
-               : openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-}
-
 static int extract(const struct session *session, const char *id, uint64_t staging_id,
-                   struct error *error)
+                   uint64_t dedicated_bytes, struct error *error)
 {
-    fd_auto_t fd = volume_capture_create(session->store->data_dir, staging_id, error);
-    if (fd < 0)
-        return -1;
-    const struct repository_restore_options options = {
-        .snapshot_id = id,
-        .path = SOURCE,
-        .to_fd = create_directory(fd, DIRTREE_MIRROR_COPY),
-        .links_fd = create_directory(fd, "links"),
-        .free_percent_min = VOLUME_FREE_PERCENT_MIN};
-    int result = options.to_fd < 0 || options.links_fd < 0
-                     ? error_set_errno(error, errno, "cannot create a directory for the volume")
-                     : repository_restore(session->repository, &options, error);
-    fd_close(options.to_fd);
-    fd_close(options.links_fd);
+    struct volume_staging staging;
+    int result = volume_capture_create(session->store->data_dir, staging_id, dedicated_bytes,
+                                       &staging, error);
+    const struct repository_restore_options options = {.snapshot_id = id,
+                                                       .path = SOURCE,
+                                                       .to_fd = staging.data_fd,
+                                                       .links_fd = staging.links_fd,
+                                                       .free_percent_min =
+                                                           staging.free_percent_min};
+    if (result == 0)
+        result = repository_restore(session->repository, &options, error);
+    volume_staging_close(&staging);
     return result;
 }
 
 int snapshot_store_restore(const struct snapshot_store *store, const char *id, const char *name,
-                           struct bytes about, struct error *error)
+                           struct bytes about, uint64_t dedicated_bytes, struct error *error)
 {
     struct session session = {.store = store};
     struct error ignored = ERROR_INIT; /* The next agent removes what is left. */
@@ -240,7 +232,8 @@ int snapshot_store_restore(const struct snapshot_store *store, const char *id, c
     if (full_id == NULL && error->code == ERROR_NOT_FOUND)
         (void)error_set(error, ERROR_NOT_FOUND,
                         "the source has no snapshot %s; `shoal volume snapshots` lists them", id);
-    bool restored = full_id != NULL && extract(&session, full_id, staging_id, error) == 0 &&
+    bool restored = full_id != NULL &&
+                    extract(&session, full_id, staging_id, dedicated_bytes, error) == 0 &&
                     volume_capture_accept(store->data_dir, staging_id, name, about, error) == 0;
     (void)volume_capture_remove(store->data_dir, staging_id, &ignored);
     session_close(&session);

@@ -26,6 +26,6 @@ int snapshot_store_update(const struct snapshot_store *store, const struct captu
 /* Creates the volume `name` from the snapshot whose ID starts with `id`. The volume appears only
  * once it is complete and durable. */
 int snapshot_store_restore(const struct snapshot_store *store, const char *id, const char *name,
-                           struct bytes about, struct error *error);
+                           struct bytes about, uint64_t dedicated_bytes, struct error *error);
 
 #endif

@@ -8,9 +8,11 @@
 #include "capture_hooks.h"
 #include "capture_internal.h"
 #include "capture_report.h"
-#include "dirtree/mirror.h"
+#include "conversions.h"
 #include "jobs.h"
-#include "volume/captures.h"
+#include "model/object/key_namespace.h"
+#include "pvc_storage.h"
+#include "runtime/freeze.h"
 #include "volume_reservation.h"
 #include "volumes_internal.h"
 
@@ -23,6 +25,8 @@
 #define REVIEW_SEALED_MS 100
 /* The least time that `shoal status` shows a failure which nothing retries. */
 #define PROBLEM_MS 600000
+/* A snapshot that holds on to less than this is not worth giving up. */
+#define PINNED_BYTES_MIN ((uint64_t)8 << 20)
 
 static void on_timer(uv_timer_t *timer);
 
@@ -41,7 +45,7 @@ static void gather_exclusive(struct captures *captures, const char *claim_key)
 {
     struct capture_hold *hold;
     TAILQ_FOREACH (hold, &captures->holds, in_captures)
-        if (hold->is_exclusive && capture_shares_namespace(claim_key, hold->source.claim_key))
+        if (hold->is_exclusive && model_keys_share_namespace(claim_key, hold->source.claim_key))
             hold->start_boot_ms = agent_now().boot_ms + GATHER_EXCLUSIVE_MS;
 }
 
@@ -54,6 +58,7 @@ struct capture_hold *capture_acquire(struct agent *agent, const struct capture_r
         .captures = agent->volumes->captures,
         .after_boot_ms = now_boot_ms > request->age_ms_max ? now_boot_ms - request->age_ms_max : 0,
         .keep_ms = request->keep_ms,
+        .dedicated_bytes = request->dedicated_bytes,
         .is_exclusive = request->is_exclusive,
         .done = done,
         .user = user};
@@ -93,6 +98,7 @@ static struct capture_tree *find_capture(const struct captures *captures,
     struct capture_tree *tree, *best = NULL;
     LIST_FOREACH (tree, &captures->trees, in_captures)
         if (waits_for(hold, tree) && tree->source.binding_hlc == hold->source.binding_hlc &&
+            !atomic_load(&tree->capture.is_revoked) &&
             tree->capture.generation > (best != NULL ? best->capture.generation : 0) &&
             tree->capture.instant.boot_ms > hold->after_boot_ms)
             best = tree;
@@ -105,10 +111,13 @@ static void decide(struct captures *captures, struct capture_hold *hold)
     if (agent->closing || agent->options->safe_mode)
         (void)error_set(&hold->error, ERROR_UNAVAILABLE, "the agent on node %s is %s", agent->name,
                         agent->closing ? "stopping" : "in safe mode");
-    else if (volume_is_sealed(agent, hold->source.claim_key))
+    else if (volume_is_sealed(agent, hold->source.claim_key) ||
+             conversions_include(agent, hold->source.claim_key))
         hold->start_boot_ms = agent_now().boot_ms + REVIEW_SEALED_MS;
-    else if (capture_source_find(agent, &hold->source, hold->is_exclusive, &hold->error) == 0)
+    else if (capture_source_find(agent, &hold->source, hold->is_exclusive, &hold->error) == 0) {
+        hold->is_exclusive = hold->is_exclusive && hold->source.filesystem_id == 0;
         hold->tree = find_capture(captures, hold);
+    }
     if (hold->tree != NULL) {
         hold->tree->holds_count++;
         if (hold->is_exclusive) /* Its reader may take it away, so never hand it out again. */
@@ -138,12 +147,59 @@ static void answer_holds(struct captures *captures)
     }
 }
 
+/* ---- Revoking */
+
+int capture_check(const struct capture *capture, struct error *error)
+{
+    if (!atomic_load(&capture->is_revoked))
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE, "%s",
+                     capture->tree.filesystem_id != 0
+                         ? "the volume is almost full, so its snapshot was given up; raise the "
+                           "PVC's size"
+                         : "a pod began to write to the volume while it was read");
+}
+
+/* A round may still be choosing the method, so every tree of an idle volume is revoked. */
+void captures_note_pod(struct agent *agent, const struct runtime_pod *pod)
+{
+    struct capture_tree *tree;
+    LIST_FOREACH (tree, &agent->volumes->captures->trees, in_captures)
+        if (tree->is_idle && (tree->round != NULL || tree->method == CAPTURE_IN_PLACE) &&
+            runtime_pod_writes_to(pod, tree->source.path))
+            atomic_store(&tree->capture.is_revoked, true);
+}
+
+void captures_give_way(struct agent *agent, uint64_t filesystem_id, uint64_t free_bytes,
+                       bool is_urgent)
+{
+    struct capture_tree *tree;
+    LIST_FOREACH (tree, &agent->volumes->captures->trees, in_captures)
+        if (tree->source.filesystem_id == filesystem_id && tree->round == NULL &&
+            (tree->holds_count == 0 ||
+             (is_urgent && free_bytes + PINNED_BYTES_MIN < tree->free_bytes))) {
+            atomic_store(&tree->capture.is_revoked, true);
+            schedule(agent->volumes->captures, 0);
+        }
+}
+
+bool captures_are_held(const struct agent *agent, uint64_t filesystem_id)
+{
+    const struct capture_tree *tree;
+    LIST_FOREACH (tree, &agent->volumes->captures->trees, in_captures)
+        if (tree->source.filesystem_id == filesystem_id && tree->holds_count > 0)
+            return true;
+    return false;
+}
+
 /* ---- Rounds */
 
 static void publish(struct captures *captures, const struct capture_round *round,
                     struct capture_tree *tree)
 {
-    tree->capture.fd = dirtree_mirror_fd(tree->mirror);
+    if (tree->method != CAPTURE_IN_PLACE)
+        atomic_store(&tree->capture.is_revoked, false);
+    tree->capture.tree.fd = tree->mirror != NULL ? dirtree_mirror_fd(tree->mirror) : tree->fd;
     tree->capture.instant = round->instant;
     tree->capture.generation = ++captures->generation;
     capture_report_success(captures->agent, tree->source.claim_key, CAPTURE_TAKING);
@@ -164,15 +220,35 @@ static void reject(struct captures *captures, const struct capture_round *round,
     capture_report_failure(captures->agent, tree->source.claim_key, CAPTURE_TAKING, &round->error,
                            tree->keep_boot_ms > until_boot_ms ? tree->keep_boot_ms : until_boot_ms);
     if (round->error.code == ERROR_NO_SPACE || round->error.code == ERROR_LIMIT ||
-        tree->mirror == NULL)
+        (tree->mirror == NULL && tree->method != CAPTURE_SNAPSHOT))
         tree->keep_boot_ms = 0;
+}
+
+/* Returns true if one of the volumes moves to a file system that can take snapshots. The requests
+ * then go on waiting. Its mirror is removed, because the conversion needs the space. */
+static bool converts(struct capture_round *round)
+{
+    struct pvc_storage storage;
+    for (size_t i = 0; i < round->trees_count && round->is_too_large; i++) {
+        struct capture_tree *tree = round->trees[i];
+        if (tree->method == CAPTURE_MIRROR && !tree->is_exclusive &&
+            pvc_storage_read(round->agent, tree->source.claim_key, &storage) &&
+            storage.plan.conversion != MODEL_CONVERSION_NEVER &&
+            conversions_start(round->agent, tree->source.claim_key,
+                              "its snapshots would freeze the pods for too long")) {
+            tree->keep_boot_ms = 0;
+            return true;
+        }
+    }
+    return false;
 }
 
 static void on_round_ended(void *context)
 {
     struct capture_round *round = context;
     struct captures *captures = round->agent->volumes->captures;
-    for (size_t i = 0; i < round->trees_count && !atomic_load(&round->cancelled); i++)
+    const bool has_result = !atomic_load(&round->cancelled) && !converts(round);
+    for (size_t i = 0; i < round->trees_count && has_result; i++)
         if (round->error.code == ERROR_NONE)
             publish(captures, round, round->trees[i]);
         else
@@ -284,10 +360,14 @@ void captures_close(struct agent *agent)
 {
     struct captures *captures = agent->volumes->captures;
     struct capture_round *round;
+    struct capture_tree *tree;
     LIST_FOREACH (round, &captures->rounds, in_captures) {
         atomic_store(&round->cancelled, true);
         capture_hooks_hurry(round->hooks);
     }
+    LIST_FOREACH (tree, &captures->trees, in_captures) /* Ends the copies of clones. */
+        if (tree->source.filesystem_id != 0)
+            atomic_store(&tree->capture.is_revoked, true);
     while (!LIST_EMPTY(&captures->rounds) || captures->is_resuming)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     answer_holds(captures);

@@ -1,4 +1,4 @@
-/* Captures of volumes in use (docs/adr/0082). A capture is a private directory tree on the volume's
+/* Captures of volumes in use (docs/adr/0082, 0191). A capture is a directory tree on the volume's
  * node that equals the volume at one instant, as if its pods had been killed then. Clones,
  * snapshots, replicas and backups read captures instead of live data.
  *
@@ -10,22 +10,25 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/time.h"
+#include "volume/captures.h"
 
 struct agent;
+struct runtime_pod;
 
-/* Neither this struct nor the tree changes until capture_release(), and any thread may read both.
- * Never write to the tree. Its contents come from pods, so do not follow links or open devices. */
+/* Until capture_release(), only `is_revoked` changes, and any thread may read the struct and the
+ * tree. Never write to the tree. Its contents come from pods, so do not follow links or open
+ * devices. */
 struct capture {
-    const char *path; /* The top directory, which corresponds to the volume's `data`. */
-    int fd;           /* The same directory. Reopen it to list it, since others share it. */
+    struct volume_capture tree;
+    /* The tree may be changing, or its space is needed. Stop reading, and discard what was read. */
+    atomic_bool is_revoked;
     /* The tree has every write that completed before this instant, on the clock of agent_now(). */
     struct instant instant;
     /* Grows with each capture that this agent takes. Equal generations have equal contents. */
     uint64_t generation;
     /* Identifies the tree; random and never 0. Within one tree, a file whose inode
-     * number and ctime are the same as in an earlier capture has not changed. Use the ctime: a file
-     * can change while its size and mtime stay the same. */
+     * number and settled ctime are the same as in an earlier capture has not changed. Use the
+     * ctime: a file can change while its size and mtime stay the same. */
     uint64_t tree_id;
 };
 
@@ -37,8 +40,10 @@ struct capture_request {
      * recurring consumer passes a few times its interval, and others pass 0. */
     uint64_t keep_ms;
     /* Asks for a new tree that nobody else reads, which the caller may turn into a volume
-     * (volume/captures.h). This also works for hostPath and local PersistentVolumes. */
+     * (volume/captures.h). This also works for hostPath and local PersistentVolumes. A volume with
+     * a dedicated file system gives a shared snapshot instead. */
     bool is_exclusive;
+    uint64_t dedicated_bytes; /* For such a new tree; see volume/filesystem.h. */
 };
 
 /* Exactly one of `capture` and `error` is NULL. `error` is valid only during the call:
@@ -63,6 +68,20 @@ struct capture_hold *capture_acquire(struct agent *agent, const struct capture_r
 /* Cancels the request or releases its capture, and frees `hold`. Call it exactly once for each
  * hold, also after an error, and before volumes_free(). May be called from `done`. Accepts NULL. */
 void capture_release(struct capture_hold *hold);
+
+/* Fails with the reason if the capture has been revoked. Call it after the last read, before the
+ * result takes effect. Any thread may call it. */
+int capture_check(const struct capture *capture, struct error *error);
+
+/* Revokes the captures that are a volume's own directory, if the pod writes to that. Call it before
+ * the pod starts. */
+void captures_note_pod(struct agent *agent, const struct runtime_pod *pod);
+/* Removes the unused snapshots of a file system that has only `free_bytes` left. If `is_urgent` is
+ * set, also revokes those that are being read, if space has been lost since they were taken. */
+void captures_give_way(struct agent *agent, uint64_t filesystem_id, uint64_t free_bytes,
+                       bool is_urgent);
+/* Returns true if a snapshot of the file system is being read. */
+bool captures_are_held(const struct agent *agent, uint64_t filesystem_id);
 
 /* Returns a random ID for a directory in volume/captures.h. Any thread may call it. */
 uint64_t capture_new_id(void);

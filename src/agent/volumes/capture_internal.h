@@ -1,6 +1,6 @@
-/* A hold asks for a capture. A tree is a mirror of one volume, and has a capture between two
+/* A hold asks for a capture. A tree follows one volume, and has a capture between two
  * updates. A round updates some trees under one freeze. Everything belongs to the event loop,
- * except that a round's job uses the mirrors of its trees. */
+ * except that a round's job uses the contents of its trees. */
 #ifndef SHOAL_AGENT_VOLUMES_CAPTURE_INTERNAL_H
 #define SHOAL_AGENT_VOLUMES_CAPTURE_INTERNAL_H
 
@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "capture.h"
+#include "dirtree/mirror.h"
 #include "model/kind.h"
 
 /* The data of a PVC. */
@@ -17,15 +18,30 @@ struct capture_source {
     char *path;
     /* The hybrid logical clock of the binding, which changes when the PVC gets other data. */
     uint64_t binding_hlc;
+    uint64_t filesystem_id; /* 0 for a directory. */
+};
+
+enum capture_method {
+    CAPTURE_MIRROR,   /* A copy, which is completed during the freeze. */
+    CAPTURE_SNAPSHOT, /* Of a dedicated file system. */
+    CAPTURE_IN_PLACE, /* The directory itself, while no pod writes to it. */
 };
 
 struct capture_tree {
     LIST_ENTRY(capture_tree) in_captures;
     struct agent *agent;
     struct capture_source source;
-    struct capture capture;        /* `generation` is 0 unless the mirror is exact. */
-    char *path;                    /* The memory of `capture.path`. */
+    uint64_t id;            /* Of the mirror's directory (volume/captures.h). */
+    struct capture capture; /* `generation` is 0 unless the tree is exact. */
+    enum capture_method method;
     struct dirtree_mirror *mirror; /* NULL until a round creates it. */
+    uint64_t dedicated_bytes;      /* For the mirror. */
+    uint32_t free_percent_min;     /* Of the mirror's file system. */
+    int fd;                        /* The capture, if it is not a mirror; otherwise -1. */
+    uint64_t snapshot_id;          /* 0 if there is none. */
+    uint64_t free_bytes;           /* In the file system, when the snapshot was taken. */
+    bool is_idle;                  /* No pod wrote to the volume when the last round began. */
+    bool was_revoked;              /* A pod has started while the volume was read in place. */
     struct capture_round *round;   /* The round that is updating the tree, or NULL. */
     bool is_exclusive;             /* Serves one exclusive request. */
     size_t holds_count;
@@ -46,10 +62,13 @@ struct capture_round {
     struct capture_hooks *hooks;
     struct runtime_freeze *freeze;
     uint64_t freeze_ms;
+    uint32_t freeze_ms_max;
+    uint64_t precopy_ms; /* How long the last pass before the freeze took. */
 
     /* The result. */
     struct instant instant;
     struct error error;
+    bool is_too_large; /* The error is that no freeze would be long enough. */
 };
 
 enum capture_state { CAPTURE_WAITING, CAPTURE_DECIDED, CAPTURE_ANSWERED };
@@ -60,7 +79,7 @@ struct capture_hold {
     struct capture_source source; /* `path` is NULL until the request is first examined. */
     boot_ms_t after_boot_ms;      /* The capture must be newer than this. */
     boot_ms_t start_boot_ms;      /* No round starts for the hold before this. */
-    uint64_t keep_ms;
+    uint64_t keep_ms, dedicated_bytes;
     bool is_exclusive;
     capture_done_fn *done;
     void *user;
@@ -92,11 +111,19 @@ void capture_tree_free(struct capture_tree *tree);
 bool capture_tree_mirrors(const struct capture_tree *tree, const struct capture_source *source);
 /* Keeps a shared tree for at least `keep_ms` from now. */
 void capture_tree_keep(struct capture_tree *tree, uint64_t keep_ms);
-/* Removes the unused trees that have expired, or all of them if the disk is almost full. */
+/* Removes the unused trees that have expired, or all mirrors if the disk is almost full. */
 void capture_trees_expire(struct captures *captures);
 
+/* ---- capture_copy.c, on a job's thread */
+/* Drops the tree's capture, and chooses the method for the next one. */
+int capture_copy_begin(struct capture_tree *tree, struct error *error);
+/* Makes one pass. `ret_cost` is set only for a mirror. */
+int capture_copy_update(struct capture_tree *tree, struct dirtree_pass pass,
+                        struct dirtree_pass_cost *ret_cost, struct error *error);
+/* Frees what the tree has besides a mirror. */
+void capture_copy_drop(struct capture_tree *tree);
+
 /* ---- capture_plan.c */
-bool capture_shares_namespace(const char *claim_key, const char *other_key);
 bool capture_needs_round(const struct capture_hold *hold);
 /* Returns a round that serves the hold, or NULL if the hold has to wait. */
 struct capture_round *capture_round_new(struct captures *captures, const struct capture_hold *hold);

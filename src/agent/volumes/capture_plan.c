@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "capture_hooks.h"
 #include "capture_internal.h"
+#include "model/object/key_namespace.h"
+#include "pvc_storage.h"
 #include "runtime/active_pods.h"
 #include "runtime/freeze.h"
 
@@ -17,6 +19,7 @@ struct group {
     const char **paths;
     size_t count, capacity;
     const char *current; /* The path whose pods are being visited. */
+    bool has_writer;
 };
 
 static bool has_path(const char *const *paths, size_t count, const char *path)
@@ -40,6 +43,7 @@ static bool add_volumes(void *context, const struct runtime_pod *pod)
     struct group *group = context;
     if (!runtime_pod_writes_to(pod, group->current))
         return true;
+    group->has_writer = true;
     for (size_t i = 0; i < pod->volumes_count; i++)
         if (pod->volumes[i].persistent && pod->volumes[i].host_path != NULL &&
             runtime_pod_writes_volume(pod, &pod->volumes[i]))
@@ -58,11 +62,6 @@ static struct group find_group(struct agent *agent, const char *path)
     return group;
 }
 
-bool capture_shares_namespace(const char *claim_key, const char *other_key)
-{
-    return strncmp(claim_key, other_key, (size_t)(strrchr(claim_key, '/') - claim_key) + 1) == 0;
-}
-
 bool capture_needs_round(const struct capture_hold *hold)
 {
     return hold->state == CAPTURE_WAITING && hold->source.path != NULL &&
@@ -74,7 +73,7 @@ static bool is_namespace_busy(const struct captures *captures, const char *claim
     size_t count = 0;
     const struct capture_round *round;
     LIST_FOREACH (round, &captures->rounds, in_captures)
-        count += capture_shares_namespace(claim_key, round->trees[0]->source.claim_key);
+        count += model_keys_share_namespace(claim_key, round->trees[0]->source.claim_key);
     return count >= ROUNDS_PER_NAMESPACE_MAX;
 }
 
@@ -108,6 +107,11 @@ static struct capture_tree *find_idle(const struct captures *captures,
 
 static void add_tree(struct capture_round *round, struct capture_tree *tree)
 {
+    struct pvc_storage storage;
+    if (pvc_storage_read(round->agent, tree->source.claim_key, &storage) &&
+        storage.freeze_ms_max > round->freeze_ms_max)
+        round->freeze_ms_max = storage.freeze_ms_max;
+    tree->was_revoked = atomic_exchange(&tree->capture.is_revoked, false);
     tree->round = round;
     tree->capture.generation = 0;
     round->paths[round->trees_count] = tree->source.path;
@@ -125,6 +129,7 @@ static void add_request(struct captures *captures, struct capture_round *round,
     if (tree == NULL)
         return;
     tree->source.binding_hlc = hold->source.binding_hlc;
+    tree->dedicated_bytes = hold->is_exclusive ? hold->dedicated_bytes : 0;
     capture_tree_keep(tree, hold->keep_ms);
     add_tree(round, tree);
 }
@@ -165,6 +170,8 @@ struct capture_round *capture_round_new(struct captures *captures, const struct 
         add_request(captures, round, hold);
     if (round->trees_count > 0)
         add_companions(captures, round, &group);
+    for (size_t i = 0; i < round->trees_count; i++)
+        round->trees[i]->is_idle = !group.has_writer && !round->trees[i]->is_exclusive;
     mem_free(group.paths);
     if (round->trees_count > 0)
         return round;

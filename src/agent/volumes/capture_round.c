@@ -1,7 +1,6 @@
 /* Updates the trees of one round: copies while the pods run, runs the hooks, freezes the pods,
  * copies what is left, and thaws them. This code runs on a job's thread, except for the functions
  * that it passes to jobs_call(). */
-#include <errno.h>
 #include <inttypes.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -10,69 +9,30 @@
 #include "capture_hooks.h"
 #include "capture_internal.h"
 #include "capture_report.h"
-#include "dirtree/mirror.h"
 #include "jobs.h"
+#include "model/object/volume_policy.h"
 #include "os/clock.h"
-#include "os/file.h"
 #include "runtime/freeze.h"
-#include "volume/captures.h"
-#include "volume/import.h"
 
-/* Leaves time for the thaw itself, so that no pod stops for a whole second. */
-#define FREEZE_MS_MAX 900
 /* A pass that writes less than this is so short that the next one will find little to write. */
 #define QUIET_BYTES     ((uint64_t)32 << 20)
 #define PRECOPIES_MAX   8
 #define ATTEMPTS_MAX    5
 #define RETRY_MS        1000
-#define MEASURE_MS_MAX  2000
 #define CANCEL_CHECK_MS 50
 
 /* ---- Copying */
-
-/* Fails early, so that a volume that is too large does not fill the disk at every attempt. */
-static int check_space(const struct capture_tree *tree, int from_fd, struct error *error)
-{
-    struct dirtree_size size = {.bytes = 0};
-    if (!dirtree_mirror_has_reflinks(tree->mirror))
-        dirtree_measure(from_fd, ".", MEASURE_MS_MAX, &size);
-    if (size.bytes <= volume_available_bytes(tree->agent->options->data_dir))
-        return 0;
-    return error_set(error, ERROR_NO_SPACE,
-                     "a copy of the volume (%" PRIu64
-                     " MiB) would leave less than %d%% of the disk "
-                     "free",
-                     size.bytes >> 20, VOLUME_FREE_PERCENT_MIN);
-}
-
-static int create_mirror(struct capture_tree *tree, int from_fd, struct error *error)
-{
-    int fd = volume_capture_create(tree->agent->options->data_dir, tree->capture.tree_id, error);
-    tree->mirror = fd < 0 ? NULL : dirtree_mirror_new(fd, error);
-    fd_close(fd);
-    return tree->mirror == NULL ? -1 : check_space(tree, from_fd, error);
-}
 
 /* Makes one pass over every tree, and adds up the costs. */
 static int update_trees(struct capture_round *round, struct dirtree_pass pass,
                         struct dirtree_pass_cost *ret_cost)
 {
-    struct error *error = &round->error;
     int result = 0;
     *ret_cost = (struct dirtree_pass_cost){.cpu_ms = 0};
-    pass.free_percent_min = VOLUME_FREE_PERCENT_MIN;
     pass.cancelled = &round->cancelled;
     for (size_t i = 0; i < round->trees_count && result == 0; i++) {
-        struct capture_tree *tree = round->trees[i];
         struct dirtree_pass_cost cost = {.cpu_ms = 0};
-        pass.from_fd = open(round->paths[i], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (pass.from_fd < 0)
-            return error_set_errno(error, errno, "cannot open the volume");
-        if (tree->mirror == NULL)
-            result = create_mirror(tree, pass.from_fd, error);
-        if (result == 0)
-            result = dirtree_mirror_update(tree->mirror, &pass, &cost, error);
-        fd_close(pass.from_fd);
+        result = capture_copy_update(round->trees[i], pass, &cost, &round->error);
         ret_cost->compared_bytes += cost.compared_bytes;
         ret_cost->written_bytes += cost.written_bytes;
         ret_cost->cpu_ms += cost.cpu_ms;
@@ -83,7 +43,8 @@ static int update_trees(struct capture_round *round, struct dirtree_pass pass,
 static int tidy_trees(struct capture_round *round)
 {
     for (size_t i = 0; i < round->trees_count; i++)
-        if (dirtree_mirror_tidy(round->trees[i]->mirror, &round->error) < 0)
+        if (round->trees[i]->mirror != NULL &&
+            dirtree_mirror_tidy(round->trees[i]->mirror, &round->error) < 0)
             return -1;
     return 0;
 }
@@ -95,11 +56,14 @@ static int precopy(struct capture_round *round, struct dirtree_pass_cost *ret_co
     uint64_t settled_ms = monotonic_ms() + DIRTREE_MIRROR_SETTLE_MS, previous_cpu_ms = UINT64_MAX;
     for (unsigned i = 0; i < PRECOPIES_MAX; i++) {
         /* Files that were written just before the round are compared until they have settled. */
-        bool is_settled = monotonic_ms() > settled_ms;
+        const uint64_t began_ms = monotonic_ms();
+        bool is_settled = began_ms > settled_ms;
         if (update_trees(round, (struct dirtree_pass){.is_final = false}, ret_cost) < 0 ||
             tidy_trees(round) < 0)
             return -1;
-        if ((ret_cost->cpu_ms <= FREEZE_MS_MAX / 2 && ret_cost->written_bytes <= QUIET_BYTES) ||
+        round->precopy_ms = monotonic_ms() - began_ms;
+        if ((ret_cost->cpu_ms <= round->freeze_ms_max / 2 &&
+             ret_cost->written_bytes <= QUIET_BYTES) ||
             ret_cost->cpu_ms > previous_cpu_ms / 4 * 3)
             break;
         if (is_settled)
@@ -142,7 +106,7 @@ static void begin_freeze(void *owner, void *context)
     struct capture_round *round = context;
     const struct runtime_freeze_options options = {.host_paths = round->paths,
                                                    .host_paths_count = round->trees_count,
-                                                   .duration_ms_max = FREEZE_MS_MAX,
+                                                   .duration_ms_max = round->freeze_ms_max,
                                                    .on_requested = on_step_done,
                                                    .user = round};
     round->instant = agent_now();
@@ -182,19 +146,30 @@ static int copy_frozen(struct capture_round *round)
     }
     (void)setpriority(PRIO_PROCESS, 0, nice);
     if (round->error.code == ERROR_TIMEOUT)
-        (void)error_prefix(&round->error, "the pods may be frozen for only %d ms", FREEZE_MS_MAX);
+        (void)error_prefix(&round->error, "the pods may be frozen for only %" PRIu32 " ms",
+                           round->freeze_ms_max);
     return round->error.code == ERROR_NONE ? 0 : -1;
 }
 
 static int reject_cost(struct capture_round *round, const struct dirtree_pass_cost *cost)
 {
+    round->is_too_large = true;
     return error_set(&round->error, ERROR_TIMEOUT,
-                     "the pods would be frozen for over %" PRIu64 " ms, and the limit is %d ms. %s",
-                     cost->cpu_ms, FREEZE_MS_MAX,
+                     "the pods would be frozen for over %" PRIu64 " ms, and the limit is %" PRIu32
+                     " ms. %s; annotate the PVC with " MODEL_VOLUME_FILESYSTEM
+                     "=dedicated, or raise " MODEL_VOLUME_SNAPSHOT_FREEZE,
+                     cost->cpu_ms, round->freeze_ms_max,
                      cost->compared_bytes > QUIET_BYTES
-                         ? "Large files are being written; keep the volumes on a file system with "
-                           "reflinks (XFS or Btrfs)"
+                         ? "Large files are being written"
                          : "The volume has too many files or extents");
+}
+
+/* Without a freeze, the snapshot of one file system is still what a power failure could leave. That
+ * is better than none if the disk is too slow, or pods keep starting. */
+static bool skips_freeze(const struct capture_round *round, unsigned attempt)
+{
+    return round->trees_count == 1 && round->trees[0]->method == CAPTURE_SNAPSHOT &&
+           (attempt > 1 || round->precopy_ms > 2 * (uint64_t)round->freeze_ms_max);
 }
 
 static void pause_before_retry(const struct capture_round *round)
@@ -208,8 +183,12 @@ static void pause_before_retry(const struct capture_round *round)
 static int freeze_and_copy(struct capture_round *round, struct dirtree_pass_cost cost)
 {
     for (unsigned attempt = 1;; attempt++) {
-        if (cost.cpu_ms > FREEZE_MS_MAX && capture_hooks_pods_count(round->hooks) > 0)
+        if (cost.cpu_ms > round->freeze_ms_max && capture_hooks_pods_count(round->hooks) > 0)
             return reject_cost(round, &cost);
+        if (skips_freeze(round, attempt)) {
+            round->instant = agent_now();
+            return update_trees(round, (struct dirtree_pass){.is_final = true}, &cost);
+        }
         if (copy_frozen(round) == 0)
             return 0;
         if (attempt == ATTEMPTS_MAX ||
@@ -226,7 +205,11 @@ void capture_round_run(void *context)
 {
     struct capture_round *round = context;
     struct dirtree_pass_cost cost;
-    if (precopy(round, &cost) < 0)
+    for (size_t i = 0; i < round->trees_count; i++)
+        if (capture_copy_begin(round->trees[i], &round->error) < 0)
+            return;
+    round->instant = agent_now();
+    if (round->trees[0]->method == CAPTURE_IN_PLACE || precopy(round, &cost) < 0)
         return;
     run_step(round, begin_pre_hooks);
     /* A hook usually makes the application write its buffers. */

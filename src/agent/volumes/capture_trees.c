@@ -1,19 +1,19 @@
 /* Creates and removes the trees of captures. */
 #include <string.h>
 
-#include <sodium.h>
-
 #include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "capture_internal.h"
 #include "dirtree/mirror.h"
 #include "jobs.h"
+#include "os/file.h"
 #include "pvc.h"
-#include "volume/captures.h"
+#include "volume/filesystem.h"
 #include "volume/import.h"
 
-/* How long a volume's second tree is kept, in case two readers overlap again. */
+/* How long a volume's second tree is kept, in case two readers overlap again. A snapshot is kept
+ * for as long, because it holds on to overwritten data. */
 #define SECOND_TREE_MS 600000
 
 int capture_source_find(const struct agent *agent, struct capture_source *source,
@@ -36,6 +36,7 @@ int capture_source_find(const struct agent *agent, struct capture_source *source
         mem_free(source->path);
         source->path = mem_strdup(json_text(data));
         source->binding_hlc = bound.version.hlc;
+        source->filesystem_id = volume_fs_of(AT_FDCWD, source->path);
     }
     return is_supported ? 0
                         : error_set(error, ERROR_UNSUPPORTED,
@@ -46,27 +47,22 @@ int capture_source_find(const struct agent *agent, struct capture_source *source
 bool capture_tree_mirrors(const struct capture_tree *tree, const struct capture_source *source)
 {
     return strcmp(tree->source.claim_key, source->claim_key) == 0 &&
-           strcmp(tree->source.path, source->path) == 0;
-}
-
-uint64_t capture_new_id(void)
-{
-    uint64_t id;
-    randombytes_buf(&id, sizeof(id));
-    return id | 1;
+           strcmp(tree->source.path, source->path) == 0 &&
+           tree->source.filesystem_id == source->filesystem_id;
 }
 
 struct capture_tree *capture_tree_new(struct captures *captures,
                                       const struct capture_source *source, bool is_exclusive)
 {
     struct capture_tree *tree = MEM_NEW(struct capture_tree);
-    buf_auto_t path = BUF_INIT;
-    *tree = (struct capture_tree){
-        .agent = captures->agent, .source = *source, .is_exclusive = is_exclusive};
+    *tree = (struct capture_tree){.agent = captures->agent,
+                                  .source = *source,
+                                  .id = capture_new_id(),
+                                  .fd = -1,
+                                  .is_exclusive = is_exclusive};
     tree->source.path = mem_strdup(source->path);
-    tree->capture.tree_id = capture_new_id();
-    volume_capture_path(captures->agent->options->data_dir, tree->capture.tree_id, &path);
-    tree->capture.path = tree->path = mem_strdup(buf_text(&path));
+    tree->capture.tree.filesystem_id = source->filesystem_id;
+    tree->capture.tree_id = source->filesystem_id != 0 ? source->filesystem_id : tree->id;
     LIST_INSERT_HEAD(&captures->trees, tree, in_captures);
     return tree;
 }
@@ -74,7 +70,7 @@ struct capture_tree *capture_tree_new(struct captures *captures,
 void capture_tree_free(struct capture_tree *tree)
 {
     dirtree_mirror_free(tree->mirror);
-    mem_free(tree->path);
+    fd_close(tree->fd);
     mem_free(tree->source.path);
     mem_free(tree);
 }
@@ -93,8 +89,11 @@ static void remove_files(void *context)
     struct capture_tree *tree = context;
     dirtree_mirror_free(tree->mirror);
     tree->mirror = NULL;
-    (void)volume_capture_remove(tree->agent->options->data_dir, tree->capture.tree_id,
-                                &tree->removal_error);
+    capture_copy_drop(tree);
+    if (tree->source.filesystem_id != 0)
+        (void)volume_fs_flush(tree->agent->options->data_dir, tree->source.filesystem_id,
+                              &ERROR_INIT);
+    (void)volume_capture_remove(tree->agent->options->data_dir, tree->id, &tree->removal_error);
 }
 
 static void on_removed(void *context)
@@ -122,19 +121,34 @@ static bool is_needed(const struct captures *captures, const struct capture_tree
     if (tree->holds_count > 0 || tree->round != NULL)
         return true;
     source.path = NULL;
-    bool needed = tree->keep_boot_ms > agent_now().boot_ms && !is_superseded(captures, tree) &&
-                  capture_source_find(captures->agent, &source, false, &ignored) == 0 &&
-                  capture_tree_mirrors(tree, &source) &&
-                  volume_available_bytes(captures->agent->options->data_dir) > 0;
+    bool needed =
+        tree->keep_boot_ms > agent_now().boot_ms && !is_superseded(captures, tree) &&
+        capture_source_find(captures->agent, &source, false, &ignored) == 0 &&
+        capture_tree_mirrors(tree, &source) &&
+        (tree->mirror == NULL || volume_available_bytes(captures->agent->options->data_dir) > 0);
     mem_free(source.path);
     return needed;
 }
 
+static bool has_stale_snapshot(const struct capture_tree *tree)
+{
+    return tree->holds_count == 0 && tree->round == NULL && tree->snapshot_id != 0 &&
+           (atomic_load(&tree->capture.is_revoked) ||
+            agent_now().boot_ms > tree->capture.instant.boot_ms + SECOND_TREE_MS);
+}
+
+/* An empty tree replaces a stale snapshot, so that the volume still shares its group's freeze. */
 void capture_trees_expire(struct captures *captures)
 {
     struct capture_tree *tree, *next;
     LIST_FOREACH_SAFE(tree, &captures->trees, in_captures, next)
-    if (!is_needed(captures, tree) &&
-        jobs_start(captures->agent->jobs, remove_files, on_removed, tree))
+    {
+        bool is_kept = is_needed(captures, tree);
+        if ((is_kept && !has_stale_snapshot(tree)) ||
+            !jobs_start(captures->agent->jobs, remove_files, on_removed, tree))
+            continue;
         LIST_REMOVE(tree, in_captures);
+        if (is_kept)
+            capture_tree_new(captures, &tree->source, false)->keep_boot_ms = tree->keep_boot_ms;
+    }
 }

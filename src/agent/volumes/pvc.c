@@ -15,6 +15,7 @@
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
 #include "model/validation/canonical.h"
+#include "pvc_storage.h"
 #include "state/persistence.h"
 #include "volume/manifest.h"
 #include "volume/receipt.h"
@@ -187,6 +188,7 @@ struct creation {
     char name[MODEL_NAME_CHARS_MAX + 1];
     char *metadata;
     size_t metadata_bytes;
+    uint64_t dedicated_bytes;
     struct error error;
 };
 
@@ -196,7 +198,7 @@ static void create(void *context)
     (void)volume_create(
         creation->agent->options->data_dir, creation->name,
         (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
-        &creation->error);
+        creation->dedicated_bytes, &creation->error);
 }
 
 static void on_created(void *context)
@@ -218,7 +220,7 @@ static void on_created(void *context)
     }
 }
 
-/* Starts creating the volume unless another creation is running. Each takes only milliseconds. */
+/* Starts creating the volume unless another creation is running. Each takes at most a second. */
 static int start_creation(struct agent *agent, const char *claim_key,
                           const struct model_binding *binding, struct error *error)
 {
@@ -227,7 +229,8 @@ static int start_creation(struct agent *agent, const char *claim_key,
         struct creation *creation = MEM_NEW(struct creation);
         json_auto_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
                                           model_uid_format(binding->claim_uid, uid));
-        *creation = (struct creation){.agent = agent, .error = ERROR_INIT};
+        *creation = (struct creation){.agent = agent,
+                                      .dedicated_bytes = pvc_dedicated_bytes(agent, claim_key)};
         (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
         creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
         agent->volumes->creating = jobs_start(agent->jobs, create, on_created, creation);

@@ -10,6 +10,7 @@
 #include "jobs.h"
 #include "model/validation/canonical.h"
 #include "pvc.h"
+#include "pvc_storage.h"
 #include "snapshots/snapshot_tasks.h"
 #include "state/submit.h"
 #include "volume/captures.h"
@@ -33,6 +34,7 @@ struct clone {
     char source[MODEL_NAME_CHARS_MAX + 1];
     uint8_t claim_uid[16];
     char volume[MODEL_NAME_CHARS_MAX + 1];
+    uint64_t dedicated_bytes; /* See volume/filesystem.h. */
     struct capture_hold *hold;
     const struct capture *capture;
     char snapshot[MODEL_SNAPSHOT_ID_CHARS + 1]; /* The source's snapshot to restore, or "". */
@@ -99,12 +101,22 @@ static void begin_binding(struct clone *clone)
 
 /* ---- Copying */
 
+/* A snapshot is in the source's file system, so it is copied instead of renamed. */
 static void accept_capture(void *context)
 {
     struct clone *clone = context;
-    (void)volume_capture_accept(
-        clone->agent->options->data_dir, clone->capture->tree_id, clone->volume,
-        (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes}, &clone->error);
+    const char *data_dir = clone->agent->options->data_dir;
+    const struct capture *capture = clone->capture;
+    const struct bytes about = {(const uint8_t *)clone->metadata, clone->metadata_bytes};
+    const bool is_snapshot = capture->tree.filesystem_id != 0;
+    const uint64_t id = is_snapshot ? capture_new_id() : capture->tree_id;
+    if (!is_snapshot || volume_capture_copy(data_dir, id, clone->dedicated_bytes, capture->tree.fd,
+                                            &capture->is_revoked, &clone->error) == 0)
+        (void)volume_capture_accept(data_dir, id, clone->volume, about, &clone->error);
+    else
+        (void)capture_check(capture, &clone->error);
+    if (is_snapshot)
+        (void)volume_capture_remove(data_dir, id, &ERROR_INIT);
 }
 
 static void on_copied(void *context)
@@ -136,7 +148,8 @@ static int restore_snapshot(void *context, const struct snapshot_store *store, s
     const struct clone *clone = context;
     return snapshot_store_restore(
         store, clone->snapshot, clone->volume,
-        (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes}, error);
+        (struct bytes){(const uint8_t *)clone->metadata, clone->metadata_bytes},
+        clone->dedicated_bytes, error);
 }
 
 static void on_restored(void *context, const struct error *error)
@@ -150,7 +163,8 @@ static void begin_copy(struct clone *clone, const struct bound_pvc *source, cons
 {
     if (snapshot[0] == '\0') {
         const struct capture_request request = {.claim_key = source->claim.key,
-                                                .is_exclusive = true};
+                                                .is_exclusive = true,
+                                                .dedicated_bytes = clone->dedicated_bytes};
         clone->hold = capture_acquire(clone->agent, &request, on_captured, clone);
         return;
     }
@@ -194,7 +208,8 @@ static struct clone *clone_new(struct agent *agent, const struct core_object *cl
                                const char *source)
 {
     struct clone *clone = MEM_NEW(struct clone);
-    *clone = (struct clone){.agent = agent, .error = ERROR_INIT};
+    *clone =
+        (struct clone){.agent = agent, .dedicated_bytes = pvc_dedicated_bytes(agent, claim->key)};
     (void)model_key_parse(claim->key, &clone->key);
     (void)snprintf(clone->claim, sizeof(clone->claim), "%s", claim->key);
     (void)snprintf(clone->source, sizeof(clone->source), "%s", source);

@@ -199,7 +199,7 @@ static void collect_on_loop(void *owner, void *context)
     struct stat status;
     uint64_t hidden_count = core_hidden_count(agent->core);
     if (!agent->closing && volume_find(agent->options->data_dir, inquiry->name, &path) &&
-        stat(buf_text(&path), &status) == 0) {
+        lstat(buf_text(&path), &status) == 0) {
         inquiry->facts =
             (struct volume_facts){.self = agent->identity.id,
                                   .inode = status.st_ino,

@@ -43,6 +43,15 @@ static struct volume_reservation *find_reservation(const struct agent *agent,
     return reservation;
 }
 
+void volume_reservation_hold(struct agent *agent, const struct api_volume_assignment *assignment)
+{
+    if (find_reservation(agent, assignment) != NULL)
+        return;
+    struct volume_reservation *reservation = MEM_NEW(struct volume_reservation);
+    reservation->assignment = assignment;
+    LIST_INSERT_HEAD(&agent->volumes->reservations, reservation, link);
+}
+
 static bool note_last_user(void *context, const struct runtime_pod *pod)
 {
     struct last_user *user = context;
@@ -60,11 +69,7 @@ static void reserve_and_stop(void *owner, void *context)
     struct agent *agent = owner;
     struct last_user *user = context;
     buf_auto_t path = BUF_INIT;
-    if (find_reservation(agent, user->assignment) == NULL) {
-        struct volume_reservation *reservation = MEM_NEW(struct volume_reservation);
-        reservation->assignment = user->assignment;
-        LIST_INSERT_HEAD(&agent->volumes->reservations, reservation, link);
-    }
+    volume_reservation_hold(agent, user->assignment);
     volume_facts_stop_users(agent, user->assignment->name);
     volume_data_path(agent->options->data_dir, user->assignment->name, &path);
     user->path = buf_text(&path);

@@ -10,6 +10,8 @@ struct agent;
 struct api_volume_assignment;
 struct error;
 
+/* Lets no further pod start with the volume of the assignment's PVC. */
+void volume_reservation_hold(struct agent *agent, const struct api_volume_assignment *assignment);
 /* Reserves the volume of the assignment's PVC, stops its pods and waits until they have exited.
  * Fails if one outlasts its grace period or the agent is stopping. Call it from a job's thread, and
  * `volume_reservation_end` also after a failure. `assignment` must stay valid until then. */

@@ -3,6 +3,7 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "capture.h"
+#include "filesystems.h"
 #include "remote_servers.h"
 #include "replica_tasks.h"
 #include "snapshots/snapshots.h"
@@ -23,6 +24,7 @@ void volumes_init(struct agent *agent)
     agent_timer_init(agent, &agent->volumes->replicas_timer);
     agent_timer_init(agent, &agent->volumes->replicas_load_timer);
     captures_init(agent);
+    filesystems_init(agent);
 }
 
 void volumes_close(struct agent *agent)
@@ -36,6 +38,7 @@ void volumes_free(struct agent *agent)
     volume_review_close(agent);
     volume_clone_free_all(agent);
     captures_free(agent);
+    filesystems_free(agent);
     mem_free(agent->volumes);
 }
 

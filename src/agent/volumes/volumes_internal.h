@@ -23,6 +23,9 @@ struct volumes {
 
     LIST_HEAD(, volume_reservation) reservations; /* Volumes whose data is being replaced. */
 
+    struct filesystems *filesystems;
+    LIST_HEAD(, conversion) conversions;
+
     struct captures *captures;
     LIST_HEAD(, capture_hooks) capture_hooks;
     LIST_HEAD(, capture_failure) capture_failures; /* The latest comes first. */

@@ -88,8 +88,13 @@ static const struct {
                        "failures of each PVC."},
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
+    {"VolumeFileSystem", "Check the disk of {name} and its kernel messages with `journalctl -k`."},
+    {"VolumeInDirectory", "Follow the message, or accept the limits of a directory with `shoal "
+                          "annotate pvc NAME shoal.dev/filesystem=host`."},
     {"VolumeMissing", "Mount the disk with the volume on {name} again, or restore the volume from "
                       "a backup. `shoal volume list -A` shows which PVCs are affected."},
+    {"VolumeNotConverted", "Fix the error in the message, or keep the directory with `shoal "
+                           "annotate pvc NAME --overwrite shoal.dev/filesystem=host`."},
     {"VolumeRecovery", "Bring back the voters that `shoal lease list` shows as down. Then check "
                        "the volumes with `shoal volume list -A`."},
     {"WebhookFailing",

@@ -74,7 +74,8 @@ static int commit(struct repository *repository, const struct repository_backup_
 {
     struct error ignored = ERROR_INIT;
     struct id id;
-    if (repository_confirm_lock(repository, error) < 0 ||
+    if (repository_keep_alive(repository, error) < 0 ||
+        repository_confirm_lock(repository, error) < 0 ||
         snapshot_write(repository, options, root, result, &id, error) < 0)
         return -1;
     if (repository_confirm_lock(repository, error) < 0) {
@@ -91,10 +92,14 @@ int repository_backup(struct repository *repository,
 {
     struct repository_backup_result result = {.files_count = 0};
     struct snapshot_root root = {.started = clock_read(CLOCK_REALTIME)};
+    if (options->settled_ms != 0 && options->settled_ms / 1000 < (uint64_t)root.started.tv_sec)
+        root.started = (struct timespec){.tv_sec = (time_t)(options->settled_ms / 1000)};
     if (check_options(options, error) < 0 || repository_lock(repository, false, error) < 0)
         return -1;
+    repository->revoked = options->revoked;
     bool is_stored = store_blobs(repository, options, &result, &root.tree, error) == 0 &&
                      commit(repository, options, &root, &result, error) == 0;
+    repository->revoked = NULL;
     repository_unlock(repository);
     if (!is_stored)
         return -1;

@@ -32,6 +32,7 @@ struct repository {
     struct codec codec;
     struct repository_lock lock;
     uint64_t read_bytes, written_bytes; /* Since it was opened. */
+    const atomic_bool *revoked;         /* Of the backup in progress, or NULL. */
 };
 
 struct stored_file {

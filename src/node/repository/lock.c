@@ -209,6 +209,9 @@ int repository_keep_alive(struct repository *repository, struct error *error)
     const struct repository_lock old = repository->lock;
     if (storage_check_cancelled(repository->storage, error) < 0)
         return -1;
+    if (repository->revoked != NULL && atomic_load(repository->revoked))
+        return error_set(error, ERROR_CONFLICT,
+                         "the files became unavailable while they were read");
     if (!old.is_held || clock_ms(CLOCK_BOOTTIME) - old.written_ms < RENEW_MS)
         return 0;
     /* The old lock must outlast the writing of the new one, or there was a gap. */

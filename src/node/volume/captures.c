@@ -6,10 +6,9 @@
 #include <sys/stat.h>
 
 #include "dirtree/mirror.h"
+#include "filesystem_internal.h"
 #include "os/file.h"
-#include "volume_internal.h"
 
-#define CAPTURES   ".captures"
 #define PATH_BYTES 64
 
 /* Formats the path of the capture's directory, relative to the volumes directory. */
@@ -19,19 +18,9 @@ static const char *directory_of(uint64_t id, char path[static PATH_BYTES])
     return path;
 }
 
-void volume_capture_path(const char *data_dir, uint64_t id, struct buf *path)
-{
-    char directory[PATH_BYTES];
-    buf_printf(path, "%s/" VOLUMES "/%s/" DIRTREE_MIRROR_COPY, data_dir,
-               directory_of(id, directory));
-}
-
-int volume_capture_create(const char *data_dir, uint64_t id, struct error *error)
+int volume_capture_open(int volumes_fd, uint64_t id, struct error *error)
 {
     char path[PATH_BYTES];
-    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, true, error);
-    if (volumes_fd < 0)
-        return -1;
     int fd = (mkdirat(volumes_fd, CAPTURES, 0700) < 0 && errno != EEXIST) ||
                      mkdirat(volumes_fd, directory_of(id, path), 0700) < 0
                  ? -1
@@ -39,13 +28,45 @@ int volume_capture_create(const char *data_dir, uint64_t id, struct error *error
     return fd >= 0 ? fd : error_set_errno(error, errno, "cannot create a directory for the copy");
 }
 
+int volume_capture_create(const char *data_dir, uint64_t id, uint64_t dedicated_bytes,
+                          struct volume_staging *ret_staging, struct error *error)
+{
+    *ret_staging = (struct volume_staging){.data_fd = -1, .links_fd = -1};
+    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, true, error);
+    fd_auto_t fd = volumes_fd < 0 ? -1 : volume_capture_open(volumes_fd, id, error);
+    return fd < 0 ? -1 : volume_stage(volumes_fd, fd, dedicated_bytes, ret_staging, error);
+}
+
+int volume_capture_copy(const char *data_dir, uint64_t id, uint64_t dedicated_bytes, int from_fd,
+                        const atomic_bool *cancelled, struct error *error)
+{
+    struct volume_staging staging;
+    struct dirtree_pass_cost cost;
+    fd_auto_t fd = volume_capture_create(data_dir, id, dedicated_bytes, &staging, error) < 0
+                       ? -1
+                       : volume_open_directory(staging.data_fd, "..", false);
+    const struct dirtree_pass pass = {.from_fd = from_fd,
+                                      .is_final = true,
+                                      .free_percent_min = staging.free_percent_min,
+                                      .cancelled = cancelled};
+    struct dirtree_mirror *mirror =
+        error->code == ERROR_NONE ? dirtree_mirror_new(fd, error) : NULL;
+    int result = mirror == NULL ? -1 : dirtree_mirror_update(mirror, &pass, &cost, error);
+    dirtree_mirror_free(mirror);
+    volume_staging_close(&staging);
+    return result;
+}
+
 int volume_capture_remove(const char *data_dir, uint64_t id, struct error *error)
 {
-    struct error missing = ERROR_INIT;
-    char name[PATH_BYTES];
-    fd_auto_t fd = volume_open_below(data_dir, VOLUMES "/" CAPTURES, false, &missing);
-    (void)snprintf(name, sizeof(name), "%016" PRIx64, id);
-    int result = fd < 0 ? 0 : id == 0 ? dirtree_remove_contents(fd, 0) : dirtree_remove(fd, name);
+    char name[FS_ID_BYTES];
+    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
+    fd_auto_t fd = volumes_fd < 0 ? -1 : volume_open_directory(volumes_fd, CAPTURES, false);
+    if (fd < 0)
+        return 0;
+    int result = volume_fs_release(volumes_fd, CAPTURES, id == 0 ? NULL : volume_fs_name(id, name));
+    if (result == 0)
+        result = id == 0 ? dirtree_remove_contents(fd, 0) : dirtree_remove(fd, name);
     return result == 0 ? 0 : error_set_errno(error, errno, "cannot remove a copy of a volume");
 }
 
@@ -53,6 +74,6 @@ int volume_capture_accept(const char *data_dir, uint64_t id, const char *name, s
                           struct error *error)
 {
     char directory[PATH_BYTES], from[2 * PATH_BYTES];
-    (void)snprintf(from, sizeof(from), "%s/" DIRTREE_MIRROR_COPY, directory_of(id, directory));
+    (void)snprintf(from, sizeof(from), "%s/" DATA, directory_of(id, directory));
     return volume_accept_from(data_dir, from, name, about, error);
 }

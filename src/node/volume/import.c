@@ -1,38 +1,25 @@
 #include "volume/import.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "os/file.h"
 #include "os/space.h"
 #include "volume/receipt.h"
 
-static int create_directory(const char *path, struct error *error)
-{
-    int fd = mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd >= 0 ? fd : error_set_errno(error, errno, "%s", path);
-}
-
-static int receive(const struct volume_arrival *arrival, const char *path, int to_fd,
+static int receive(const struct volume_arrival *arrival, const struct volume_staging *staging,
                    uint64_t *ret_digest, struct error *error)
 {
-    buf_auto_t links = BUF_INIT;
-    buf_printf(&links, "%s-links", path);
     const struct dirtree_receive_options receiving = {.source = arrival->source,
-                                                      .to_fd = to_fd,
-                                                      .links_fd =
-                                                          create_directory(buf_text(&links), error),
-                                                      .free_percent_min = VOLUME_FREE_PERCENT_MIN};
-    if (receiving.links_fd < 0)
+                                                      .to_fd = staging->data_fd,
+                                                      .links_fd = staging->links_fd,
+                                                      .free_percent_min =
+                                                          staging->free_percent_min};
+    if (dirtree_receive(&receiving, ret_digest, error) < 0)
         return -1;
-    int result = dirtree_receive(&receiving, ret_digest, error);
-    if (result == 0 && dirtree_remove_contents(receiving.links_fd, 0) < 0)
-        result = error_set_errno(error, errno,
+    return dirtree_remove_contents(staging->links_fd, 0) == 0
+               ? 0
+               : error_set_errno(error, errno,
                                  "cannot remove the temporary links used to receive the volume");
-    (void)close(receiving.links_fd);
-    return result;
 }
 
 static int verify(const struct volume_arrival *arrival, int fd, uint64_t sent_digest,
@@ -49,15 +36,14 @@ static int verify(const struct volume_arrival *arrival, int fd, uint64_t sent_di
 int volume_import(const char *data_dir, const char *name, const struct volume_arrival *arrival,
                   uint64_t *ret_digest, struct error *error)
 {
-    buf_auto_t path = BUF_INIT;
-    int fd = volume_receive(data_dir, name, &path, error) < 0
-                 ? -1
-                 : create_directory(buf_text(&path), error);
-    bool imported = fd >= 0 && receive(arrival, buf_text(&path), fd, ret_digest, error) == 0 &&
-                    verify(arrival, fd, *ret_digest, error) == 0 &&
-                    volume_receipt_revoke(data_dir, name, error) == 0 &&
-                    volume_accept(data_dir, name, arrival->about, error) == 0;
-    fd_close(fd);
+    struct volume_staging staging;
+    bool imported =
+        volume_receive(data_dir, name, arrival->dedicated_bytes, &staging, error) == 0 &&
+        receive(arrival, &staging, ret_digest, error) == 0 &&
+        verify(arrival, staging.data_fd, *ret_digest, error) == 0 &&
+        volume_receipt_revoke(data_dir, name, error) == 0 &&
+        volume_accept(data_dir, name, arrival->about, error) == 0;
+    volume_staging_close(&staging);
     volume_forget_received(data_dir);
     return imported ? 0 : -1;
 }

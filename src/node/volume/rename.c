@@ -79,6 +79,7 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
 /* ---- Exchanges */
 
 #define EXCHANGED "exchanged"
+#define ORIGIN    "origin"
 
 /* Includes the birth time, because inode numbers are reused. */
 uint64_t volume_identify_directory(int dir_fd, const char *path)
@@ -89,6 +90,27 @@ uint64_t volume_identify_directory(int dir_fd, const char *path)
                        hash64_pair((uint64_t)status.stx_btime.tv_sec, status.stx_btime.tv_nsec));
 }
 
+/* ORIGIN is a sibling of the data. It identifies that directory, and then its original. */
+uint64_t volume_origin(int dir_fd, const char *path)
+{
+    char file[VOLUME_NAME_BYTES_MAX];
+    uint64_t own = volume_identify_directory(dir_fd, path), stored[2];
+    (void)snprintf(file, sizeof(file), "%s/../" ORIGIN, path);
+    fd_auto_t fd = openat(dir_fd, file, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && read(fd, stored, sizeof(stored)) == (ssize_t)sizeof(stored) &&
+                   stored[0] == own
+               ? stored[1]
+               : own;
+}
+
+int volume_inherit_origin(int copy_fd, int original_fd)
+{
+    const uint64_t stored[2] = {volume_identify_directory(copy_fd, "."),
+                                volume_origin(original_fd, ".")};
+    fd_auto_t fd = volume_open_directory(copy_fd, "..", false);
+    return volume_write_file(fd, ORIGIN, (struct bytes){(const uint8_t *)stored, sizeof(stored)});
+}
+
 /* EXCHANGED identifies the directory that the volume had before the exchange. A crash between
  * writing it and the exchange therefore leaves a volume that can still be exchanged. */
 static bool is_exchanged(int volume_fd)
@@ -97,7 +119,7 @@ static bool is_exchanged(int volume_fd)
     fd_auto_t fd = openat(volume_fd, EXCHANGED, O_RDONLY | O_CLOEXEC);
     bool is_unused = fd < 0 ? errno == ENOENT
                             : read(fd, &before, sizeof(before)) == (ssize_t)sizeof(before) &&
-                                  before == volume_identify_directory(volume_fd, DATA);
+                                  before == volume_origin(volume_fd, DATA);
     return !is_unused;
 }
 
@@ -110,7 +132,7 @@ bool volume_was_exchanged(const char *data_dir, const char *name)
 
 static int exchange_data(int from_fd, int to_fd)
 {
-    const uint64_t before = volume_identify_directory(from_fd, DATA);
+    const uint64_t before = volume_origin(from_fd, DATA);
     if (is_exchanged(from_fd)) {
         errno = EEXIST;
         return -1;

@@ -1,6 +1,5 @@
 #include "volume/replica.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -24,7 +23,7 @@ bool replica_read(const char *data_dir, const char *name, struct replica *ret_re
     struct error missing = ERROR_INIT;
     (void)snprintf(path, sizeof(path), VOLUMES "/" REPLICAS "/%s", name);
     int fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
-    bool exists = fd >= 0 && volume_has_data(fd, ".") &&
+    bool exists = fd >= 0 && faccessat(fd, DATA, F_OK, 0) == 0 &&
                   replica_record_read(fd, &record, &missing) == 0 &&
                   record.state != REPLICA_PARTIAL;
     fd_close(fd);
@@ -33,26 +32,31 @@ bool replica_read(const char *data_dir, const char *name, struct replica *ret_re
     return exists;
 }
 
-static DIR *list(const char *data_dir)
+struct replica_visitor {
+    const char *data_dir;
+    replica_visit visit;
+    void *context;
+};
+
+static void each_directory(struct replica_visitor visitor, bool (*visit)(void *, int, const char *))
 {
-    struct error missing = ERROR_INIT;
-    int fd = volume_open_below(data_dir, VOLUMES "/" REPLICAS, false, &missing);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    if (dir == NULL)
-        fd_close(fd);
-    return dir;
+    fd_auto_t fd = volume_open_below(visitor.data_dir, VOLUMES, false, &ERROR_INIT);
+    if (fd >= 0)
+        volume_each_entry(fd, REPLICAS, visit, &visitor);
+}
+
+static bool visit_replica(void *context, int replicas_fd, const char *name)
+{
+    const struct replica_visitor *visitor = context;
+    struct replica replica;
+    (void)replicas_fd;
+    return !replica_read(visitor->data_dir, name, &replica) ||
+           visitor->visit(visitor->context, &replica);
 }
 
 void replica_each(const char *data_dir, replica_visit visit, void *context)
 {
-    DIR *dir = list(data_dir);
-    struct replica replica;
-    if (dir == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
-        if (replica_read(data_dir, entry->d_name, &replica) && !visit(context, &replica))
-            break;
-    (void)closedir(dir);
+    each_directory((struct replica_visitor){data_dir, visit, context}, visit_replica);
 }
 
 /* ---- Promotion */
@@ -161,13 +165,21 @@ int replica_orphan(const char *data_dir, const char *name, const atomic_bool *ca
 
 /* ---- Leftovers */
 
+/* Returns false if the directory cannot be read. */
+static bool has_no_files(int dir_fd)
+{
+    struct dirtree_size size = {.bytes = 0};
+    dirtree_measure(dir_fd, ".", 1, &size);
+    return size.files_count == 1 && !size.is_incomplete;
+}
+
 /* Data without a valid record may be a good copy, so it is left for the next transfer to reuse.
  * The record of a promotion stays, because a node may repeat it after any time without power. */
 static void remove_if_unused(struct locked_replica *replica)
 {
     struct stat status;
     if (replica->record.last.digest == 0) {
-        if (replica->data_fd < 0 || unlinkat(replica->fd, DATA, AT_REMOVEDIR) == 0)
+        if (replica->data_fd < 0 || has_no_files(replica->data_fd))
             replica_discard(replica);
     } else if (!has_become_volume(replica) &&
                fstatat(replica->fd, REPLICA_RECORD, &status, 0) == 0 &&
@@ -176,22 +188,24 @@ static void remove_if_unused(struct locked_replica *replica)
     }
 }
 
-void replica_tidy(const char *data_dir)
+static bool tidy_replica(void *context, int replicas_fd, const char *name)
 {
     static const atomic_bool never_wait = true;
-    DIR *dir = list(data_dir);
-    if (dir == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
-        struct locked_replica replica = {
-            .data_dir = data_dir, .name = entry->d_name, .cancelled = &never_wait};
-        struct error ignored = ERROR_INIT;
-        if (replica_lock(&replica, false, &ignored) == 0) {
-            if (!replica.record.is_pending)
-                (void)replica_remove_file(&replica, REPLICA_SPOOL, &ignored);
-            remove_if_unused(&replica);
-        }
-        replica_unlock(&replica);
+    const struct replica_visitor *visitor = context;
+    struct locked_replica replica = {
+        .data_dir = visitor->data_dir, .name = name, .cancelled = &never_wait};
+    struct error ignored = ERROR_INIT;
+    (void)replicas_fd;
+    if (replica_lock(&replica, false, &ignored) == 0) {
+        if (!replica.record.is_pending)
+            (void)replica_remove_file(&replica, REPLICA_SPOOL, &ignored);
+        remove_if_unused(&replica);
     }
-    (void)closedir(dir);
+    replica_unlock(&replica);
+    return true;
+}
+
+void replica_tidy(const char *data_dir)
+{
+    each_directory((struct replica_visitor){.data_dir = data_dir}, tidy_replica);
 }

@@ -2,12 +2,12 @@
 #ifndef SHOAL_VOLUME_REPLICA_INTERNAL_H
 #define SHOAL_VOLUME_REPLICA_INTERNAL_H
 
+#include "filesystem_internal.h"
 #include "volume/delta.h"
 #include "volume/replica.h"
-#include "volume_internal.h"
 
 #define REPLICA_RECORD "record" /* A `struct replica_record`. Replacing it commits a delta. */
-#define REPLICA_SPOOL  "spool"  /* A delta that is being received or applied. */
+#define REPLICA_SPOOL  "spool"  /* A delta that is not applied yet. A sibling of the data. */
 #define REPLICA_INDEX  "index"  /* The latest index of the data; only while it is needed. */
 
 enum replica_state {
@@ -66,6 +66,8 @@ int replica_settle(struct locked_replica *replica, struct error *error);
 int replica_check(struct locked_replica *replica, struct error *error);
 int replica_make_volume(struct locked_replica *replica, uint32_t epoch, struct error *error);
 int replica_make_orphan(struct locked_replica *replica, struct error *error);
+/* Returns -1 with errno set on failure. */
+int replica_open_spool(const struct locked_replica *replica, bool create);
 /* Removes REPLICA_SPOOL or REPLICA_INDEX. */
 int replica_remove_file(const struct locked_replica *replica, const char *file,
                         struct error *error);

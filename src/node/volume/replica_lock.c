@@ -29,6 +29,20 @@ static int try_lock(struct locked_replica *replica, bool create)
                : 1;
 }
 
+/* A link without an image is left by an interrupted removal, or by an administrator who has given
+ * up a damaged file system. */
+static int forget_destroyed(const struct locked_replica *replica, struct error *error)
+{
+    struct stat image;
+    fd_auto_t volumes_fd = volume_open_directory(replica->replicas_fd, "..", false);
+    if (volume_fs_stat_image(volumes_fd, volume_fs_of(replica->fd, DATA), &image) < 0 &&
+        errno == ENOENT && volume_fs_release(volumes_fd, REPLICAS, replica->name) == 0 &&
+        unlinkat(replica->fd, DATA, 0) == 0)
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "the file system of the replica of volume %s is not mounted", replica->name);
+}
+
 int replica_lock(struct locked_replica *replica, bool create, struct error *error)
 {
     struct error missing = ERROR_INIT;
@@ -46,9 +60,12 @@ int replica_lock(struct locked_replica *replica, bool create, struct error *erro
         (void)usleep(LOCK_POLL_US);
     }
     if (result == 0)
-        replica->data_fd = volume_open_directory(replica->fd, DATA, false);
+        replica->data_fd = volume_open_data(replica->fd);
     if (result != 0 || (replica->data_fd < 0 && errno != ENOENT))
         return error_set_errno(error, errno, "cannot open the replica of volume %s", replica->name);
+    if (replica->data_fd < 0 && volume_fs_of(replica->fd, DATA) != 0 &&
+        forget_destroyed(replica, error) < 0)
+        return -1;
     if (replica_record_read(replica->fd, &replica->record, &missing) == 0 ||
         missing.code == ERROR_NOT_FOUND)
         return 0;
@@ -86,9 +103,18 @@ int replica_set_state(struct locked_replica *replica, enum replica_state state, 
     return state == replica->record.state ? 0 : replica_commit(replica, record, error);
 }
 
+int replica_open_spool(const struct locked_replica *replica, bool create)
+{
+    return volume_open_directory(replica->data_fd, "../" REPLICA_SPOOL, create);
+}
+
 int replica_remove_file(const struct locked_replica *replica, const char *file, struct error *error)
 {
-    if (dirtree_remove(replica->fd, file) < 0)
+    fd_auto_t root_fd = volume_fs_of(replica->fd, DATA) != 0
+                            ? volume_open_directory(replica->data_fd, "..", false)
+                            : -1;
+    if (dirtree_remove(replica->fd, file) < 0 ||
+        (root_fd >= 0 && dirtree_remove(root_fd, file) < 0))
         return error_set_errno(error, errno, "cannot remove the %s of the replica", file);
     return 0;
 }
@@ -103,7 +129,7 @@ static bool is_temporary(const struct error *error)
 
 static int apply(struct locked_replica *replica, struct error *error)
 {
-    fd_auto_t spool_fd = volume_open_directory(replica->fd, REPLICA_SPOOL, false);
+    fd_auto_t spool_fd = replica_open_spool(replica, false);
     return spool_fd < 0 ? error_set_errno(error, errno, "cannot open the received delta")
                         : dirtree_delta_apply(replica->data_fd, spool_fd, error);
 }
@@ -175,6 +201,9 @@ int replica_make_orphan(struct locked_replica *replica, struct error *error)
 /* Removes the data first, because data without a record is never removed. */
 void replica_discard(struct locked_replica *replica)
 {
-    if (!replica_exists(replica) && dirtree_remove(replica->fd, DATA) == 0)
+    fd_auto_t volumes_fd = volume_open_directory(replica->replicas_fd, "..", false);
+    if (!replica_exists(replica) && volumes_fd >= 0 &&
+        volume_fs_release(volumes_fd, REPLICAS, replica->name) == 0 &&
+        dirtree_remove(replica->fd, DATA) == 0)
         (void)dirtree_remove(replica->replicas_fd, replica->name);
 }

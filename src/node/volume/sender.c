@@ -1,6 +1,5 @@
 #include "volume/sender.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,7 +23,8 @@ struct volume_sender {
     char base_name[32], sent_name[32]; /* The peer's indexes. */
     struct dirtree_index *base;
     /* The scanned tree: */
-    int tree_fd, index_fd;
+    struct volume_capture tree;
+    int index_fd;
     const char *cache_name;
     struct dirtree_index *index;
     bool is_live;
@@ -62,20 +62,13 @@ static struct dirtree_index *load_index(const struct volume_sender *sender, cons
     return index;
 }
 
-static void forget_old_indexes(const struct volume_sender *sender)
+static bool forget_if_old(void *sender, int dir_fd, const char *name)
 {
     struct stat status;
-    int fd = volume_open_directory(sender->indexes_fd, ".", false);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    if (dir == NULL) {
-        fd_close(fd);
-        return;
-    }
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
-        if (fstatat(fd, entry->d_name, &status, 0) == 0 && S_ISREG(status.st_mode) &&
-            (uint64_t)status.st_mtim.tv_sec * 1000 + INDEX_KEEP_MS < wall_now_ms())
-            forget_index(sender, entry->d_name);
-    (void)closedir(dir);
+    if (fstatat(dir_fd, name, &status, 0) == 0 && S_ISREG(status.st_mode) &&
+        (uint64_t)status.st_mtim.tv_sec * 1000 + INDEX_KEEP_MS < wall_now_ms())
+        forget_index(sender, name);
+    return true;
 }
 
 /* ---- Opening */
@@ -101,7 +94,7 @@ int volume_sender_open(const char *data_dir, const char *name, uint64_t peer,
         .cancelled = cancelled, .indexes_fd = indexes_fd, .data_fd = data_fd, .index_fd = -1};
     (void)snprintf(sender->base_name, sizeof(sender->base_name), "%016" PRIx64 "-base", peer);
     (void)snprintf(sender->sent_name, sizeof(sender->sent_name), "%016" PRIx64 "-sent", peer);
-    forget_old_indexes(sender);
+    volume_each_entry(indexes_fd, ".", forget_if_old, sender);
     *ret_sender = sender;
     return 0;
 }
@@ -171,30 +164,32 @@ static int write_index(struct volume_sender *sender, struct error *error)
 {
     struct dirtree_summary summary;
     struct dirtree_index *cache = load_index(sender, sender->cache_name);
-    const struct dirtree_scan_options scanning = {.dir_fd = sender->tree_fd,
+    const struct dirtree_scan_options scanning = {.dir_fd = sender->tree.fd,
                                                   .out_fd = sender->index_fd,
                                                   .cache = cache,
+                                                  .settled_wall_ms = sender->tree.settled_wall_ms,
+                                                  .btrfs_id = sender->tree.filesystem_id,
                                                   .is_live = sender->is_live,
                                                   .cancelled = sender->cancelled};
     int result = dirtree_scan(&scanning, &summary, error);
     dirtree_index_close(cache);
     /* Only a live scan prepares the volume's own files for later writes through mappings. */
-    if (result == 0 && (sender->is_live || sender->tree_fd != sender->data_fd))
+    if (result == 0 && (sender->is_live || sender->tree.fd != sender->data_fd))
         keep_index(sender, sender->index_fd, sender->cache_name);
     return result;
 }
 
-int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volume_delta *delta,
-                       struct error *error)
+int volume_sender_scan(struct volume_sender *sender, const struct volume_capture *capture,
+                       struct volume_delta *delta, struct error *error)
 {
-    sender->tree_fd = capture_fd >= 0 ? capture_fd : sender->data_fd;
-    sender->cache_name = capture_fd >= 0 ? "capture" : "live";
+    sender->tree = capture != NULL ? *capture : (struct volume_capture){.fd = sender->data_fd};
+    sender->cache_name = capture != NULL ? "capture" : "live";
     sender->is_live = delta->is_live;
     sender->index_fd = create_index(sender, error);
     if (sender->index_fd < 0)
         return -1;
     /* Replicas take turns, so that only the first one reads the changed files. */
-    if (capture_fd >= 0)
+    if (capture != NULL)
         (void)flock(sender->indexes_fd, LOCK_EX);
     int result = write_index(sender, error);
     (void)flock(sender->indexes_fd, LOCK_UN);
@@ -204,8 +199,8 @@ int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volu
     const struct dirtree_summary summary = dirtree_index_summary(sender->index);
     /* A capture may be of a directory that a restore has put in place since `data_fd` was opened.
      */
-    delta->origin = capture_fd >= 0 ? volume_identify_directory(sender->indexes_fd, "../" DATA)
-                                    : volume_identify_directory(sender->data_fd, ".");
+    delta->origin = capture != NULL ? volume_origin(sender->indexes_fd, "../" DATA)
+                                    : volume_origin(sender->data_fd, ".");
     delta->base_digest = dirtree_index_summary(sender->base).digest;
     delta->digest = summary.digest;
     delta->metadata_digest = summary.metadata_digest;
@@ -216,7 +211,7 @@ int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volu
 
 int volume_sender_send(struct volume_sender *sender, int out_fd, struct error *error)
 {
-    const struct dirtree_delta_options sending = {.dir_fd = sender->tree_fd,
+    const struct dirtree_delta_options sending = {.dir_fd = sender->tree.fd,
                                                   .index = sender->index,
                                                   .base = sender->base,
                                                   .scratch_fd = sender->indexes_fd,

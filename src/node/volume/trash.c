@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/memory_auto.h"
+#include "filesystem_internal.h"
 #include "os/file.h"
-#include "volume_internal.h"
 
 /* The proof in a trash entry is a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
  * block, so the trash also works on a full disk. */
@@ -110,6 +110,17 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
     return result;
 }
 
+/* The proof comes first, because this data must never be rescued as the volume. */
+int volume_trash_converted(int volumes_fd, const char *from, const char *name, uint64_t now_seconds)
+{
+    char entry[ENTRY_BYTES_MAX];
+    (void)snprintf(entry, sizeof(entry), "%" PRIu64 "-%s", now_seconds, name);
+    fd_auto_t trash_fd = volume_open_directory(volumes_fd, TRASH, true);
+    return trash_fd < 0 || write_proof(volumes_fd, from, "0-converted") < 0
+               ? -1
+               : renameat(volumes_fd, from, trash_fd, entry);
+}
+
 /* Returns the kind of proof, which points into `text`, or NULL if the entry has no proof. */
 static const char *read_proof(int trash_fd, const char *entry, char text[static PROOF_BYTES_MAX],
                               uint64_t *ret_age_seconds)
@@ -136,7 +147,11 @@ static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
     /* Remove the data before the proof. An entry without a proof would be restored, even if it was
      * partly deleted. */
     (void)snprintf(data, sizeof(data), "%s/" DATA, entry);
-    return dirtree_remove(trash_fd, data) < 0 ? -1 : dirtree_remove(trash_fd, entry);
+    fd_auto_t volumes_fd = open_directory(trash_fd, "..");
+    return volumes_fd < 0 || volume_fs_release(volumes_fd, TRASH, entry) < 0 ||
+                   dirtree_remove(trash_fd, data) < 0
+               ? -1
+               : dirtree_remove(trash_fd, entry);
 }
 
 static int is_entry(const struct dirent *entry)

@@ -116,14 +116,16 @@ int replica_open_index(const char *data_dir, const char *name, struct error *err
 /* ---- Opening */
 
 /* A record that outlived its data must not describe the new, empty directory. */
-static int create_data(struct locked_replica *replica, struct error *error)
+static int create_data(struct locked_replica *replica, uint64_t dedicated_bytes,
+                       struct error *error)
 {
     struct replica_record record = replica->record;
     record.state = REPLICA_PARTIAL;
     record.is_pending = record.is_promoted = false;
     if (record.last.digest != 0 && replica_commit(replica, record, error) < 0)
         return -1;
-    replica->data_fd = volume_open_directory(replica->fd, DATA, true);
+    fd_auto_t volumes_fd = volume_open_directory(replica->replicas_fd, "..", false);
+    replica->data_fd = volume_create_data(volumes_fd, replica->fd, dedicated_bytes);
     return replica->data_fd < 0 ? error_set_errno(error, errno, "cannot create the replica") : 0;
 }
 
@@ -145,7 +147,7 @@ static int prepare(struct replica_update *update, struct error *error)
     if (replica_exists(replica) && !is_of_pvc(update, &replica->record.last))
         return error_set(error, ERROR_CONFLICT, "the replica of volume %s belongs to another PVC",
                          replica->name);
-    if (replica->data_fd < 0 && create_data(replica, error) < 0)
+    if (replica->data_fd < 0 && create_data(replica, update->options.dedicated_bytes, error) < 0)
         return -1;
     if (!is_of_pvc(update, &replica->record.last))
         replica->record.epoch_min = 0;
@@ -266,19 +268,27 @@ static int spool(const struct replica_update *update, const struct volume_delta 
                  const struct dirtree_source *source, struct error *error)
 {
     const struct locked_replica *replica = &update->replica;
+    const uint64_t filesystem_id = volume_fs_of(replica->fd, DATA);
     bool needs_room = !update->options.is_move && needs_admission(update, delta);
     struct error ignored = ERROR_INIT;
-    const struct dirtree_spool_options spooling = {
-        .source = *source,
-        .tree_fd = replica->data_fd,
-        .spool_fd = volume_open_directory(replica->fd, REPLICA_SPOOL, true),
-        .free_percent_min = needs_room ? ADMISSION_FREE_PERCENT_MIN : VOLUME_FREE_PERCENT_MIN,
-        .is_live = delta->is_live,
-        .cancelled = replica->cancelled};
+    const struct dirtree_spool_options spooling = {.source = *source,
+                                                   .tree_fd = replica->data_fd,
+                                                   .spool_fd = replica_open_spool(replica, true),
+                                                   .free_percent_min =
+                                                       filesystem_id != 0 ? FS_FREE_PERCENT_MIN
+                                                       : needs_room ? ADMISSION_FREE_PERCENT_MIN
+                                                                    : VOLUME_FREE_PERCENT_MIN,
+                                                   .is_live = delta->is_live,
+                                                   .cancelled = replica->cancelled};
     if (spooling.spool_fd < 0)
         return error_set_errno(error, errno, "cannot store the received data");
     int result = dirtree_delta_spool(&spooling, error);
     (void)close(spooling.spool_fd);
+    /* The next attempt then has more room. */
+    if (result < 0 && error->code == ERROR_NO_SPACE && filesystem_id != 0)
+        (void)volume_fs_maintain(replica->data_dir, filesystem_id,
+                                 (struct volume_fs_request){.growth = VOLUME_FS_FULL},
+                                 &(struct volume_fs_usage){0}, &ignored);
     if (result < 0)
         (void)replica_remove_file(replica, REPLICA_SPOOL, &ignored);
     return result;

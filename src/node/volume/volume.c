@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "filesystem_internal.h"
 #include "os/file.h"
-#include "volume_internal.h"
 
 /* Name of the file that marks the volume creation records as incomplete. It is not a valid volume
  * name. */
@@ -23,6 +23,27 @@ int volume_open_directory(int dir_fd, const char *name, bool create)
     if (create && mkdirat(dir_fd, name, 0700) < 0 && errno != EEXIST)
         return -1;
     return openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+int volume_open_data(int dir_fd)
+{
+    return openat(dir_fd, DATA, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+void volume_each_entry(int dir_fd, const char *path,
+                       bool (*visit)(void *context, int dir_fd, const char *name), void *context)
+{
+    int fd = volume_open_directory(dir_fd, path, false);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    if (dir == NULL) {
+        fd_close(fd);
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            !visit(context, fd, entry->d_name))
+            break;
+    (void)closedir(dir);
 }
 
 int volume_open_below(const char *data_dir, const char *name, bool create, struct error *error)
@@ -97,34 +118,36 @@ int volume_note_created(const char *data_dir, const char *name, struct error *er
     return fd >= 0 && fsync(created_fd) == 0 ? 0 : error_set_errno(error, errno, CREATED_DIR);
 }
 
-static int create_data(int volume_fd)
+static int create_data(int volumes_fd, int volume_fd, uint64_t dedicated_bytes)
 {
-    /* Set the mode explicitly to bypass the umask. */
-    return mkdirat(volume_fd, DATA, 0777) == 0 && fchmodat(volume_fd, DATA, 0777, 0) == 0 ? 0 : -1;
+    fd_auto_t fd = volume_create_data(volumes_fd, volume_fd, dedicated_bytes);
+    return fd < 0 || fchmod(fd, 0777) < 0 ? -1 : fsync(fd);
 }
 
+/* The data of a file system that is not mounted is missing, whatever the records say. */
 static int create(int volumes_fd, const char *name, struct bytes about, bool created,
-                  struct error *error)
+                  uint64_t dedicated_bytes, struct error *error)
 {
-    struct stat status;
     fd_auto_t fd = volume_open_directory(volumes_fd, name, !created);
-    bool exists = fd >= 0 && fstatat(fd, DATA, &status, AT_SYMLINK_NOFOLLOW) == 0;
-    int result = 0;
-    if (!exists && created)
-        result = error_set(error, ERROR_NOT_FOUND, VOLUME_MISSING, name);
-    else if (fd < 0 || (!exists && create_data(fd) < 0) ||
-             volume_write_file(fd, ABOUT, about) < 0 || fsync(fd) < 0 || fsync(volumes_fd) < 0)
-        result = error_set_errno(error, errno, "volume %s", name);
-    return result;
+    bool exists = fd >= 0 && faccessat(fd, DATA, F_OK, 0) == 0;
+    if (!exists && (created || volume_has_data(volumes_fd, name)))
+        return error_set(error, ERROR_NOT_FOUND, VOLUME_MISSING, name);
+    /* The manifest comes first, because others update it as soon as the data exists. */
+    if (fd < 0 || volume_write_file(fd, ABOUT, about) < 0 ||
+        (!exists && create_data(volumes_fd, fd, dedicated_bytes) < 0) || fsync(fd) < 0 ||
+        fsync(volumes_fd) < 0)
+        return error_set_errno(error, errno, "volume %s", name);
+    return 0;
 }
 
-int volume_create(const char *data_dir, const char *name, struct bytes about, struct error *error)
+int volume_create(const char *data_dir, const char *name, struct bytes about,
+                  uint64_t dedicated_bytes, struct error *error)
 {
     if (!volume_is_name(name))
         return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
     bool created = volume_was_created(data_dir, name);
-    int result = fd < 0 ? -1 : create(fd, name, about, created, error);
+    int result = fd < 0 ? -1 : create(fd, name, about, created, dedicated_bytes, error);
     fd_close(fd);
     return result < 0 || created ? result : volume_note_created(data_dir, name, error);
 }
@@ -213,20 +236,41 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
 
 /* ---- Receiving from another node */
 
-int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error)
+int volume_stage(int volumes_fd, int dir_fd, uint64_t dedicated_bytes,
+                 struct volume_staging *ret_staging, struct error *error)
 {
+    ret_staging->data_fd = volume_create_data(volumes_fd, dir_fd, dedicated_bytes);
+    ret_staging->free_percent_min =
+        volume_fs_of(dir_fd, DATA) != 0 ? FS_FREE_PERCENT_MIN : VOLUME_FREE_PERCENT_MIN;
+    if (ret_staging->data_fd >= 0)
+        ret_staging->links_fd = volume_open_directory(ret_staging->data_fd, "../data-links", true);
+    return ret_staging->links_fd >= 0
+               ? 0
+               : error_set_errno(error, errno, "cannot create a directory for the volume");
+}
+
+void volume_staging_close(struct volume_staging *staging)
+{
+    fd_close(staging->data_fd);
+    fd_close(staging->links_fd);
+}
+
+int volume_receive(const char *data_dir, const char *name, uint64_t dedicated_bytes,
+                   struct volume_staging *ret_staging, struct error *error)
+{
+    *ret_staging = (struct volume_staging){.data_fd = -1, .links_fd = -1};
     if (!volume_is_name(name))
         return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     fd_auto_t fd = volume_open_below(data_dir, VOLUMES, true, error);
-    fd_auto_t incoming_fd = fd < 0 ? -1 : volume_open_directory(fd, INCOMING, true);
-    fd_auto_t staging_fd = incoming_fd < 0 || dirtree_remove(incoming_fd, name) < 0
+    if (fd < 0)
+        return -1;
+    fd_auto_t incoming_fd = volume_open_directory(fd, INCOMING, true);
+    fd_auto_t staging_fd = incoming_fd < 0 || volume_fs_release(fd, INCOMING, name) < 0 ||
+                                   dirtree_remove(incoming_fd, name) < 0
                                ? -1
                                : volume_open_directory(incoming_fd, name, true);
-    if (fd >= 0 && staging_fd < 0)
-        (void)error_set_errno(error, errno, "volume %s", name);
-    if (staging_fd >= 0)
-        buf_printf(path, "%s/" VOLUMES "/" INCOMING "/%s/" DATA, data_dir, name);
-    return staging_fd < 0 ? -1 : 0;
+    return staging_fd < 0 ? error_set_errno(error, errno, "volume %s", name)
+                          : volume_stage(fd, staging_fd, dedicated_bytes, ret_staging, error);
 }
 
 static int accept(int volumes_fd, const char *from, const char *name, struct bytes about)
@@ -258,7 +302,7 @@ int volume_accept_from(const char *data_dir, const char *from, const char *name,
                        struct error *error)
 {
     int fd = volume_open_below(data_dir, VOLUMES, false, error);
-    int result = fd < 0 ? -1 : syncfs(fd);
+    int result = fd < 0 ? -1 : volume_finish_data(fd, from);
     if (fd >= 0 && result < 0)
         (void)error_set_errno(error, errno, "volume %s", name);
     fd_close(fd);
@@ -276,8 +320,8 @@ void volume_forget_received(const char *data_dir)
 {
     struct error missing = ERROR_INIT;
     fd_auto_t fd = volume_open_below(data_dir, VOLUMES, false, &missing);
-    if (fd >= 0)
-        /* Ignore errors; the next call removes any leftovers. */
+    /* Ignore errors; the next call removes any leftovers. */
+    if (fd >= 0 && volume_fs_release(fd, INCOMING, NULL) == 0)
         (void)dirtree_remove(fd, INCOMING);
 }
 
@@ -315,13 +359,19 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
 {
     struct dirtree_size size = {.bytes = 0};
     struct error missing = ERROR_INIT;
+    struct stat image;
     char path[VOLUME_NAME_BYTES_MAX + 64];
     (void)snprintf(path, sizeof(path), VOLUMES "/%s", name);
     if (since_seconds > 0)
         (void)snprintf(path, sizeof(path), VOLUMES "/" TRASH "/%" PRIu64 "-%s", since_seconds,
                        name);
     fd_auto_t fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
-    if (fd >= 0)
-        dirtree_measure(fd, DATA, time_ms_max, &size);
+    fd_auto_t data_fd = fd < 0 ? -1 : volume_open_data(fd);
+    if (data_fd >= 0)
+        dirtree_measure(data_fd, ".", time_ms_max, &size);
+    fd_auto_t volumes_fd =
+        fd >= 0 && data_fd < 0 ? volume_open_below(data_dir, VOLUMES, false, &missing) : -1;
+    if (volumes_fd >= 0 && volume_fs_stat_image(volumes_fd, volume_fs_of(fd, DATA), &image) == 0)
+        size.bytes = (uint64_t)image.st_blocks * 512; /* It is not mounted, as in the trash. */
     return size;
 }

@@ -11,19 +11,28 @@
 #define CREATED_DIR "volumes-made"
 #define TRASH       ".trash"
 #define INCOMING    ".incoming"
+#define CAPTURES    ".captures"
 #define REPLICAS    ".replicas"
 #define ABOUT       "about"
 #define DATA        "data"
 
 /* ---- volume.c */
-/* These two return -1 with errno set on failure. */
+/* These three return -1 with errno set on failure. */
 int volume_open_directory(int dir_fd, const char *name, bool create);
+/* Opens DATA, which may be a link to a dedicated file system. */
+int volume_open_data(int dir_fd);
 /* Replaces a small file, atomically and durably. */
 int volume_write_file(int dir_fd, const char *name, struct bytes contents);
 /* Opens the subdirectory `name` of the data directory, and creates it first if `create` is set. */
 int volume_open_below(const char *data_dir, const char *name, bool create, struct error *error);
+/* Calls `visit` for each entry of the directory `path`, if it exists, until it returns false. */
+void volume_each_entry(int dir_fd, const char *path,
+                       bool (*visit)(void *context, int dir_fd, const char *name), void *context);
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,
                      struct error *error);
+/* Creates the directories in the empty `dir_fd`. `ret_staging` must start with -1 in each field. */
+int volume_stage(int volumes_fd, int dir_fd, uint64_t dedicated_bytes,
+                 struct volume_staging *ret_staging, struct error *error);
 /* Like `volume_accept`, for the directory `from`, which is relative to the volumes directory. */
 int volume_accept_from(const char *data_dir, const char *from, const char *name, struct bytes about,
                        struct error *error);
@@ -32,6 +41,16 @@ int volume_install(const char *data_dir, const char *from, const char *name, str
                    struct error *error);
 /* Returns the volume name from a trash entry "TIME-NAME", or NULL for any other string. */
 const char *volume_parse_discarded(const char *entry, uint64_t *ret_since_seconds);
+
+/* ---- captures.c */
+/* Creates the empty directory of a capture, and returns its descriptor. */
+int volume_capture_open(int volumes_fd, uint64_t id, struct error *error);
+
+/* ---- trash.c */
+/* Moves the directory `from` to the trash. It has the old data of a volume that was converted
+ * (volume/conversion.h). Returns -1 with errno set on failure. */
+int volume_trash_converted(int volumes_fd, const char *from, const char *name,
+                           uint64_t now_seconds);
 
 /* ---- manifest.c */
 /* IDs are hex strings, because JSON numbers cannot hold 64 bits. */
@@ -48,6 +67,10 @@ int volume_vacate(int volumes_fd, const char *name);
 bool volume_has_data(int dir_fd, const char *name);
 /* Returns a number that changes when the directory is replaced by another one. */
 uint64_t volume_identify_directory(int dir_fd, const char *path);
+/* Like `volume_identify_directory`, but a conversion does not change the number. */
+uint64_t volume_origin(int dir_fd, const char *path);
+/* Gives the data of a dedicated file system the origin of the directory that it is a copy of. */
+int volume_inherit_origin(int copy_fd, int original_fd);
 
 /* ---- state.c: the two conditions for a deletion */
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts);

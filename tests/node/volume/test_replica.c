@@ -73,7 +73,7 @@ static void create_delta(struct replica_update *update)
         (void)close(fd);
     }
     ck_assert(ftruncate(delta_fd, 0) == 0 && lseek(delta_fd, 0, SEEK_SET) == 0);
-    OK(volume_sender_scan(sender, -1, &header, &error));
+    OK(volume_sender_scan(sender, NULL, &header, &error));
     OK(volume_sender_send(sender, delta_fd, &error));
     volume_sender_close(sender);
 }

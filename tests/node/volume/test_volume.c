@@ -45,7 +45,7 @@ static bool is_there(const char *name)
 static int make(const char *name)
 {
     struct error error = ERROR_INIT;
-    int result = volume_create(place, name, about, &error);
+    int result = volume_create(place, name, about, 0, &error);
     return result < 0 ? (int)error.code : 0;
 }
 
@@ -287,53 +287,48 @@ static void make_directory(const char *path)
     ck_assert_int_eq(chmod(path, 0777), 0);
 }
 
+static void fill(struct volume_staging *staging, const char *file)
+{
+    ck_assert_int_eq(close(openat(staging->data_fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)),
+                     0);
+    volume_staging_close(staging);
+}
+
+static void receive(const char *name, const char *file)
+{
+    struct volume_staging staging;
+    ck_assert_int_eq(volume_receive(place, name, 0, &staging, &ERROR_INIT), 0);
+    fill(&staging, file);
+}
+
 /* Received data becomes the volume only once it is complete. */
 START_TEST(a_volume_is_received_from_another_node)
 {
     struct error error = ERROR_INIT;
-    struct buf path = BUF_INIT;
-    char file[128];
-    ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_directory(buf_text(&path));
-    write_file(buf_text(&path), "half", "");
-    ck_assert(!is_there("a"));
+    receive("a", "half");
+    ck_assert(!is_there("a") && exists(".incoming/a/data/half"));
     volume_forget_received(place);
-    ck_assert_int_ne(access(buf_text(&path), F_OK), 0);
-    buf_clear(&path);
-    ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_directory(buf_text(&path));
-    write_file(buf_text(&path), "whole", "");
+    ck_assert(!exists(".incoming/a"));
+    receive("a", "whole");
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
-    ck_assert(is_there("a"));
-    (void)snprintf(file, sizeof(file), "%s/volumes/a/data/whole", place);
-    ck_assert_int_eq(access(file, F_OK), 0);
-    buf_clear(&path);
-    ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_directory(buf_text(&path));
+    ck_assert(is_there("a") && exists("a/data/whole"));
+    receive("a", "newer");
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(exists("a-old-1/data/whole"));
-    buf_fini(&path);
 }
 END_TEST
 
 START_TEST(a_capture_becomes_a_volume)
 {
     struct error error = ERROR_INIT;
-    struct buf path = BUF_INIT;
-    char file[128];
-    ck_assert_int_eq(close(volume_capture_create(place, 7, &error)), 0);
-    volume_capture_path(place, 7, &path);
-    make_directory(buf_text(&path));
-    write_file(buf_text(&path), "file", "text");
-    ck_assert(!is_there("b"));
+    struct volume_staging staging;
+    ck_assert_int_eq(volume_capture_create(place, 7, 0, &staging, &error), 0);
+    fill(&staging, "file");
+    ck_assert(!is_there("b") && exists(".captures/0000000000000007"));
     ck_assert_msg(volume_capture_accept(place, 7, "b", about, &error) == 0, "%s", error.message);
     ck_assert_int_eq(volume_capture_remove(place, 0, &error), 0);
-    (void)snprintf(file, sizeof(file), "%s/volumes/b/data/file", place);
-    ck_assert_int_eq(access(file, F_OK), 0);
+    ck_assert(exists("b/data/file") && !exists(".captures/0000000000000007"));
     ck_assert_int_eq(make("b"), 0);
-    *strrchr((char *)path.data, '/') = '\0';
-    ck_assert_int_ne(access(buf_text(&path), F_OK), 0);
-    buf_fini(&path);
 }
 END_TEST
 
@@ -341,18 +336,15 @@ END_TEST
 START_TEST(a_moved_volume_is_not_recreated)
 {
     struct error error = ERROR_INIT;
-    struct buf path = BUF_INIT;
     ck_assert_int_eq(make("a"), 0);
     ck_assert_int_eq(
         volume_delete(place, volume_proof_of_move("a", &deletable, &moved), NOW, &error), 0);
     ck_assert(!is_there("a"));
     ck_assert_int_eq(make("a"), ERROR_NOT_FOUND);
-    ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
-    make_directory(buf_text(&path));
+    receive("a", "file");
     ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(is_there("a"));
     ck_assert_int_eq(make("a"), 0);
-    buf_fini(&path);
 }
 END_TEST
 

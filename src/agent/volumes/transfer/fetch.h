@@ -21,6 +21,7 @@ struct fetch {
     struct model_binding binding;
     wall_ms_t started_wall_ms;
     uint64_t age_ms_max, keep_ms; /* For captures. */
+    uint64_t dedicated_bytes;     /* See volume/filesystem.h. */
     atomic_bool cancelled;
     atomic_uint_fast64_t received_bytes;
 

@@ -11,6 +11,7 @@
 #include "model/encoding/json_field.h"
 #include "volume_receive.h"
 #include "volumes/pvc.h"
+#include "volumes/pvc_storage.h"
 #include "volumes/volume_reservation.h"
 #include "volumes/volumes_internal.h"
 
@@ -26,8 +27,10 @@
 void fetch_init(struct fetch *fetch, struct agent *agent, const char *claim_key,
                 const struct model_binding *binding)
 {
-    *fetch =
-        (struct fetch){.agent = agent, .binding = *binding, .started_wall_ms = agent_now().wall_ms};
+    *fetch = (struct fetch){.agent = agent,
+                            .binding = *binding,
+                            .started_wall_ms = agent_now().wall_ms,
+                            .dedicated_bytes = pvc_dedicated_bytes(agent, claim_key)};
     (void)snprintf(fetch->pvc, sizeof(fetch->pvc), "%s", claim_key);
     (void)model_uid_format(binding->claim_uid, fetch->uid);
 }
@@ -152,6 +155,7 @@ int fetch_open(struct fetch *fetch, uint64_t scrub_ms, struct error *error)
                                                    .uid = fetch->uid,
                                                    .now_wall_ms = fetch->started_wall_ms,
                                                    .scrub_ms = scrub_ms,
+                                                   .dedicated_bytes = fetch->dedicated_bytes,
                                                    .is_move = fetch->binding.moving_to ==
                                                               fetch->agent->identity.id,
                                                    .cancelled = &fetch->cancelled};

@@ -31,7 +31,7 @@ struct sending {
     struct capture_hold *hold;
     bool awaits_capture;
     uv_sem_t captured;
-    int capture_fd;
+    const struct capture *capture;
     struct error failure;
 };
 
@@ -54,7 +54,7 @@ static void on_captured(void *user, const struct capture *capture, const struct 
 {
     struct sending *sending = user;
     if (capture != NULL) {
-        sending->capture_fd = capture->fd;
+        sending->capture = capture;
         sending->header.instant_wall_ms = capture->instant.wall_ms;
     }
     end_wait(sending, error);
@@ -95,6 +95,8 @@ static void check_binding(void *owner, void *context)
          memcmp(now.claim_uid, sending->binding.claim_uid, sizeof(now.claim_uid)) != 0 ||
          (to != 0 && now.revision != sending->binding.revision)))
         (void)error_set(&sending->failure, ERROR_CONFLICT, "the PVC's binding has changed");
+    else if (sending->capture != NULL)
+        (void)capture_check(sending->capture, &sending->failure);
 }
 
 static void free_sending(void *context)
@@ -149,7 +151,8 @@ static int prepare(struct sending *sending, struct volume_sender *sender, struct
         if (take_failure(sending, error) < 0)
             return -1;
     }
-    return volume_sender_scan(sender, sending->capture_fd, &sending->header, error);
+    return volume_sender_scan(sender, sending->capture != NULL ? &sending->capture->tree : NULL,
+                              &sending->header, error);
 }
 
 /* Takes ownership of `json`. */
@@ -231,8 +234,7 @@ int transfer_send_delta(void *context, const struct api_volume_delta *wanted,
                                            .instant_wall_ms = agent_now().wall_ms,
                                            .sender = agent->identity.id,
                                            .is_live = wanted->source == API_VOLUME_LIVE ||
-                                                      wanted->source == API_VOLUME_NOTHING},
-                                .capture_fd = -1};
+                                                      wanted->source == API_VOLUME_NOTHING}};
     (void)snprintf(sending->header.pvc, sizeof(sending->header.pvc), "%s", wanted->pvc);
     (void)model_uid_format(binding.claim_uid, sending->header.uid);
     sending->wanted.pvc = sending->header.pvc;

@@ -98,6 +98,7 @@ static int copy_whole(struct fetch *fetch, uint64_t *ret_digest, struct error *e
     MEM_AUTO char *about = model_dump_generated(json, &about_bytes);
     const struct volume_arrival arrival = {.source = {fetch_read, fetch},
                                            .about = {(const uint8_t *)about, about_bytes},
+                                           .dedicated_bytes = fetch->dedicated_bytes,
                                            .cancelled = &fetch->cancelled};
     result = volume_import(fetch->agent->options->data_dir, fetch->binding.volume, &arrival,
                            ret_digest, error);

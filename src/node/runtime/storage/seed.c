@@ -57,9 +57,11 @@ static bool is_empty(int dir_fd, const char *name)
     return has_nothing;
 }
 
+/* The volume may be a link to another file system, and the copy is renamed into it. */
 static const char *staging_path(const char *volume_dir, char path[static RUNTIME_PATH_BYTES_MAX])
 {
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s.seed", volume_dir);
+    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/../%s.seed", volume_dir,
+                   strrchr(volume_dir, '/') + 1);
     return path;
 }
 
@@ -67,7 +69,8 @@ bool seed_is_needed(const char *volume_dir)
 {
     char staging[RUNTIME_PATH_BYTES_MAX];
     /* In this order, because another pod's seed may be in progress. */
-    return is_empty(AT_FDCWD, volume_dir) || access(staging_path(volume_dir, staging), F_OK) == 0;
+    fd_auto_t fd = open(volume_dir, DIRECTORY_FLAGS & ~O_NOFOLLOW);
+    return is_empty(fd, ".") || access(staging_path(volume_dir, staging), F_OK) == 0;
 }
 
 /* ---- Opening the image */
@@ -211,7 +214,7 @@ static int fill(const struct seed *seed, int volume_fd, struct error *error)
 
 int seed_volume(const struct seed *seed, struct error *error)
 {
-    fd_auto_t volume_fd = open(seed->volume_dir, DIRECTORY_FLAGS);
+    fd_auto_t volume_fd = open(seed->volume_dir, DIRECTORY_FLAGS & ~O_NOFOLLOW);
     int result = volume_fd < 0 ? error_set_errno(error, errno, "%s", seed->volume_dir)
                                : fill(seed, volume_fd, error);
     return result < 0 ? error_prefix(error, "cannot copy %.100s from the image to its volume",

@@ -55,6 +55,11 @@ struct repository_backup_options {
     /* A file is not read if it has the same inode, size and times in this snapshot. NULL selects
      * the one that was stored last. A parent that is missing or damaged only costs time. */
     const char *parent_id;
+    /* If not 0: the next backup reads a file whose ctime is later, even if that stays the same. */
+    wall_ms_t settled_ms;
+    /* Once this is set, the sources are unreliable, and the backup fails with ERROR_CONFLICT. May
+     * be NULL. */
+    const atomic_bool *revoked;
 };
 
 struct repository_backup_result {

@@ -8,6 +8,7 @@
 struct volume_arrival {
     struct dirtree_source source;
     struct bytes about;
+    uint64_t dedicated_bytes;     /* See volume/filesystem.h. */
     const atomic_bool *cancelled; /* May be NULL. */
 };
 

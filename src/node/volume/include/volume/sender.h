@@ -6,6 +6,7 @@
 #define SHOAL_VOLUME_SENDER_H
 
 #include "dirtree/stream.h"
+#include "volume/captures.h"
 #include "volume/delta.h"
 
 struct volume_sender;
@@ -22,11 +23,11 @@ bool volume_sender_find_base(struct volume_sender *sender, uint64_t digest);
 int volume_sender_read_base(struct volume_sender *sender, uint64_t digest,
                             const struct dirtree_source *source, struct error *error);
 
-/* Indexes a capture of the volume, or its own data if `capture_fd` is -1. `delta->is_live` says
+/* Indexes a capture of the volume, or its own data if `capture` is NULL. `delta->is_live` says
  * whether pods may be writing to that. Fills in the origin, the digests, `used_bytes` and
  * `is_empty`. */
-int volume_sender_scan(struct volume_sender *sender, int capture_fd, struct volume_delta *delta,
-                       struct error *error);
+int volume_sender_scan(struct volume_sender *sender, const struct volume_capture *capture,
+                       struct volume_delta *delta, struct error *error);
 /* Writes what follows the header of the delta to the scanned tree. */
 int volume_sender_send(struct volume_sender *sender, int out_fd, struct error *error);
 

@@ -1,7 +1,7 @@
 /* Stores the data of PersistentVolumeClaims on this node's disk, separately from pod directories.
  * The layout under DATA_DIR is:
  *
- * - volumes/NAME/data: what pods mount
+ * - volumes/NAME/data: what pods mount. Every `data` is a directory, or a link into .filesystems
  * - volumes/NAME/about: the manifest (volume/manifest.h)
  * - volumes/NAME/exchanged: a record that `volume_exchange` has taken the data
  * - volumes/NAME/indexes: what other nodes have received (volume/sender.h)
@@ -10,6 +10,7 @@
  * - volumes/.trash/TIME-NAME: deleted volumes (volume/trash.h)
  * - volumes/.incoming/NAME/data: a copy in progress
  * - volumes/.captures/ID: a temporary copy of a volume in use (volume/captures.h)
+ * - volumes/.filesystems/ID: a dedicated file system (volume/filesystem.h)
  * - volumes-made/NAME: a record that the volume was created
  *
  * `volumes` may be a separate disk. If it is not mounted, the creation records distinguish a
@@ -48,7 +49,8 @@ struct bytes volume_about(const char *data_dir, const char *name,
 /* Durably creates the volume if it does not exist, and replaces its `about` file. A new volume is
  * world-writable, like an emptyDir. Fails with ERROR_NOT_FOUND if the volume was created earlier
  * and is now missing. */
-int volume_create(const char *data_dir, const char *name, struct bytes about, struct error *error);
+int volume_create(const char *data_dir, const char *name, struct bytes about,
+                  uint64_t dedicated_bytes, struct error *error);
 /* Calls `visit` with each volume and its `about` file, until it returns false. A missing volumes
  * directory is not an error. */
 typedef bool (*volume_visit)(void *context, const char *name, struct bytes about);
@@ -76,9 +78,18 @@ bool volume_records_exist(const char *data_dir, bool create);
  * later deleted. */
 int volume_distrust_records(const char *data_dir, struct error *error);
 
-/* Appends to `path` the location for receiving a volume from another node. That location does not
- * exist yet. */
-int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error);
+/* Empty directories on one file system, in which new data is put together. */
+struct volume_staging {
+    int data_fd;
+    int links_fd;              /* For temporary hard links. */
+    uint32_t free_percent_min; /* How much of that file system must remain free. */
+};
+
+/* Creates the directories for receiving the volume `name`. Call `volume_staging_close` also after a
+ * failure. */
+int volume_receive(const char *data_dir, const char *name, uint64_t dedicated_bytes,
+                   struct volume_staging *ret_staging, struct error *error);
+void volume_staging_close(struct volume_staging *staging);
 /* Durably turns the staged data into the volume. Existing data is kept as "NAME-old-NUMBER". */
 int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error);
 /* Removes staged data that was not accepted. */

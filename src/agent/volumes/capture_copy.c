@@ -1,0 +1,131 @@
+/* Brings one tree of a round up to date: a mirror, a snapshot, or the idle volume itself. This code
+ * runs on the round's thread. */
+#include <errno.h>
+#include <inttypes.h>
+
+#include <sodium.h>
+
+#include "agent_internal.h"
+#include "capture_internal.h"
+#include "dirtree/mirror.h"
+#include "os/file.h"
+#include "volume/filesystem.h"
+#include "volume/import.h"
+
+#define MEASURE_MS_MAX 2000
+/* An idle volume that is larger is read in place, although a pod that starts then fails the reader.
+ */
+#define IDLE_COPY_BYTES_MAX ((uint64_t)1 << 30)
+
+uint64_t capture_new_id(void)
+{
+    uint64_t id;
+    randombytes_buf(&id, sizeof(id));
+    return id | 1;
+}
+
+/* ---- Choosing the method */
+
+static int create_mirror(struct capture_tree *tree, struct error *error)
+{
+    struct volume_staging staging;
+    if (volume_capture_create(tree->agent->options->data_dir, tree->id, tree->dedicated_bytes,
+                              &staging, error) == 0) {
+        fd_auto_t fd = openat(staging.data_fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        tree->mirror = dirtree_mirror_new(fd, error);
+        tree->free_percent_min = staging.free_percent_min;
+    }
+    volume_staging_close(&staging);
+    return tree->mirror == NULL ? -1 : 0;
+}
+
+static void use_in_place(struct capture_tree *tree, int from_fd)
+{
+    dirtree_mirror_free(tree->mirror);
+    tree->mirror = NULL;
+    (void)volume_capture_remove(tree->agent->options->data_dir, tree->id, &ERROR_INIT);
+    tree->method = CAPTURE_IN_PLACE;
+    tree->fd = fcntl(from_fd, F_DUPFD_CLOEXEC, 0);
+    /* Elsewhere, a ctime can miss writes through memory mappings, so none is ever settled. */
+    tree->capture.tree.settled_wall_ms = dirtree_has_reliable_ctimes(from_fd) ? 0 : 1;
+}
+
+/* Fails early, so that a volume that is too large does not fill the disk at every attempt. */
+static int choose_for_directory(struct capture_tree *tree, struct error *error)
+{
+    struct dirtree_size size = {.bytes = 0};
+    const uint64_t available_bytes = volume_available_bytes(tree->agent->options->data_dir);
+    fd_auto_t from_fd = open(tree->source.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (from_fd < 0)
+        return error_set_errno(error, errno, "cannot open the volume");
+    tree->method = CAPTURE_MIRROR;
+    tree->capture.tree.settled_wall_ms = 0;
+    int result = create_mirror(tree, error);
+    if (result < 0 || !dirtree_mirror_has_reflinks(tree->mirror) || tree->dedicated_bytes > 0)
+        dirtree_measure(from_fd, ".", MEASURE_MS_MAX, &size);
+    const bool fits = result == 0 && size.bytes <= available_bytes;
+    const bool is_large = size.bytes > IDLE_COPY_BYTES_MAX || size.is_incomplete;
+    if (tree->is_idle && (!fits || (is_large && !tree->was_revoked))) {
+        *error = ERROR_INIT;
+        use_in_place(tree, from_fd);
+        return tree->fd >= 0 ? 0 : error_set_errno(error, errno, "cannot open the volume");
+    }
+    return fits || result < 0
+               ? result
+               : error_set(error, ERROR_NO_SPACE,
+                           "a copy of the volume (%" PRIu64 " MiB) would leave less than %d%% of "
+                           "the disk free",
+                           size.bytes >> 20, VOLUME_FREE_PERCENT_MIN);
+}
+
+void capture_copy_drop(struct capture_tree *tree)
+{
+    fd_close(tree->fd);
+    tree->fd = -1;
+    if (tree->snapshot_id != 0)
+        volume_fs_remove_snapshot(tree->agent->options->data_dir, tree->source.filesystem_id,
+                                  tree->snapshot_id);
+    tree->snapshot_id = 0;
+}
+
+int capture_copy_begin(struct capture_tree *tree, struct error *error)
+{
+    capture_copy_drop(tree);
+    if (tree->source.filesystem_id != 0)
+        tree->method = CAPTURE_SNAPSHOT;
+    else if (tree->mirror == NULL)
+        return choose_for_directory(tree, error);
+    return 0;
+}
+
+/* ---- Passes */
+
+static int take_snapshot(struct capture_tree *tree, struct error *error)
+{
+    struct space space;
+    capture_copy_drop(tree);
+    tree->snapshot_id = capture_new_id();
+    /* A write that is in progress has set the file's ctime already. */
+    tree->capture.tree.settled_wall_ms = agent_now().wall_ms - DIRTREE_MIRROR_SETTLE_MS;
+    tree->fd = volume_fs_snapshot(tree->agent->options->data_dir, tree->source.filesystem_id,
+                                  tree->snapshot_id, error);
+    if (tree->fd >= 0 && space_of_fd(tree->fd, &space) == 0)
+        tree->free_bytes = space.free_bytes;
+    return tree->fd < 0 ? -1 : 0;
+}
+
+int capture_copy_update(struct capture_tree *tree, struct dirtree_pass pass,
+                        struct dirtree_pass_cost *ret_cost, struct error *error)
+{
+    if (tree->method == CAPTURE_SNAPSHOT)
+        return pass.is_final ? take_snapshot(tree, error)
+                             : volume_fs_flush(tree->agent->options->data_dir,
+                                               tree->source.filesystem_id, error);
+    if (tree->method == CAPTURE_IN_PLACE)
+        return 0;
+    fd_auto_t from_fd = open(tree->source.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    pass.from_fd = from_fd;
+    pass.free_percent_min = tree->free_percent_min;
+    return from_fd < 0 ? error_set_errno(error, errno, "cannot open the volume")
+                       : dirtree_mirror_update(tree->mirror, &pass, ret_cost, error);
+}

@@ -1,0 +1,296 @@
+#include "filesystems.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "capture.h"
+#include "conversions.h"
+#include "jobs.h"
+#include "pvc.h"
+#include "pvc_storage.h"
+#include "state/problems.h"
+#include "volume/filesystem.h"
+#include "volume/manifest.h"
+#include "volumes_internal.h"
+
+/* A file system that grows with its data has spare space for this long, at 1 GiB/s. */
+#define PASS_MS 1000
+/* How often the volumes in directories are reviewed, and how long a change makes that frequent. A
+ * volume is created some time after its PVC is bound. */
+#define REVIEW_MS  30000
+#define CHANGED_MS 3000
+/* A file system is compacted if less than this fraction is free. With less than the next, it keeps
+ * no snapshots for later, and with less than the last, their readers give way to the pods. */
+#define COMPACT_FRACTION 5
+#define TIGHT_FRACTION   8
+#define FULL_FRACTION    32
+/* The pause after a compaction, and after one that found nothing to do. */
+#define COMPACT_PAUSE_MS 5000
+#define COMPACT_IDLE_MS  60000
+
+struct filesystems {
+    uv_timer_t timer;
+    boot_ms_t review_boot_ms, changed_boot_ms;
+    char warned[MODEL_KEY_TEXT_BYTES_MAX]; /* The PVC of the last VolumeInDirectory Event. */
+    /* One file system is compacted at a time, in the order of their IDs. */
+    bool is_compacting;
+    uint64_t compacted_id, compacted_bytes;
+    boot_ms_t compact_boot_ms;
+};
+
+/* One pass over the volumes. The event loop uses it only while the job waits. */
+struct filesystems_pass {
+    struct agent *agent;
+    bool reviews_directories;
+    /* The volume that is being visited: */
+    const char *name;
+    struct volume_manifest manifest;
+    struct volume_fs_request request;
+    uint64_t id;
+    struct volume_fs_usage usage;
+    /* The results: */
+    uint64_t compact_id;
+    struct error error;
+    size_t directories_count; /* Volumes that should have a file system. */
+    char directory_pvc[VOLUME_PVC_BYTES_MAX];
+    struct error host_error; /* Why they cannot have one. */
+};
+
+static bool read_storage(const struct filesystems_pass *pass, struct pvc_storage *ret_storage)
+{
+    const struct agent *agent = pass->agent;
+    struct bound_pvc bound;
+    return !agent->closing && pvc_find(agent, pass->manifest.pvc, &bound) &&
+           bound.binding.node == agent->identity.id &&
+           strcmp(bound.binding.volume, pass->name) == 0 &&
+           pvc_storage_read(agent, pass->manifest.pvc, ret_storage);
+}
+
+/* ---- File systems */
+
+static void read_request(void *agent, void *context)
+{
+    struct filesystems_pass *pass = context;
+    struct pvc_storage storage;
+    (void)agent;
+    if (read_storage(pass, &storage))
+        pass->request = (struct volume_fs_request){
+            storage.plan.is_limit ? VOLUME_FS_LIMITED : VOLUME_FS_UNLIMITED, storage.size_bytes};
+}
+
+static void relieve(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct filesystems_pass *pass = context;
+    const uint64_t last_id = agent->volumes->filesystems->compacted_id;
+    if (pass->usage.free_bytes < pass->usage.size_bytes / TIGHT_FRACTION)
+        captures_give_way(agent, pass->id, pass->usage.free_bytes,
+                          pass->usage.free_bytes < pass->usage.size_bytes / FULL_FRACTION);
+    /* A snapshot would keep the old blocks. The subtraction wraps around. */
+    if (!captures_are_held(agent, pass->id) &&
+        (pass->compact_id == 0 || pass->id - last_id - 1 < pass->compact_id - last_id - 1))
+        pass->compact_id = pass->id;
+}
+
+static void maintain_filesystem(void *context, const struct volume_fs *fs)
+{
+    struct filesystems_pass *pass = context;
+    struct agent *agent = pass->agent;
+    const bool is_kept = fs->role != VOLUME_FS_STAGED;
+    struct error error = ERROR_INIT;
+    pass->name = fs->name;
+    pass->id = fs->id;
+    pass->request = (struct volume_fs_request){
+        .growth = fs->role == VOLUME_FS_VOLUME ? VOLUME_FS_FIXED : VOLUME_FS_COPY};
+    if (atomic_load(jobs_closing(agent->jobs)))
+        return;
+    if (fs->role == VOLUME_FS_TRASHED) {
+        volume_fs_retire(agent->options->data_dir, fs->id);
+        return;
+    }
+    if (fs->role == VOLUME_FS_VOLUME) {
+        volume_manifest_read(agent->options->data_dir, fs->name, &pass->manifest);
+        jobs_call(agent->jobs, read_request, pass);
+    }
+    int result =
+        volume_fs_maintain(agent->options->data_dir, fs->id, pass->request, &pass->usage, &error);
+    if (result < 0 && is_kept)
+        (void)error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
+                        fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
+                        error.message);
+    if (result == 0 && is_kept && pass->request.growth != VOLUME_FS_FIXED &&
+        pass->usage.free_bytes < pass->usage.size_bytes / COMPACT_FRACTION)
+        jobs_call(agent->jobs, relieve, pass);
+}
+
+static void compact(void *context)
+{
+    const struct agent *agent = context;
+    struct filesystems *state = agent->volumes->filesystems;
+    state->compacted_bytes =
+        volume_fs_compact(agent->options->data_dir, state->compacted_id, jobs_closing(agent->jobs));
+}
+
+static void on_compacted(void *context)
+{
+    const struct agent *agent = context;
+    struct filesystems *state = agent->volumes->filesystems;
+    state->is_compacting = false;
+    state->compact_boot_ms =
+        agent_now().boot_ms + (state->compacted_bytes > 0 ? COMPACT_PAUSE_MS : COMPACT_IDLE_MS);
+}
+
+static void start_compaction(struct agent *agent, uint64_t id)
+{
+    struct filesystems *state = agent->volumes->filesystems;
+    if (id == 0 || state->is_compacting || agent_now().boot_ms < state->compact_boot_ms)
+        return;
+    state->compacted_id = id;
+    state->is_compacting = jobs_start(agent->jobs, compact, on_compacted, agent);
+}
+
+/* ---- Directories */
+
+static void judge_directory(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct filesystems_pass *pass = context;
+    struct pvc_storage storage;
+    if (!read_storage(pass, &storage) || !storage.plan.is_dedicated ||
+        conversions_include(agent, pass->manifest.pvc))
+        return;
+    if (storage.plan.conversion == MODEL_CONVERSION_NOW) {
+        if (captures_are_open(agent))
+            (void)conversions_start(agent, pass->manifest.pvc, "the PVC asks for one");
+    } else if (pass->directories_count++ == 0) {
+        memcpy(pass->directory_pvc, pass->manifest.pvc, sizeof(pass->directory_pvc));
+    }
+}
+
+static bool review_directory(void *context, const char *name, struct bytes about)
+{
+    struct filesystems_pass *pass = context;
+    struct agent *agent = pass->agent;
+    buf_auto_t path = BUF_INIT;
+    pass->name = name;
+    volume_manifest_decode(about, &pass->manifest);
+    if (volume_find(agent->options->data_dir, name, &path) &&
+        volume_fs_of(AT_FDCWD, buf_text(&path)) == 0)
+        jobs_call(agent->jobs, judge_directory, pass);
+    return !atomic_load(jobs_closing(agent->jobs));
+}
+
+static void report_directories(struct agent *agent, const struct filesystems_pass *pass)
+{
+    char *warned = agent->volumes->filesystems->warned;
+    buf_auto_t message = BUF_INIT;
+    if (pass->directories_count > 0)
+        buf_printf(&message,
+                   "PVC %s%s is in a directory, so its snapshots need a full copy and "
+                   "fail once files of about 1 GiB are being written. ",
+                   strchr(pass->directory_pvc, '/') + 1,
+                   pass->directories_count > 1 ? " (and others)" : "");
+    if (pass->host_error.code != ERROR_NONE)
+        buf_printf(&message, "It cannot have a dedicated file system: %s",
+                   pass->host_error.message);
+    else if (pass->directories_count > 0)
+        buf_printf(&message, "Annotate it with " MODEL_VOLUME_FILESYSTEM "=dedicated, which "
+                             "restarts its pods once");
+    if (pass->directories_count > 0 && strcmp(warned, pass->directory_pvc) != 0)
+        pvc_warn(agent, pass->directory_pvc, "VolumeInDirectory", buf_text(&message));
+    (void)snprintf(warned, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", MODEL_KEY_TEXT_BYTES_MAX - 1,
+                   pass->directory_pvc);
+    agent_problem(agent, "VolumeInDirectory", PROBLEM_WARNING, buf_text(&message));
+    conversions_expire(agent);
+}
+
+/* ---- Passes */
+
+static void on_pass_due(uv_timer_t *timer);
+
+static void run_pass(void *context)
+{
+    struct filesystems_pass *pass = context;
+    const char *data_dir = pass->agent->options->data_dir;
+    volume_fs_each(data_dir, maintain_filesystem, pass);
+    if (pass->reviews_directories)
+        (void)volume_each(data_dir, review_directory, pass, &ERROR_INIT);
+    if (pass->directories_count > 0)
+        (void)volume_fs_check_host(data_dir, &pass->host_error);
+}
+
+static void on_pass_ended(void *context)
+{
+    struct filesystems_pass *pass = context;
+    struct agent *agent = pass->agent;
+    if (!agent->closing) {
+        agent_problem(agent, "VolumeFileSystem", PROBLEM_ERROR, pass->error.message);
+        if (pass->reviews_directories)
+            report_directories(agent, pass);
+        start_compaction(agent, pass->compact_id);
+        (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
+    }
+    mem_free(pass);
+}
+
+static bool note_any(void *context, const struct core_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+/* A cluster without PVCs needs only the reviews, and so starts no thread each second. */
+static void on_pass_due(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct filesystems *state = agent->volumes->filesystems;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    const bool reviews =
+        now_boot_ms >= state->review_boot_ms || now_boot_ms < state->changed_boot_ms;
+    bool is_needed = reviews;
+    core_each_object(agent->core, model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix),
+                     note_any, &is_needed);
+    struct filesystems_pass *pass = MEM_NEW(struct filesystems_pass);
+    pass->agent = agent;
+    pass->reviews_directories = reviews;
+    if (reviews)
+        state->review_boot_ms = now_boot_ms + REVIEW_MS;
+    if (is_needed && !agent->closing && jobs_start(agent->jobs, run_pass, on_pass_ended, pass))
+        return;
+    mem_free(pass);
+    (void)uv_timer_start(timer, on_pass_due, PASS_MS, 0);
+}
+
+void filesystems_review_soon(struct agent *agent)
+{
+    agent->volumes->filesystems->changed_boot_ms = agent_now().boot_ms + CHANGED_MS;
+}
+
+void filesystems_init(struct agent *agent)
+{
+    agent->volumes->filesystems = MEM_NEW(struct filesystems);
+    agent_timer_init(agent, &agent->volumes->filesystems->timer);
+}
+
+void filesystems_open(struct agent *agent)
+{
+    struct error error = ERROR_INIT;
+    if (volume_fs_open_all(agent->options->data_dir, &error) < 0)
+        agent_warn("%s", error.message);
+}
+
+void filesystems_watch(struct agent *agent)
+{
+    if (!agent->closing)
+        (void)uv_timer_start(&agent->volumes->filesystems->timer, on_pass_due, PASS_MS, 0);
+}
+
+void filesystems_free(struct agent *agent)
+{
+    conversions_free(agent);
+    mem_free(agent->volumes->filesystems);
+}

@@ -1,0 +1,21 @@
+/* Decides whether a PVC's data gets a dedicated file system (docs/adr/0191). */
+#ifndef SHOAL_AGENT_VOLUMES_PVC_STORAGE_H
+#define SHOAL_AGENT_VOLUMES_PVC_STORAGE_H
+
+#include "model/object/volume_policy.h"
+
+struct agent;
+
+struct pvc_storage {
+    uint64_t size_bytes; /* The PVC's request. */
+    struct model_volume_storage plan;
+    uint32_t freeze_ms_max;
+};
+
+/* Returns false if the PVC does not exist. */
+bool pvc_storage_read(const struct agent *agent, const char *claim_key,
+                      struct pvc_storage *ret_storage);
+/* Returns the `dedicated_bytes` (volume/filesystem.h) for new data of the PVC. */
+uint64_t pvc_dedicated_bytes(const struct agent *agent, const char *claim_key);
+
+#endif

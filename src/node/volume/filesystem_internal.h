@@ -1,0 +1,64 @@
+/* Shared by the files that implement volume/filesystem.h, and by those that create or remove data.
+ * `volumes_fd` is the directory of the volumes. */
+#ifndef SHOAL_VOLUME_FILESYSTEM_INTERNAL_H
+#define SHOAL_VOLUME_FILESYSTEM_INTERNAL_H
+
+#include <sys/stat.h>
+
+#include "volume/filesystem.h"
+#include "volume_internal.h"
+
+#define FILESYSTEMS  ".filesystems"
+#define FS_IMAGE     "btrfs.img"
+#define FS_MOUNT     "mnt"
+#define FS_SNAPSHOTS "captures"
+#define FS_ID_BYTES  17
+/* Replaces VOLUME_FREE_PERCENT_MIN inside a dedicated file system, whose space is its own. */
+#define FS_FREE_PERCENT_MIN 2
+/* The smallest file system that can take a snapshot. */
+#define FS_OVERHEAD_BYTES ((uint64_t)256 << 20)
+
+/* ---- filesystem.c: links */
+
+/* Creates DATA in `dir_fd`, with mode 0700, as a link to a new file system of `size_bytes`. */
+int volume_fs_create(int volumes_fd, int dir_fd, uint64_t size_bytes, struct error *error);
+/* Creates DATA in `dir_fd` as volume/filesystem.h describes, and returns its descriptor, or -1 with
+ * errno set. Use its ".." for temporary files that are linked or renamed into it. */
+int volume_create_data(int volumes_fd, int dir_fd, uint64_t dedicated_bytes);
+/* Makes the `data` at `path` durable, and removes the temporary files in its file system. Returns
+ * -1 with errno set on failure. */
+int volume_finish_data(int dir_fd, const char *path);
+/* Destroys the file system of `parent`/`name`/DATA, unless it has another link. If `name` is NULL,
+ * does so for each directory in `parent`. The caller then removes the link. */
+int volume_fs_release(int volumes_fd, const char *parent, const char *name);
+
+/* ---- filesystem_size.c */
+
+/* Returns the size for a new file system that will receive `data_bytes`, or 0 if there is no room.
+ */
+uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes);
+
+/* ---- filesystem_image.c: one file system, whose directory is `fs_fd` */
+
+const char *volume_fs_name(uint64_t id, char ret_name[static FS_ID_BYTES]);
+/* Opens and locks the file system's directory. */
+int volume_fs_lock(int volumes_fd, uint64_t id, struct error *error);
+void volume_fs_unlock(int fs_fd);
+/* Opens `path` in the mounted file system. */
+int volume_fs_open(const char *data_dir, uint64_t id, const char *path, struct error *error);
+/* Creates and mounts the file system. */
+int volume_fs_format(int fs_fd, uint64_t size_bytes, struct error *error);
+/* Does nothing if it is mounted. */
+int volume_fs_mount(int fs_fd, struct error *error);
+void volume_fs_unmount(int fs_fd);
+/* Returns -1 with errno set on failure. */
+int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status);
+int volume_fs_measure(int fs_fd, struct volume_fs_usage *ret_usage, struct error *error);
+/* Allocates every block of the image again, and extends the file system to `size_bytes`. */
+int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error);
+
+/* ---- filesystem_snapshots.c */
+
+void volume_fs_remove_snapshots(int fs_fd);
+
+#endif

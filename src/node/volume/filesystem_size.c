@@ -1,0 +1,110 @@
+/* Decides how large a dedicated file system is. */
+#include <errno.h>
+
+#include "filesystem_internal.h"
+#include "os/file.h"
+
+#define MIB ((uint64_t)1 << 20)
+/* Space that no data needs yet is reserved only if this much of the host's disk remains free. */
+#define AMPLE_FREE_PERCENT 20
+/* A file system that grows with its data keeps this much free, or an eighth of its size. */
+#define SPARE_BYTES_MIN (1024 * MIB)
+#define STEP_BYTES_MIN  (64 * MIB)
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t room_bytes(const struct space *host, unsigned free_percent)
+{
+    uint64_t kept_bytes = host->total_bytes / 100 * free_percent;
+    return host->free_bytes > kept_bytes ? host->free_bytes - kept_bytes : 0;
+}
+
+/* A request can have any value, but no disk has 2^60 bytes. */
+static uint64_t full_size_bytes(uint64_t request_bytes)
+{
+    request_bytes = smaller(request_bytes, (uint64_t)1 << 60);
+    return (request_bytes + request_bytes / 4 + FS_OVERHEAD_BYTES) / MIB * MIB;
+}
+
+static uint64_t spare_bytes(enum volume_fs_growth growth, uint64_t size_bytes)
+{
+    bool is_copy = growth == VOLUME_FS_COPY || growth == VOLUME_FS_FULL;
+    uint64_t min_bytes = is_copy ? smaller(SPARE_BYTES_MIN, size_bytes / 4) : SPARE_BYTES_MIN;
+    return size_bytes / 8 > min_bytes ? size_bytes / 8 : min_bytes;
+}
+
+uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage usage,
+                        const struct space *host)
+{
+    const bool is_limited = request.growth == VOLUME_FS_LIMITED;
+    uint64_t full_bytes = full_size_bytes(request.size_bytes);
+    uint64_t free_bytes =
+        request.growth == VOLUME_FS_FULL ? 0 : smaller(usage.free_bytes, usage.size_bytes);
+    uint64_t used_bytes = usage.size_bytes - free_bytes;
+    if (is_limited && full_bytes > usage.size_bytes &&
+        full_bytes - usage.size_bytes <= room_bytes(host, AMPLE_FREE_PERCENT))
+        return full_bytes;
+    if (request.growth == VOLUME_FS_FIXED ||
+        free_bytes >= spare_bytes(request.growth, usage.size_bytes))
+        return usage.size_bytes;
+    uint64_t wanted_bytes = used_bytes + 2 * spare_bytes(request.growth, usage.size_bytes);
+    /* More data than that is from a time without the limit, which must not stop its pods now. */
+    if (is_limited && used_bytes <= full_bytes)
+        wanted_bytes = smaller(wanted_bytes, full_bytes);
+    wanted_bytes =
+        smaller(wanted_bytes, usage.size_bytes + room_bytes(host, VOLUME_FREE_PERCENT_MIN)) / MIB *
+        MIB;
+    return wanted_bytes >= usage.size_bytes + STEP_BYTES_MIN ? wanted_bytes : usage.size_bytes;
+}
+
+uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes)
+{
+    struct space host;
+    const struct volume_fs_request request = {VOLUME_FS_LIMITED, request_bytes};
+    const struct volume_fs_usage needed = {.size_bytes = data_bytes / MIB * MIB};
+    if (space_of_fd(volumes_fd, &host) < 0 || host.free_bytes < data_bytes)
+        return 0;
+    host.free_bytes -= data_bytes;
+    uint64_t size_bytes = volume_fs_plan(request, needed, &host);
+    if (size_bytes < needed.size_bytes + FS_OVERHEAD_BYTES) /* The data nearly fills the limit. */
+        size_bytes = volume_fs_plan((struct volume_fs_request){.growth = VOLUME_FS_UNLIMITED},
+                                    needed, &host);
+    return size_bytes >= needed.size_bytes + FS_OVERHEAD_BYTES ? size_bytes : 0;
+}
+
+static int maintain(int fs_fd, struct volume_fs_request request, struct volume_fs_usage *ret_usage,
+                    struct error *error)
+{
+    struct space host;
+    if (volume_fs_mount(fs_fd, error) < 0 || volume_fs_measure(fs_fd, ret_usage, error) < 0)
+        return -1;
+    if (space_of_fd(fs_fd, &host) < 0)
+        return error_set_errno(error, errno, "cannot measure the disk");
+    return volume_fs_reserve(fs_fd, volume_fs_plan(request, *ret_usage, &host), error) < 0
+               ? -1
+               : volume_fs_measure(fs_fd, ret_usage, error);
+}
+
+int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_request request,
+                       struct volume_fs_usage *ret_usage, struct error *error)
+{
+    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, error);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, error);
+    if (fs_fd < 0)
+        return -1;
+    int result = maintain(fs_fd, request, ret_usage, error);
+    volume_fs_unlock(fs_fd);
+    return result;
+}
+
+uint64_t volume_fs_compact(const char *data_dir, uint64_t id, const atomic_bool *cancelled)
+{
+    struct space space;
+    fd_auto_t fd = volume_fs_open(data_dir, id, DATA, &ERROR_INIT);
+    return fd < 0 || space_of_fd(fd, &space) < 0
+               ? 0
+               : dirtree_compact(fd, space.free_bytes / 2, cancelled);
+}

@@ -1,0 +1,84 @@
+/* Takes and removes the snapshots of a dedicated file system. See btrfs-subvolume(8). */
+#include <dirent.h>
+#include <errno.h>
+#include <linux/btrfs.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+
+#include "filesystem_internal.h"
+#include "os/file.h"
+
+/* This also wakes the thread that frees the space of removed snapshots. */
+int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error)
+{
+    fd_auto_t fd = volume_fs_open(data_dir, id, DATA, error);
+    if (fd >= 0 && ioctl(fd, BTRFS_IOC_SYNC) < 0)
+        return error_set_errno(error, errno, "cannot write the volume's data to disk");
+    return fd < 0 ? -1 : 0;
+}
+
+/* Any user can create a subvolume, and it is an empty directory in a snapshot of its parent. */
+static int check_subvolumes(int root_fd, int snapshots_fd, struct error *error)
+{
+    struct btrfs_ioctl_get_subvol_rootref_args children = {.min_treeid = 0};
+    struct stat snapshots;
+    if (fstat(snapshots_fd, &snapshots) < 0 ||
+        (ioctl(root_fd, BTRFS_IOC_GET_SUBVOL_ROOTREF, &children) < 0 && errno != EOVERFLOW))
+        return error_set_errno(error, errno, "cannot list the subvolumes");
+    for (size_t i = 0; i < children.num_items; i++)
+        if (children.rootref[i].dirid != snapshots.st_ino)
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "a pod has created a Btrfs subvolume, which a snapshot would lack; "
+                             "move its files to an ordinary directory and delete it");
+    return 0;
+}
+
+static void destroy_snapshot(int snapshots_fd, const char *name)
+{
+    struct btrfs_ioctl_vol_args arguments = {.fd = 0};
+    (void)snprintf(arguments.name, sizeof(arguments.name), "%s", name);
+    (void)ioctl(snapshots_fd, BTRFS_IOC_SNAP_DESTROY, &arguments);
+}
+
+int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id, struct error *error)
+{
+    char path[FS_ID_BYTES + sizeof(DATA)];
+    fd_auto_t snapshots_fd = volume_fs_open(data_dir, id, FS_SNAPSHOTS, error);
+    if (snapshots_fd < 0)
+        return -1;
+    fd_auto_t root_fd = volume_open_directory(snapshots_fd, "..", false);
+    struct btrfs_ioctl_vol_args_v2 arguments = {.fd = root_fd, .flags = BTRFS_SUBVOL_RDONLY};
+    (void)snprintf(path, sizeof(path), "%.16s/" DATA, volume_fs_name(snapshot_id, arguments.name));
+    int fd = ioctl(snapshots_fd, BTRFS_IOC_SNAP_CREATE_V2, &arguments) < 0
+                 ? -1
+                 : volume_open_directory(snapshots_fd, path, false);
+    if (fd < 0)
+        (void)error_set_errno(error, errno, "cannot take a snapshot");
+    else if (check_subvolumes(root_fd, snapshots_fd, error) == 0)
+        return fd;
+    fd_close(fd);
+    destroy_snapshot(snapshots_fd, arguments.name);
+    return -1;
+}
+
+void volume_fs_remove_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id)
+{
+    char name[FS_ID_BYTES];
+    fd_auto_t fd = volume_fs_open(data_dir, id, FS_SNAPSHOTS, &ERROR_INIT);
+    if (fd >= 0)
+        destroy_snapshot(fd, volume_fs_name(snapshot_id, name));
+}
+
+static bool remove_snapshot(void *context, int snapshots_fd, const char *name)
+{
+    (void)context;
+    destroy_snapshot(snapshots_fd, name);
+    return true;
+}
+
+void volume_fs_remove_snapshots(int fs_fd)
+{
+    volume_each_entry(fs_fd, FS_MOUNT "/" FS_SNAPSHOTS, remove_snapshot, NULL);
+}

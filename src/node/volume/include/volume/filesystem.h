@@ -1,0 +1,92 @@
+/* Dedicated file systems (docs/adr/0191). A volume can have a Btrfs file system of its own, which
+ * enforces its size and takes snapshots in constant time. Its `data` is then a symbolic link, so
+ * that it is renamed like a directory, and is missing while the file system is not mounted.
+ *
+ * - volumes/.filesystems/ID/btrfs.img: the file system, with all of its blocks allocated
+ * - volumes/.filesystems/ID/mnt: where it is mounted
+ * - mnt/data: the target of the link. Temporary directories for it are its siblings
+ * - mnt/captures/ID: a read-only snapshot of all of `mnt`
+ *
+ * A parameter `dedicated_bytes` elsewhere in this module is the PVC's size if new data should get
+ * such a file system, and otherwise 0. If the host cannot provide one, the data gets a directory.
+ * These functions block, unless noted. */
+#ifndef SHOAL_VOLUME_FILESYSTEM_H
+#define SHOAL_VOLUME_FILESYSTEM_H
+
+#include <fcntl.h>
+
+#include "os/space.h"
+#include "volume/volume.h"
+
+/* Returns the ID of the file system that the `data` at `path` links to, or 0. Fast. */
+uint64_t volume_fs_of(int dir_fd, const char *path);
+/* Fails with the reason if this host cannot create a file system. Cannot tell whether the kernel
+ * would mount it. */
+int volume_fs_check_host(const char *data_dir, struct error *error);
+
+/* Call this when the agent starts, before anything else in this module. Mounts every file system,
+ * and removes unfinished ones. One that nothing links to becomes an orphaned volume. Continues
+ * after a failure. */
+int volume_fs_open_all(const char *data_dir, struct error *error);
+/* Unmounts every file system. */
+void volume_fs_close_all(const char *data_dir);
+
+enum volume_fs_role { VOLUME_FS_VOLUME, VOLUME_FS_REPLICA, VOLUME_FS_STAGED, VOLUME_FS_TRASHED };
+
+struct volume_fs {
+    uint64_t id;
+    enum volume_fs_role role;
+    const char *name; /* Of the directory with the link. */
+};
+
+void volume_fs_each(const char *data_dir, void (*visit)(void *context, const struct volume_fs *fs),
+                    void *context);
+
+/* For a file system in the trash: gives its free space back to the host, and unmounts it.
+ * `volume_fs_maintain` undoes both. */
+void volume_fs_retire(const char *data_dir, uint64_t id);
+
+/* ---- Sizes */
+
+enum volume_fs_growth {
+    VOLUME_FS_FIXED,     /* Nothing writes to it. */
+    VOLUME_FS_LIMITED,   /* It enforces the PVC's size. */
+    VOLUME_FS_UNLIMITED, /* It grows well ahead of what pods write. */
+    VOLUME_FS_COPY,      /* It grows just ahead of what this node receives. */
+    VOLUME_FS_FULL,      /* It is a copy for which the free space was not enough. */
+};
+
+struct volume_fs_request {
+    enum volume_fs_growth growth;
+    uint64_t size_bytes; /* The PVC's size, for VOLUME_FS_LIMITED. */
+};
+
+struct volume_fs_usage {
+    uint64_t size_bytes, free_bytes;
+};
+
+/* Returns the size that the file system should have, which is never less than its current one. A
+ * whole limit is reserved, with a quarter more for snapshots and metadata, if that leaves `host`
+ * ample space. Otherwise the file system grows ahead of its data. Pure. */
+uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage usage,
+                        const struct space *host);
+/* Mounts the file system if necessary, and gives it the size that `volume_fs_plan` returns. */
+int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_request request,
+                       struct volume_fs_usage *ret_usage, struct error *error);
+/* Frees the space of overwritten data (`dirtree_compact`), and returns the bytes that it rewrote.
+ * Uses at most half of the free space meanwhile. May take hours. */
+uint64_t volume_fs_compact(const char *data_dir, uint64_t id, const atomic_bool *cancelled);
+
+/* ---- Snapshots. They are only temporary copies, so removing them needs no proof. */
+
+/* Writes the file system's dirty data, so that a snapshot has little left to write. */
+int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error);
+/* Takes a snapshot, and returns a descriptor of its `data`. It has every write that completed
+ * before the call. Of later ones, it has what a power failure could leave. Fails with
+ * ERROR_UNSUPPORTED if a pod has created a subvolume, which it would lack. */
+int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id,
+                       struct error *error);
+/* The snapshot need not exist. Its space is freed in the background. */
+void volume_fs_remove_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id);
+
+#endif

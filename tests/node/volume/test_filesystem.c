@@ -1,0 +1,483 @@
+/* Tests dedicated file systems with real loop devices, in a private mount namespace. The data
+ * directory "a" has the volume, and "b" has its replica. */
+#include <check.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "os/file.h"
+#include "volume/conversion.h"
+#include "volume/filesystem.h"
+#include "volume/sender.h"
+#include "volume/trash.h"
+#include "volume/update.h"
+
+#define MIB     ((uint64_t)1 << 20)
+#define PVC     "persistentvolumeclaims/default/db"
+#define VOLUME  "a/volumes/v/data"
+#define REPLICA "b/volumes/.replicas/v/data"
+#define IMAGES  "a/volumes/.filesystems"
+
+#define OK(call) ck_assert_msg((call) == 0, "%s: %s", #call, error.message)
+
+static struct error error;
+
+/* ---- Sizes */
+
+static const struct {
+    enum volume_fs_growth growth;
+    uint64_t request_mib, size_mib, free_mib, host_free_mib; /* The host has 100,000 MiB. */
+    uint64_t expected_mib;
+} plans[] = {
+    {VOLUME_FS_LIMITED, 8192, 0, 0, 90000, 10496},        /* The whole limit is reserved. */
+    {VOLUME_FS_LIMITED, 8192, 10496, 0, 90000, 10496},    /* It is enforced. */
+    {VOLUME_FS_LIMITED, 16384, 10496, 0, 90000, 20736},   /* It can be raised. */
+    {VOLUME_FS_LIMITED, 1024, 10496, 9000, 90000, 10496}, /* Nothing shrinks. */
+    {VOLUME_FS_LIMITED, 81920, 0, 0, 50000, 2048},        /* Too large to reserve. */
+    {VOLUME_FS_LIMITED, 81920, 2048, 1000, 50000, 3096},  /* It then follows the data, */
+    {VOLUME_FS_LIMITED, 81920, 2048, 1000, 12500, 2548},  /* into the last of the host's room, */
+    {VOLUME_FS_LIMITED, 81920, 2048, 0, 12010, 2048},     /* and no further. */
+    {VOLUME_FS_LIMITED, 2048, 6000, 500, 90000, 7548},    /* The data is older than the limit. */
+    {VOLUME_FS_LIMITED, UINT64_MAX / MIB, 0, 0, 90000, 2048},
+    {VOLUME_FS_UNLIMITED, 1024, 40000, 4000, 50000, 46000},
+    {VOLUME_FS_UNLIMITED, 1024, 40000, 5000, 50000, 40000},
+    {VOLUME_FS_COPY, 0, 400, 150, 90000, 400},
+    {VOLUME_FS_COPY, 0, 400, 50, 90000, 550},
+    {VOLUME_FS_FULL, 0, 400, 150, 90000, 600},
+    {VOLUME_FS_FIXED, 0, 400, 0, 90000, 400},
+};
+
+START_TEST(the_size_follows_the_limit_and_the_data)
+{
+    const struct space host = {.total_bytes = 100000 * MIB,
+                               .free_bytes = plans[_i].host_free_mib * MIB};
+    const struct volume_fs_request request = {plans[_i].growth, plans[_i].request_mib * MIB};
+    const struct volume_fs_usage usage = {plans[_i].size_mib * MIB, plans[_i].free_mib * MIB};
+    ck_assert_uint_eq(volume_fs_plan(request, usage, &host), plans[_i].expected_mib * MIB);
+}
+END_TEST
+
+/* ---- Real file systems */
+
+static char place[] = "/var/tmp/shoal-filesystem-XXXXXX";
+
+static void shell(const char *command)
+{
+    ck_assert_msg(system(command) == 0, "failed: %s", command);
+}
+
+/* The host is a tmpfs of a known size, and everything disappears with the test's process. */
+static void setup(void)
+{
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    ck_assert(mount("tmpfs", place, "tmpfs", 0, "size=2g") == 0 && chdir(place) == 0);
+    shell("mkdir a b");
+}
+
+static uint64_t create_volume(uint64_t dedicated_bytes)
+{
+    OK(volume_create("a", "v", bytes_of_string("{}"), dedicated_bytes, &error));
+    shell("cd " VOLUME " && mkdir d && seq 9000 >d/text && ln d/text link &&"
+          " head -c 8M /dev/urandom >big");
+    uint64_t id = volume_fs_of(AT_FDCWD, VOLUME);
+    ck_assert((id != 0) == (dedicated_bytes != 0));
+    return id;
+}
+
+static uint64_t digest_of(const char *path)
+{
+    uint64_t digest = 0;
+    fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    OK(dirtree_digest(fd, NULL, &digest, &error));
+    return digest;
+}
+
+static struct volume_fs_usage maintain(uint64_t id, uint64_t limit_bytes)
+{
+    struct volume_fs_usage usage;
+    OK(volume_fs_maintain("a", id, (struct volume_fs_request){VOLUME_FS_LIMITED, limit_bytes},
+                          &usage, &error));
+    return usage;
+}
+
+START_TEST(a_size_is_enforced_and_can_be_raised)
+{
+    uint64_t id = create_volume(MIB);
+    shell("! fallocate -l 300M " VOLUME "/more 2>/dev/null && rm " VOLUME "/more");
+    ck_assert_uint_eq(maintain(id, MIB).size_bytes, 257 * MIB);
+    ck_assert_uint_eq(maintain(id, 200 * MIB).size_bytes, 506 * MIB);
+    shell("sync -f " VOLUME " && fallocate -l 300M " VOLUME "/more");
+}
+END_TEST
+
+START_TEST(a_full_host_leaves_the_volume_its_space)
+{
+    uint64_t id = create_volume(MIB);
+    shell("fstrim " VOLUME "/..");
+    (void)maintain(id, MIB);
+    shell("mount -o remount,size=$(df -B1 --output=used . | tail -1 | xargs) . && ! echo x "
+          "2>/dev/null >more");
+    shell("head -c 64M /dev/zero | dd of=" VOLUME "/new bs=1M conv=fsync status=none");
+}
+END_TEST
+
+START_TEST(a_host_without_room_gives_a_directory)
+{
+    shell("mount -o remount,size=280m .");
+    OK(volume_create("a", "v", bytes_of_string("{}"), MIB, &error));
+    shell("test -d " VOLUME " && ! test -L " VOLUME);
+    ck_assert_int_eq(volume_fs_check_host("a", &error), -1);
+    ck_assert_int_eq(error.code, ERROR_NO_SPACE);
+}
+END_TEST
+
+START_TEST(a_failed_mkfs_leaves_nothing_behind)
+{
+    shell("mkdir bin && ln -s /bin/false bin/mkfs.btrfs");
+    ck_assert_int_eq(setenv("PATH", "bin:/usr/bin", 1), 0);
+    OK(volume_create("a", "v", bytes_of_string("{}"), MIB, &error));
+    shell("test \"$(ls a/volumes/v | xargs)\" = 'about data' && ! test -L " VOLUME
+          " && rmdir " IMAGES);
+}
+END_TEST
+
+START_TEST(a_volume_is_missing_until_it_is_mounted_again)
+{
+    struct buf path = BUF_INIT;
+    (void)create_volume(MIB);
+    uint64_t digest = digest_of(VOLUME);
+    volume_fs_close_all("a");
+    shell("rm -r a/volumes-made && mv a moved");
+    ck_assert(!volume_find("moved", "v", &path));
+    ck_assert_int_eq(volume_create("moved", "v", bytes_of_string("{}"), MIB, &error), -1);
+    error = ERROR_INIT;
+    OK(volume_fs_open_all("moved", &error));
+    ck_assert_uint_eq(digest_of("moved/volumes/v/data"), digest);
+}
+END_TEST
+
+START_TEST(a_file_system_without_a_link_is_found)
+{
+    (void)create_volume(MIB);
+    shell("rm -r a/volumes/v");
+    OK(volume_fs_open_all("a", &error));
+    shell("test -s a/volumes/found-*/data/big");
+}
+END_TEST
+
+START_TEST(an_unfinished_file_system_is_removed)
+{
+    (void)create_volume(MIB);
+    shell("mv " VOLUME " " VOLUME ".new");
+    OK(volume_fs_open_all("a", &error));
+    shell("rmdir " IMAGES " && ! test -L " VOLUME ".new");
+}
+END_TEST
+
+START_TEST(a_retired_file_system_keeps_only_its_data)
+{
+    uint64_t id = create_volume(MIB), digest = digest_of(VOLUME);
+    volume_fs_retire("a", id);
+    shell("! test -e " VOLUME);
+    ck_assert_uint_ge(volume_measure("a", "v", 0, 1000).bytes, 8 * MIB);
+    ck_assert_uint_lt(volume_measure("a", "v", 0, 1000).bytes, 32 * MIB);
+    (void)maintain(id, MIB);
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+    shell("test $(du -m " IMAGES "/*/btrfs.img | cut -f1) = 257");
+}
+END_TEST
+
+static void trash(const char *name)
+{
+    char command[200];
+    (void)snprintf(
+        command, sizeof(command),
+        "cd a/volumes && mkdir -p .trash && ln -s 0-deleted %s/proof && mv %s .trash/1-%s", name,
+        name, name);
+    shell(command);
+    OK(volume_age_trash("a", VOLUME_TRASH_SECONDS, &error));
+}
+
+START_TEST(only_the_last_link_takes_the_file_system_with_it)
+{
+    (void)create_volume(MIB);
+    shell("cp -a a/volumes/v a/volumes/copy");
+    trash("copy");
+    shell("test -s " VOLUME "/big");
+    trash("v");
+    shell("rmdir " IMAGES " a/volumes/.trash");
+}
+END_TEST
+
+START_TEST(a_snapshot_refuses_to_omit_a_subvolume)
+{
+    uint64_t id = create_volume(MIB);
+    fd_auto_t fd = volume_fs_snapshot("a", id, 1, &error);
+    ck_assert_msg(fd >= 0, "%s", error.message);
+    shell("btrfs -q subvolume create " VOLUME "/d/nested");
+    ck_assert_int_eq(volume_fs_snapshot("a", id, 2, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_UNSUPPORTED);
+    error = ERROR_INIT;
+    OK(volume_fs_open_all("a", &error));
+    shell("rmdir " VOLUME "/../captures");
+}
+END_TEST
+
+static void overwrite_at_random(const char *path, size_t count)
+{
+    char page[8192];
+    fd_auto_t fd = open(path, O_WRONLY | O_CLOEXEC);
+    const long pages_count = lseek(fd, 0, SEEK_END) / (long)sizeof(page);
+    for (size_t i = 0; i < count; i++) {
+        memset(page, (int)random(), sizeof(page));
+        OK(fd_write_all_at(fd, page, sizeof(page),
+                           (uint64_t)(random() % pages_count) * sizeof(page)));
+    }
+}
+
+START_TEST(a_compaction_frees_overwritten_data_once)
+{
+    static const atomic_bool cancelled = false;
+    uint64_t id = create_volume(200 * MIB);
+    shell("head -c 64M /dev/urandom >" VOLUME "/big");
+    OK(volume_fs_flush("a", id, &error));
+    overwrite_at_random(VOLUME "/big", 8000);
+    OK(volume_fs_flush("a", id, &error));
+    uint64_t digest = digest_of(VOLUME), free_bytes = maintain(id, MIB).free_bytes;
+    ck_assert_uint_gt(volume_fs_compact("a", id, &cancelled), 60 * MIB);
+    OK(volume_fs_flush("a", id, &error));
+    ck_assert_uint_gt(maintain(id, MIB).free_bytes, free_bytes + 32 * MIB);
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+    ck_assert_uint_eq(volume_fs_compact("a", id, &cancelled), 0);
+}
+END_TEST
+
+/* ---- Replicas */
+
+static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
+{
+    static uint8_t data[1 << 16];
+    (void)ignored;
+    *ret_piece = (struct bytes){data, (size_t)read(*(int *)context, data, sizeof(data))};
+    return 0;
+}
+
+static uint64_t bytes_read(void)
+{
+    char text[64];
+    ck_assert(file_read_string(AT_FDCWD, "/proc/self/io", text, sizeof(text)) > 0);
+    return strtoull(text + strlen("rchar:"), NULL, 10);
+}
+
+/* Sends a snapshot if the volume has a file system. Sets `ret_scanned_bytes` to what was read. */
+static int refresh(uint64_t *ret_scanned_bytes)
+{
+    const struct replica_update_options options = {
+        "b", "v", PVC, "u", .scrub_ms = UINT64_MAX, .dedicated_bytes = MIB};
+    struct volume_delta header = {.pvc = PVC, .uid = "u", .sender = 1};
+    struct volume_capture capture = {.settled_wall_ms = 1,
+                                     .filesystem_id = volume_fs_of(AT_FDCWD, VOLUME)};
+    struct replica_update *update = NULL;
+    struct volume_sender *sender = NULL;
+    struct replica_base base;
+    int delta_fd = memfd_create("delta", MFD_CLOEXEC);
+    capture.fd = capture.filesystem_id != 0
+                     ? volume_fs_snapshot("a", capture.filesystem_id, 1, &error)
+                     : open(VOLUME, O_RDONLY | O_CLOEXEC);
+    OK(replica_update_open(&options, &update, &error));
+    OK(volume_sender_open("a", "v", 2, NULL, &sender, &error));
+    OK(replica_update_base(update, false, &base, &error));
+    if (!volume_sender_find_base(sender, base.digest)) {
+        OK(replica_update_base(update, true, &base, &error));
+        int fd = replica_open_index("b", "v", &error);
+        OK(volume_sender_read_base(sender, base.digest, &(struct dirtree_source){read_piece, &fd},
+                                   &error));
+        fd_close(fd);
+    }
+    uint64_t before_bytes = bytes_read();
+    OK(volume_sender_scan(sender, &capture, &header, &error));
+    *ret_scanned_bytes = bytes_read() - before_bytes;
+    OK(volume_sender_send(sender, delta_fd, &error));
+    volume_sender_close(sender);
+    fd_close(capture.fd);
+    volume_fs_remove_snapshot("a", capture.filesystem_id, 1);
+    (void)lseek(delta_fd, 0, SEEK_SET);
+    int result = replica_update_apply(update, &header,
+                                      &(struct dirtree_source){read_piece, &delta_fd}, &error);
+    replica_update_close(update);
+    fd_close(delta_fd);
+    return result;
+}
+
+/* Each keeps the inode of `big`, so that only its extents can show the change. */
+static const char *const changes[] = {
+    "printf x | dd of=big bs=1 seek=5000000 conv=notrunc status=none",
+    "fallocate -p -o 100000 -l 300000 big",
+    "fallocate -z -o 1M -l 40K big",
+    "truncate -s 8000001 big && truncate -s 8M big",
+    "truncate -s 8000001 big",
+    "echo more >>big",
+    "fallocate -o 9M -l 1M big && sync big && echo x | dd of=big bs=4K seek=2400 conv=notrunc "
+    "status=none",
+    "echo y | dd of=big bs=4K seek=2400 conv=notrunc status=none",
+    /* An old extent appears at another offset. */
+    "python3 -c 'import os; f = os.open(\"big\", os.O_RDWR); os.copy_file_range(f, f, 65536, 2 << "
+    "20, 3 << 20)'",
+    "truncate -s 100G big && echo far | dd of=big bs=1M seek=50000 conv=notrunc status=none",
+};
+
+START_TEST(a_refresh_reads_only_the_extents_that_changed)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(MIB);
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_ge(scanned_bytes, 8 * MIB);
+    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+        char command[300];
+        (void)snprintf(command, sizeof(command), "cd " VOLUME " && %s", changes[i]);
+        shell(command);
+        OK(refresh(&scanned_bytes));
+        ck_assert_msg(digest_of(REPLICA) == digest_of(VOLUME), "missed: %s", changes[i]);
+        ck_assert_msg(scanned_bytes < MIB / 4, "read too much: %s", changes[i]);
+    }
+}
+END_TEST
+
+START_TEST(a_file_that_is_overwritten_in_place_is_read_in_full)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(MIB);
+    shell("cd " VOLUME " && touch fixed && chattr +C fixed && head -c 1M big >>fixed");
+    OK(refresh(&scanned_bytes));
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_ge(scanned_bytes, MIB);
+}
+END_TEST
+
+START_TEST(a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system)
+{
+    uint64_t scanned_bytes = 0;
+    int failures_count = 0;
+    (void)create_volume(0);
+    shell("yes | head -c 260M >" VOLUME "/big");
+    for (; refresh(&scanned_bytes) < 0; error = ERROR_INIT)
+        ck_assert_msg(error.code == ERROR_NO_SPACE && ++failures_count < 3, "%s", error.message);
+    ck_assert_int_gt(failures_count, 0);
+    OK(replica_promote("b", "v", "u", 1, NULL, &error));
+    ck_assert_uint_ne(volume_fs_of(AT_FDCWD, "b/volumes/v/data"), 0);
+    shell("cmp " VOLUME "/big b/volumes/v/data/big");
+}
+END_TEST
+
+START_TEST(a_replica_that_is_not_mounted_is_kept)
+{
+    uint64_t scanned_bytes = 0;
+    struct replica replica;
+    (void)create_volume(0);
+    OK(refresh(&scanned_bytes));
+    volume_fs_close_all("b");
+    replica_tidy("b");
+    ck_assert(!replica_read("b", "v", &replica));
+    ck_assert_int_eq(replica_verify("b", "v", "u", NULL, &replica, &error), -1);
+    error = ERROR_INIT;
+    OK(volume_fs_open_all("b", &error));
+    OK(replica_verify("b", "v", "u", NULL, &replica, &error));
+
+    volume_fs_close_all("b");
+    shell("rm b/volumes/.filesystems/*/btrfs.img");
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_eq(digest_of(REPLICA), digest_of(VOLUME));
+}
+END_TEST
+
+/* ---- Conversions */
+
+static struct volume_conversion *begin_conversion(void)
+{
+    struct volume_conversion *conversion = NULL;
+    OK(volume_conversion_open(&(struct volume_conversion_options){"a", "v", MIB, 7, NULL},
+                              &conversion, &error));
+    return conversion;
+}
+
+START_TEST(a_converted_volume_keeps_its_late_writes_and_its_replica)
+{
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(0);
+    OK(refresh(&scanned_bytes));
+    struct volume_conversion *conversion = begin_conversion();
+    shell("cd " VOLUME " && echo late >>big && mv d e && chmod 2750 .");
+    uint64_t digest = digest_of(VOLUME);
+    OK(volume_conversion_complete(conversion, &error));
+    OK(volume_conversion_commit(conversion, 5, &error));
+    volume_conversion_close(conversion);
+    ck_assert_uint_ne(volume_fs_of(AT_FDCWD, VOLUME), 0);
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+    ck_assert_uint_eq(digest_of("a/volumes/.trash/5-v/data"), digest);
+    OK(volume_rescue_trash("a", &error));
+    OK(volume_age_trash("a", VOLUME_TRASH_SECONDS, &error));
+    shell("rmdir a/volumes/.trash && test $(stat -c %h " VOLUME "/link) = 2");
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_eq(digest_of(REPLICA), digest);
+}
+END_TEST
+
+START_TEST(a_conversion_does_not_replace_other_data)
+{
+    (void)create_volume(0);
+    struct volume_conversion *conversion = begin_conversion();
+    OK(volume_create("a", "restored", bytes_of_string("{}"), 0, &error));
+    OK(volume_exchange("a", "restored", "v", &error));
+    OK(volume_conversion_complete(conversion, &error));
+    ck_assert_int_eq(volume_conversion_commit(conversion, 5, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_CONFLICT);
+    volume_conversion_close(conversion);
+    shell("rmdir " VOLUME " " IMAGES " && test -s a/volumes/restored/data/big");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("node/volume/filesystem");
+    TCase *tcase = tcase_create("sizes");
+    tcase_add_loop_test(tcase, the_size_follows_the_limit_and_the_data, 0,
+                        (int)(sizeof(plans) / sizeof(plans[0])));
+    suite_add_tcase(suite, tcase);
+    if (geteuid() == 0) {
+        tcase = tcase_create("loop devices");
+        tcase_set_timeout(tcase, 120);
+        tcase_add_checked_fixture(tcase, setup, NULL);
+        tcase_add_test(tcase, a_size_is_enforced_and_can_be_raised);
+        tcase_add_test(tcase, a_full_host_leaves_the_volume_its_space);
+        tcase_add_test(tcase, a_host_without_room_gives_a_directory);
+        tcase_add_test(tcase, a_failed_mkfs_leaves_nothing_behind);
+        tcase_add_test(tcase, a_volume_is_missing_until_it_is_mounted_again);
+        tcase_add_test(tcase, a_file_system_without_a_link_is_found);
+        tcase_add_test(tcase, an_unfinished_file_system_is_removed);
+        tcase_add_test(tcase, a_retired_file_system_keeps_only_its_data);
+        tcase_add_test(tcase, only_the_last_link_takes_the_file_system_with_it);
+        tcase_add_test(tcase, a_snapshot_refuses_to_omit_a_subvolume);
+        tcase_add_test(tcase, a_compaction_frees_overwritten_data_once);
+        tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
+        tcase_add_test(tcase, a_file_that_is_overwritten_in_place_is_read_in_full);
+        tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);
+        tcase_add_test(tcase, a_replica_that_is_not_mounted_is_kept);
+        tcase_add_test(tcase, a_converted_volume_keeps_its_late_writes_and_its_replica);
+        tcase_add_test(tcase, a_conversion_does_not_replace_other_data);
+        suite_add_tcase(suite, tcase);
+    }
+    SRunner *runner = srunner_create(suite);
+    if (mkdtemp(place) == NULL)
+        return EXIT_FAILURE;
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    (void)rmdir(place);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
