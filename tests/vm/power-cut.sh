@@ -1,10 +1,10 @@
 #!/bin/sh
-# The guest of tests/nightly/power-cut: power-cut.sh ROUND snapshot|move|none. Agents a and b each have a network namespace
+# The guest of tests/nightly/power-cut: power-cut.sh ROUND OPERATION FILESYSTEM. Agents a and b each have a network namespace
 # and a disk, so that a sync of one does not cover the other. The script checks every promise of earlier rounds
 # (/promises), then prints new ones as lines that start with "promise" until the host cuts the power.
 set -u
 export NO_COLOR=1
-round=$1 operation=$2
+round=$1 operation=$2 filesystem=$3
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
 fail() {
@@ -76,6 +76,15 @@ YAML
     on a delete pod "$pod" >/dev/null 2>&1 || fail "cannot delete pod $pod"
 }
 
+# create_claim NAME CLASS
+create_claim() {
+    echo "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: $1},
+           spec: {storageClassName: $2, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}}" | on a apply -f -
+}
+# data_of CLAIM: the path of its data on the node.
+data_of() { echo "/var/lib/$(claim_field "$1" '{.status.shoal.node}')/shoal/volumes/$(claim_field "$1" '{.spec.volumeName}')/data"; }
+has_filesystem() { [ "$(stat -f -c %t "$(data_of "$1")/")" = 9123683e ]; }
+
 create_cluster() {
     plug_in
     start_agent a
@@ -84,8 +93,12 @@ create_cluster() {
     start_agent b --join 10.1.0.11 --token-file /run/token
     soon "b joins" both_ready b
     for node in a b; do on "$node" image load /images/busybox-1.tar >/dev/null 2>&1 || fail "cannot load the image"; done
-    echo '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
-           spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}}' | on a apply -f -
+    on a apply -f - <<YAML
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: tested}, provisioner: disk.shoal.dev,
+ volumeBindingMode: WaitForFirstConsumer, parameters: {shoal.dev/filesystem: $filesystem}}
+YAML
+    create_claim data tested
+    create_claim rows tested
 }
 
 # Shows that the power cut was real: what was written last without a sync is gone.
@@ -118,6 +131,9 @@ check_volumes() {
     visit data true
     [ "$checksum" = "$(promised data | tail -n 1)" ] || fail "the volume lost data"
     say "ok: the volume is complete"
+    lost=$(promised row | grep -vxFf "$(data_of rows)/rows") && fail "the volume lost synced rows: $lost"
+    [ -s "$(data_of rows)/rows" ] || fail "the rows are missing"
+    say "ok: $(promised row | wc -l) synced rows are there"
     for snapshot in $(promised snapshot | cut -d' ' -f1); do
         visit "$snapshot" true
         [ "$checksum" = "$(promised "snapshot $snapshot")" ] || fail "the completed snapshot $snapshot lost data"
@@ -133,8 +149,24 @@ write_objects() {
     done
 }
 
+write_rows() {
+    number=0
+    while number=$((number + 1)); do
+        echo "$round-$number" >>"$1" && sync "$1" && echo "promise row $round-$number"
+        sleep 0.2
+    done
+}
+
 run_operation() {
-    if [ "$operation" = move ]; then
+    if [ "$operation" = convert ]; then
+        create_claim "old-$round" shoal-disk
+        # shellcheck disable=SC2016 # The pod expands it.
+        visit "old-$round" 'for i in 1 2 3 4 5 6 7 8; do head -c 200000 /dev/urandom >$i; done; sync'
+        echo "promise snapshot old-$round $checksum"
+        on a annotate pvc "old-$round" shoal.dev/filesystem=dedicated
+        echo "operation begins"
+        soon "the conversion" has_filesystem "old-$round"
+    elif [ "$operation" = move ]; then
         target=$(claim_field data '{.status.shoal.node}' | tr ab ba)
         echo "promise moving $target"
         echo "operation begins"
@@ -168,6 +200,13 @@ fi
 
 visit data "mkdir $round; for i in 1 2 3 4 5 6 7 8; do head -c 200000 /dev/urandom >$round/\$i; done; sync"
 echo "promise data $checksum"
+data_checksum=$checksum
+visit rows 'echo >>rows; sync'
+checksum=$data_checksum
+for claim in data rows; do
+    [ "$filesystem" = host ] || has_filesystem "$claim" || fail "$claim has no file system of its own"
+done
+write_rows "$(data_of rows)/rows" &
 write_objects a &
 write_objects b &
 sleep 2

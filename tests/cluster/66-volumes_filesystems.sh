@@ -1,0 +1,75 @@
+# shellcheck shell=bash
+# Dedicated file systems (docs/adr/0191). tests/nightly/large-volumes has the trials at full size.
+# shellcheck disable=SC2016 # The programs in single quotes run in the pod.
+
+# The pod adds a line to /data/log at each start. It begins with the image's /bin in the volume.
+_apply_books() { # ANNOTATIONS
+    machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: books, annotations: {$1}}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: books}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: books}}
+  template:
+    metadata: {labels: {app: books}, annotations: {shoal.dev/seed-volumes: data}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      securityContext: {fsGroup: 77}
+      volumes: [{name: data, persistentVolumeClaim: {claimName: books}}]
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [/bin/sh, -c, 'echo start >>/data/log; sync -f /data; exec sleep 999']
+        volumeMounts: [{name: data, mountPath: /bin}, {name: data, mountPath: /data, subPath: shelf}]
+YAML
+}
+_in_books() { machine_exec "$1" shoal exec deployment/books -- sh -c "$2"; } # VIA SCRIPT
+_books_is() { [[ $(_in_books "$1" 'grep -o btrfs /proc/mounts | uniq; cat /data/log' | xargs) == "$2" ]]; }
+
+case_a_dedicated_file_system_limits_grows_reboots_and_fails_over() {
+    local volume
+    discard_cluster
+    machines_make 2
+    cluster_start 2
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal cordon m1
+    _apply_books 'shoal.dev/filesystem: dedicated, shoal.dev/replicas: "1", shoal.dev/replication-interval: 5s'
+    expect_soon 60 "the first pod" _books_is m1 "btrfs start"
+    machine_exec m1 shoal uncordon m1
+    expect_fail 1 _in_books m1 'fallocate -l 300M /data/large'
+    expect_match "the error" "No space left" "$output"
+    _in_books m1 'rm /data/large'
+    machine_exec m1 shoal patch pvc books -p '{"spec":{"resources":{"requests":{"storage":"200Mi"}}}}'
+    expect_soon 30 "the new size" _in_books m1 'fallocate -l 300M /data/large; set -- $?; rm /data/large; exit $1'
+
+    machine_exec m1 shoal volume snapshot books copy
+    volume=$(machine_exec m1 shoal get pvc copy -o json | jq -r .spec.volumeName)
+    expect_equal "the copy" start "$(<"$(data_of m2)/volumes/$volume/data/shelf/log")"
+
+    machine_power_off m2
+    machine_power_on m2
+    cluster_agent_start m2
+    expect_soon 60 "the pod after a reboot" _books_is m1 "btrfs start start"
+    machine_exec m1 shoal drain --yes m2
+    machine_power_off m2
+    expect_soon 60 "the failover" machine_exec m1 shoal volume failover books --node-is-off --yes
+    expect_soon 60 "the pod on the replica" _books_is m1 "btrfs start start start"
+    discard_cluster
+}
+
+case_a_directory_is_converted_with_one_restart() {
+    given_cluster
+    _apply_books 'shoal.dev/replicas: "0"'
+    expect_soon 60 "the first pod" _in_books m1 'test -s /data/log'
+    machine_exec m1 shoal annotate pvc books shoal.dev/filesystem=dedicated
+    expect_soon 60 "the second pod" _books_is m1 "btrfs start start"
+    expect_match "the Event" "Converting .*because the PVC asks for one" "$(machine_exec m1 shoal get events)"
+    machine_exec m1 shoal delete deployment/books pvc/books
+    then_clean
+}
