@@ -26,7 +26,7 @@ spec:
       - name: main
         image: shoal.example/busybox:1
         command: [/bin/sh, -c, 'echo start >>/data/log; sync -f /data; exec sleep 999']
-        volumeMounts: [{name: data, mountPath: /bin}, {name: data, mountPath: /data, subPath: shelf}]
+        volumeMounts: [{name: data, mountPath: /bin}, {name: data, mountPath: /data, subPath: inner}]
 YAML
 }
 _in_books() { machine_exec "$1" shoal exec deployment/books -- sh -c "$2"; } # VIA SCRIPT
@@ -50,7 +50,7 @@ case_a_dedicated_file_system_limits_grows_reboots_and_fails_over() {
 
     machine_exec m1 shoal volume snapshot books copy
     volume=$(machine_exec m1 shoal get pvc copy -o json | jq -r .spec.volumeName)
-    expect_equal "the copy" start "$(<"$(data_of m2)/volumes/$volume/data/shelf/log")"
+    expect_equal "the copy" start "$(<"$(data_of m2)/volumes/$volume/data/inner/log")"
 
     machine_power_off m2
     machine_power_on m2

@@ -225,7 +225,7 @@ static void reject(struct captures *captures, const struct capture_round *round,
 }
 
 /* Returns true if one of the volumes moves to a file system that can take snapshots. The requests
- * then go on waiting. Its mirror is removed, because the conversion needs the space. */
+ * then continue to wait. Its mirror is removed, because the conversion needs the space. */
 static bool converts(struct capture_round *round)
 {
     struct pvc_storage storage;
