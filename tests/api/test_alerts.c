@@ -69,6 +69,24 @@ START_TEST(an_invalid_receiver_is_rejected)
 }
 END_TEST
 
+/* The URL is SECRET. */
+#define SAVED "\"value\":{\"data\":{\"url\":\"aHR0cHM6Ly9jaGF0LmV4YW1wbGUvaG9va3MvczNjcmV0\"}}"
+
+START_TEST(a_restore_replaces_a_receiver_only_on_request)
+{
+    again("POST", HOOK "/restore", "{\"value\":{}}", 422);
+    again("POST", HOOK "/restore", "{\"dryRun\":true," SAVED "}", 200);
+    again("PUT", HOOK, "{\"url\":\"https://chat.example/other\"}", 200);
+    again("POST", HOOK "/restore", "{" SAVED "}", 200);
+    EXPECT_HAS(response.text, "skipped");
+    again("POST", HOOK "/restore", "{\"overwrite\":true," SAVED "}", 200);
+    again("POST", HOOK "/restore", "{" SAVED "}", 200);
+    EXPECT_HAS(response.text, "unchanged");
+    again("POST", HOOK "/test", NULL, 200);
+    EXPECT_HAS(buf_text(&posted), SECRET " {");
+}
+END_TEST
+
 START_TEST(the_url_is_stored_sealed)
 {
     struct core_object object;
@@ -125,6 +143,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, an_invalid_receiver_is_rejected, 0,
                         sizeof(invalid) / sizeof(invalid[0]));
+    tcase_add_test(tcase, a_restore_replaces_a_receiver_only_on_request);
     tcase_add_test(tcase, the_url_is_stored_sealed);
     tcase_add_test(tcase, a_failing_receiver_is_a_problem);
     tcase_add_test(tcase, a_pod_has_five_minutes_to_start);

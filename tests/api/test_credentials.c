@@ -46,6 +46,57 @@ static void give(const char *name, const char *role, const char *namespace_name,
     memcpy(token, at(&response, "token"), 65);
 }
 
+/* Creates and revokes a credential, and returns its token and the start of a request to restore it.
+ */
+static void save_and_revoke(char token[65], struct buf *saved)
+{
+    struct core_object object;
+    give("alice", "view", "", token);
+    ck_assert(core_object(rig.core, "accesses.shoal.dev//alice", &object));
+    buf_printf(saved, "{\"value\":%.*s", (int)object.body.size_bytes,
+               (const char *)object.body.data);
+    again("DELETE", ACCESS "/alice", NULL, 200);
+}
+
+static void expect_restore(const struct buf *saved, const char *fields, const char *result)
+{
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body, "%s,%s}", buf_text(saved), fields);
+    again("POST", ACCESS "/alice/restore", buf_text(&body), 200);
+    ck_assert_msg(strstr(at(&response, "result"), result) != NULL, "%s", response.text);
+}
+
+#define OTHER_CLUSTER "\"cluster\":\"ffffffff\""
+
+START_TEST(a_restore_brings_back_no_token_that_this_cluster_has_revoked)
+{
+    char token[65];
+    buf_auto_t saved = BUF_INIT;
+    save_and_revoke(token, &saved);
+    expect_restore(&saved, "\"cluster\":\"01234567\",\"overwrite\":true", "revoked");
+    expect_restore(&saved, OTHER_CLUSTER ",\"dryRun\":true", "restored");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+    expect_restore(&saved, OTHER_CLUSTER, "restored");
+    expect_restore(&saved, OTHER_CLUSTER, "unchanged");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 200);
+    again("DELETE", ACCESS "/alice", NULL, 200);
+    expect_restore(&saved, OTHER_CLUSTER, "revoked");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+}
+END_TEST
+
+START_TEST(a_restored_token_joins_only_a_credential_with_the_same_role)
+{
+    char token[65], newer[65];
+    buf_auto_t saved = BUF_INIT;
+    save_and_revoke(token, &saved);
+    give("alice", _i == 0 ? "view" : "admin", "", newer);
+    expect_restore(&saved, OTHER_CLUSTER, _i == 0 ? "restored" : "skipped");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), _i == 0 ? 200 : 401);
+    ck_assert_int_eq(as(newer, "GET", PODS, NULL), 200);
+}
+END_TEST
+
 START_TEST(anonymous_clients_get_only_health_and_version)
 {
     static const struct {
@@ -669,6 +720,8 @@ int main(void)
     tcase_add_test(tcase, a_forwarding_peer_identifies_the_user);
     tcase_add_test(tcase, as_editor_of_only_lowers_a_role);
     tcase_add_test(tcase, self_subject_access_review);
+    tcase_add_test(tcase, a_restore_brings_back_no_token_that_this_cluster_has_revoked);
+    tcase_add_loop_test(tcase, a_restored_token_joins_only_a_credential_with_the_same_role, 0, 2);
     tcase_add_test(tcase, writes_are_logged_with_their_user);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

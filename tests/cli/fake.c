@@ -318,6 +318,9 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     (void)fclose(io.err);
     ck_assert_msg(agent.next == script_count, "only %zu of %zu requests were made; stderr: %s",
                   agent.next, script_count, run.err);
+    ck_assert_msg(run.code != 0 || argc < 2 || strcmp(copies[1], "restore") != 0 ||
+                      strstr(run.out, " skipped") == NULL,
+                  "a restore that skipped something has succeeded: %s", run.out);
     run.opened_count = agent.opened_count;
     run.body_bytes = agent.body_bytes;
     run.body_was_chunked = agent.body_was_chunked;

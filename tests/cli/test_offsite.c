@@ -45,7 +45,8 @@ START_TEST(a_pvc_waits_for_its_data_before_its_stateful_set_exists)
         OK("GET /version", "{}"),
         MISSING("GET " CLAIMS "/data-db-0"),
         {.request = "POST " CLAIMS CREATE,
-         .contains = "{\"metadata\":{\"annotations\":{\"shoal.dev/adopting\":\"true\"}}",
+         .contains = "{\"metadata\":{\"annotations\":{\"shoal.dev/"
+                     "adopting\":\"true\",\"restore.shoal.dev/backup\":\"0123456789\"}}",
          .status = 201,
          .body = "{}"},
         MISSING("GET /apis/batch/v1/namespaces/default/jobs/migrate"),
@@ -65,7 +66,8 @@ START_TEST(a_pvc_waits_for_its_data_before_its_stateful_set_exists)
         OK("PATCH " CLAIMS "/data-db-0", "{}"),
     };
     struct fake_run run = FAKE_RUN(script, "restore", "--backup", "01234567", "-A");
-    ck_assert_int_eq(run.code, 0);
+    ck_assert_int_eq(run.code, 3);
+    EXPECT_HAS(run.err, "version 0.2.0 made this backup");
     EXPECT_HAS(run.out, "job.batch/migrate in default skipped: it would run again");
     EXPECT_HAS(run.out, "data-db-0 in default has its data from T0 on new\n");
     fake_run_fini(&run);
@@ -156,7 +158,7 @@ START_TEST(a_secret_without_values_stops_a_restore_only_until_it_exists)
          .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "-A");
-    ck_assert_int_eq(run.code, _i);
+    ck_assert_int_eq(run.code, _i == 0 ? 3 : 1);
     fake_run_fini(&run);
 }
 END_TEST
@@ -268,7 +270,8 @@ START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
         OK("GET /version", "{}"),
         MISSING("GET " PVCS("a") "/data"),
         {.request = "POST " PVCS("a") CREATE "&dryRun=All",
-         .contains = "{\"shoal.dev/replicas\":\"2\",\"shoal.dev/adopting\":\"true\"}},\"spec\":{}}",
+         .contains = "{\"shoal.dev/replicas\":\"2\",\"shoal.dev/"
+                     "adopting\":\"true\",\"restore.shoal.dev/backup\":\"01\"}},\"spec\":{}}",
          .status = 201,
          .body = "{}"},
     };
@@ -369,7 +372,7 @@ START_TEST(generated_objects_precede_their_owner_and_get_it_back)
                           : _i == 1 ? RESTORE_A(after_an_interruption)
                           : _i == 2 ? RESTORE_A(adopted_meanwhile)
                                     : RESTORE_A(owned_custom_object);
-    ck_assert_int_eq(run.code, 0);
+    ck_assert_int_eq(run.code, strstr(run.out, "skipped") != NULL ? 3 : 0);
     fake_run_fini(&run);
 }
 END_TEST
@@ -435,6 +438,79 @@ START_TEST(a_certificate_request_is_not_made_in_the_name_of_the_restoring_user)
 }
 END_TEST
 
+START_TEST(a_bound_pvc_is_skipped_unless_this_backup_filled_it)
+{
+#define BOUND_FROM(id)                                                                             \
+    "{\"metadata\":{\"annotations\":{\"restore.shoal.dev/backup\":\"" id "\"}},"                   \
+    "\"status\":{\"phase\":\"Bound\"}}"
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects", OBJECTS),
+        OK("GET " CLAIMS "/data-db-0", _i == 0 ? BOUND_FROM("0123456789") : BOUND_FROM("ffff")),
+        OK("GET /version", "{}"),
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "pvc");
+    ck_assert_int_eq(run.code, _i == 0 ? 0 : 3);
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* ---- Entries */
+
+/* clang-format off */
+#define ENTRY(type, name, value) "{\"type\":\"" type "\",\"name\":\"" name "\",\"value\":" value "}\n"
+#define ENTRIES(lines) OK(OPERATION "objects", "{\"id\":\"01\",\"cluster\":\"c1\"}\n" ENTRY("node", "plain", "{}") lines DONE)
+#define LABELED(labels, taints) "{\"metadata\":{\"name\":\"a\",\"labels\":{" labels "}},\"spec\":{\"taints\":[" taints "]}}"
+#define GPU "{\"effect\":\"NoSchedule\",\"key\":\"gpu\"}"
+#define USER(name, tokens) ENTRY("credential", name, "{\"namespace\":\"\",\"tokens\":[" tokens "]}")
+#define RESTORES(path, text) {.request = "POST /shoal/v1/" path "/restore", .contains = (text), .status = 200, .body = "{\"result\":\"restored\"}"}
+
+static const struct fake_exchange node_entries[] = {
+    ENTRIES(ENTRY("node", "a", LABELED("\"disk\":\"ssd\",\"kubernetes.io/arch\":\"arm64\",\"rack\":\"1\"", GPU))
+            ENTRY("node", "late", LABELED("", GPU))),
+    OK("GET /api/v1/nodes/a", LABELED("\"rack\":\"2\"", "")),
+    SENDS("PATCH /api/v1/nodes/a", "{\"rack\":\"2\",\"disk\":\"ssd\"}},\"spec\":{\"taints\":[" GPU "]", 200),
+    MISSING("GET /api/v1/nodes/late"), RESTORES("backups/nodes/late", GPU),
+}, revoked_later[] = {
+    ENTRIES(USER("alice", "1,2") USER("bob", "3")), ENTRIES(USER("alice", "2,4") USER("intruder", "5")),
+    RESTORES("access/alice", "\"tokens\":[2]"),
+}, unreadable_newest[] = {
+    ENTRIES(USER("alice", "1")), OK(OPERATION "objects", "{\"error\":\"damaged\"}\n"),
+}, failed_policy[] = {
+    ENTRIES(LINE("addresspools.shoal.dev//pool", "\"object\":{}") USER("alice", "1") ENTRY("receiver", "chat", "{}")),
+    OK("GET /version", "{}"), REJECTED("GET /apis/shoal.dev/v1/addresspools/pool"), RESTORES("alerts/chat", "c1"),
+};
+/* clang-format on */
+
+START_TEST(nodes_get_the_labels_that_they_lack_now_or_when_they_join)
+{
+    struct fake_run run = FAKE_RUN(node_entries, "restore", "--backup", "latest", "-A");
+    ck_assert_int_eq(run.code, 3);
+    EXPECT_HAS(run.out, "node/a skipped: it has other values for rack;");
+    EXPECT_HAS(run.out, "node/late deferred");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_old_backup_brings_back_no_revoked_token)
+{
+    struct fake_run run =
+        _i == 0 ? FAKE_RUN(revoked_later, "restore", "--backup", "01234567", "-A")
+                : FAKE_RUN(unreadable_newest, "restore", "--backup", "01234567", "-A");
+    ck_assert_int_eq(run.code, _i == 0 ? 0 : 3);
+    EXPECT_HAS(run.out, _i == 0 ? "credential/bob omitted" : "credential/alice skipped");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(no_user_gets_access_to_an_incomplete_cluster)
+{
+    struct fake_run run = FAKE_RUN(failed_policy, "restore", "--backup", "latest", "-A");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.out, "credential/alice skipped");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_truncated_response_restores_nothing)
 {
     static const struct fake_exchange script[] = {
@@ -483,6 +559,10 @@ int main(void)
     tcase_add_test(tcase, an_owner_that_is_being_deleted_gets_no_dependents);
     tcase_add_test(tcase, an_invalid_pending_owner_does_not_stop_its_namespace);
     tcase_add_test(tcase, a_certificate_request_is_not_made_in_the_name_of_the_restoring_user);
+    tcase_add_loop_test(tcase, a_bound_pvc_is_skipped_unless_this_backup_filled_it, 0, 2);
+    tcase_add_test(tcase, nodes_get_the_labels_that_they_lack_now_or_when_they_join);
+    tcase_add_loop_test(tcase, an_old_backup_brings_back_no_revoked_token, 0, 2);
+    tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);
     tcase_add_test(tcase, a_run_waits_only_for_nodes_that_are_up);
     suite_add_tcase(suite, tcase);

@@ -129,7 +129,8 @@ START_TEST(restore_skips_objects_that_would_rerun_or_be_empty)
          .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "shop");
-    ck_assert_int_eq(run.code, 0);
+    ck_assert_int_eq(run.code, 3);
+    EXPECT_HAS(run.err, "2 items were skipped");
     EXPECT_HAS(run.out, "persistentvolumeclaim/data in shop skipped: a backup has no volume data");
     EXPECT_HAS(run.out, "deployment.apps/web in shop restored\n");
     EXPECT_HAS(run.out, "job.batch/migrate in shop skipped: it would run again");
@@ -279,7 +280,7 @@ START_TEST(a_custom_object_is_restored_with_its_definition_and_status)
         {.request = "GET " DEFINITIONS "/strays.example.com", .status = 404, .body = "{}"},
     };
     struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "fab");
-    ck_assert_int_eq(run.code, 0);
+    ck_assert_int_eq(run.code, 3);
     EXPECT_HAS(run.err, "too large");
     EXPECT_HAS(run.out, "strays.example.com/a in fab skipped: its CustomResourceDefinition");
     fake_run_fini(&run);

@@ -180,7 +180,8 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     expect_soon 5 "m2 has the Secret" machine_exec m2 shoal get secret db
     machine_exec m2 shoal state save /var/lib/shoal/open
     cp -- "$(machine_dir m2)/disk/var-lib-shoal/open" "$(machine_dir "$spare")/disk/var-lib-shoal/open"
-    expect_match "what it cannot open" 'default/db' "$(machine_exec "$spare" shoal state restore /var/lib/shoal/open)"
+    expect_fail 3 machine_exec "$spare" shoal state restore /var/lib/shoal/open
+    expect_match "what it cannot open" 'default/db' "$output"
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
     cluster_await_members m1 $((CLUSTER_SIZE + 1))
@@ -215,7 +216,8 @@ YAML
     expect_soon 5 "m3 has the Secret" eval '[[ $(machine_exec m3 shoal get secret db -n undo -o json | jq -r ".data.password | @base64d") == sesame ]]'
     expect_no_match "a second restore" 'restored|skipped' "$(machine_exec m2 shoal restore /tmp/before -n undo)"
     machine_exec m2 shoal patch secret db -n undo -p '{"stringData": {"password": "wrong"}}'
-    expect_match "a changed object" 'exists and differs' "$(machine_exec m2 shoal restore /tmp/before secret/db -n undo)"
+    expect_fail 3 machine_exec m2 shoal restore /tmp/before secret/db -n undo
+    expect_match "a changed object" 'exists and differs' "$output"
     machine_exec m2 shoal restore /tmp/before secret/db -n undo --overwrite
     expect_equal "its value" sesame "$(machine_exec m2 shoal get secret db -n undo -o json | jq -r '.data.password | @base64d')"
     machine_exec m2 shoal delete namespace undo --ack all

@@ -58,3 +58,107 @@ case_a_deleted_application_is_restored_with_its_volume() {
     expect_soon 60 "the restored volume is deleted" no_volumes
     then_clean
 }
+
+_pods_response() { # TOKEN
+    machine_exec m1 curl -sk -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $1" https://127.0.0.1:6443/api/v1/pods
+}
+
+_token_of() { machine_exec m1 shoal kubeconfig --access "$1" 2>/dev/null | grep -oP 'token: "?\K[0-9a-f]+'; }
+
+case_a_new_cluster_gets_the_users_receivers_and_node_labels_of_a_backup() {
+    local shared=$MACHINES_DIR/shared name alice bob carol first
+    local -a storage=(--storage "$shared/backups" --password-file "$shared/password")
+    discard_cluster
+    machines_make 3
+    cluster_start 3
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    mkdir -p "$shared/backups"
+    echo secret >"$shared/password"
+    machine_exec m1 shoal label node m2 disk=fast
+    machine_exec m1 shoal label node m3 gpu=yes
+    machine_exec m1 shoal patch node m3 --type merge -p '{"spec": {"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]}}'
+    apply_diary 's/^      volumes:/      nodeSelector: {disk: fast}\n&/'
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: trainer}
+spec:
+  nodeSelector: {gpu: "yes"}
+  tolerations: [{key: gpu, operator: Exists}]
+  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000']}]
+YAML
+    machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/tests/cluster/kinds/validatingadmissionpolicies.yaml"
+    machine_exec m1 shoal expose deployment/diary --port 80
+    machine_exec m1 shoal wait deployment/diary --for condition=Available --timeout 60s
+    machine_exec m1 shoal alert add chat "http://$(machine_address m1):8099/hook"
+    for name in alice bob carol; do machine_exec m1 shoal access create "$name" --role view >/dev/null; done
+    alice=$(_token_of alice) bob=$(_token_of bob) carol=$(_token_of carol)
+    machine_exec m1 shoal backup configure "${storage[@]:1}" --schedule @yearly --force
+    machine_exec m1 shoal backup run
+    first=$(machine_exec m1 shoal backup list -o json | jq -r '.[-1].id')
+    machine_exec m1 shoal access revoke bob
+    machine_exec m1 shoal backup run
+
+    for name in m1 m2 m3; do
+        machine_power_off "$name"
+        _machine_wait_gone "$name"
+        rm -rf -- "$(machine_dir "$name")/disk"
+        machine_power_on "$name"
+    done
+    cluster_start 2
+    machine_spawn m1 receiver socat TCP-LISTEN:8099,fork,reuseaddr \
+        "SYSTEM:timeout 1 cat >>$shared/alerts; printf 'HTTP/1.1 204 No Content\\\\r\\\\n\\\\r\\\\n'"
+    expect_fail 0 machine_exec m2 shoal restore --backup "$first" -A "${storage[@]}"
+    expect_match "a node that has not joined" "node/m3 deferred" "$output"
+    cluster_agent_start m3
+    machine_exec m1 shoal wait pod/trainer --for condition=Ready --timeout 60s
+    machine_exec m1 shoal wait deployment/diary --for condition=Available --timeout 60s
+    expect_equal "the taint" gpu "$(machine_exec m1 shoal get node m3 -o 'jsonpath={.spec.taints[*].key}')"
+    expect_equal "the users" "200 401 200" "$(_pods_response "$alice") $(_pods_response "$bob") $(_pods_response "$carol")"
+    machine_exec m1 shoal access revoke carol
+    machine_exec m1 shoal restore --backup "$first" -A "${storage[@]}" # Everything is unchanged.
+    expect_equal "a user who was revoked after the restore" 401 "$(_pods_response "$carol")"
+    machine_power_off m3
+    expect_soon 180 "the alert" grep -q NodeDown "$shared/alerts"
+    discard_cluster
+}
+
+# _hooked_volume NAMESPACE HOOK
+_hooked_volume() {
+    machine_exec m1 shoal create namespace "$1"
+    machine_exec m1 shoal apply -n "$1" -f - <<YAML
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app, annotations: {$2, shoal.dev/snapshot-hook-timeout: 10m}}
+spec:
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data}]}]
+YAML
+    machine_exec m1 shoal wait pod/app -n "$1" --for condition=Ready --timeout 60s
+}
+
+_has_backup() { [[ -n $(machine_exec m1 shoal get pvc data -n "$1" -o 'jsonpath={.status.shoal.lastBackupTime}') ]]; }
+
+case_the_hooks_of_many_namespaces_delay_no_other_backup() {
+    local shared=$MACHINES_DIR/shared name
+    local -a slow=(pre-1 pre-2 pre-3 post-1 post-2)
+    discard_cluster
+    machines_make 1
+    cluster_start 1
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    mkdir -p "$shared/backups"
+    echo secret >"$shared/password"
+    for name in "${slow[@]}"; do _hooked_volume "$name" "shoal.dev/${name%-*}-snapshot-command: 'touch /data/hooked; sleep 590'"; done
+    machine_exec m1 shoal backup configure "$shared/backups" --password-file "$shared/password" --force
+    for name in "${slow[@]}"; do
+        expect_soon 60 "the hook in $name" machine_exec m1 shoal exec app -n "$name" -- test -e /data/hooked </dev/null
+    done
+    _hooked_volume quick "shoal.dev/pre-snapshot-command: 'true'"
+    expect_soon 45 "the backup in the other namespace" _has_backup quick
+    discard_cluster
+}

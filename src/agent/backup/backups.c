@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "batch.h"
 #include "operations.h"
+#include "restore_labels.h"
 #include "state/problems.h"
 #include "state/submit.h"
 
@@ -178,8 +179,10 @@ static void on_timer(uv_timer_t *timer)
     struct core_backup cluster;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
     memcpy(after, pass->after, sizeof(after));
-    if (after[0] == '\0')
+    if (after[0] == '\0') {
         *pass = (struct backup_pass){.task = MODEL_BACKUP_IDLE};
+        restore_labels(agent);
+    }
     /* A node that has just started may not know about a failover or about other nodes' backups. */
     if (!core_synced(agent->core))
         return;

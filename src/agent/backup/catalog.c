@@ -127,8 +127,9 @@ const struct operation_type operation_list = {.name = "list", .prepare = prepare
 /* ---- Objects */
 
 /* Chooses among the newest backups of the clusters that share the storage. This cluster's own comes
- * first, unless it is empty, as it is before a restore onto new nodes. */
-static size_t find_latest(const struct target *target, const char *cluster_id)
+ * first, unless it is empty, as it is before a restore onto new nodes. Considers only the clusters
+ * whose IDs start with `wanted`. */
+static size_t find_latest(const struct target *target, const char *cluster_id, const char *wanted)
 {
     const struct model_backup_marks marks = target->marks;
     size_t best = marks.count;
@@ -136,7 +137,8 @@ static size_t find_latest(const struct target *target, const char *cluster_id)
     for (size_t i = 0; i < marks.count; i++) {
         const struct repository_snapshot *snapshot = &target->snapshots.items[i];
         const char *cluster = repository_snapshot_tag(snapshot, "cluster");
-        if (cluster == NULL || model_backup_newest(marks, marks.items[i].subject, UINT64_MAX) != i)
+        if (cluster == NULL || !string_has_prefix(cluster, wanted) ||
+            model_backup_newest(marks, marks.items[i].subject, UINT64_MAX) != i)
             continue;
         int rank = 1 + 2 * !target_has_tag(snapshot, "empty", "true") +
                    string_has_prefix(cluster_id, cluster);
@@ -170,8 +172,9 @@ static int read_objects(struct operation *operation, struct target *target, stru
                          "snapshot %.8s is damaged and may be the latest; choose a backup from "
                          "`shoal backup list`",
                          target->snapshots.damaged[0].id);
-    size_t index =
-        is_latest ? find_latest(target, operation->agent->cluster_id) : find_named(target, id);
+    size_t index = is_latest ? find_latest(target, operation->agent->cluster_id,
+                                           field_text(operation->request, "cluster"))
+                             : find_named(target, id);
     if (index == target->marks.count)
         return error_set(error, ERROR_NOT_FOUND,
                          "there is no backup '%.64s'; see `shoal backup list`", id);

@@ -5,13 +5,17 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "alerts/alerts.h"
 #include "api/vault.h"
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "cluster/labels.h"
 #include "images/loaded_images.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/backup_entry.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
 #include "model/pipeline/pipeline.h"
@@ -133,6 +137,41 @@ static void add_status(struct slice *slice, const struct core_object *status)
     buf_append_text(&slice->lines, "}\n");
 }
 
+/* Takes ownership of `line`, and of `value`. */
+static void add_entry(struct slice *slice, json_t *line, const char *type, struct bytes name,
+                      json_t *value)
+{
+    (void)json_object_update_new(line, json_pack("{s:s, s:s%, s:o}", "type", type, "name",
+                                                 (const char *)name.data, name.size_bytes, "value",
+                                                 value));
+    append_json(&slice->lines, line, 0);
+    buf_append_byte(&slice->lines, '\n');
+    json_decref(line);
+}
+
+static void add_credential(struct slice *slice, const struct core_object *credential)
+{
+    add_entry(slice, json_object(), MODEL_ENTRY_CREDENTIAL,
+              bytes_of_string(credential->key + strlen(ACCESS_PREFIX)),
+              model_body_parse(credential->body));
+}
+
+static void add_receiver(struct slice *slice, const struct core_object *receiver)
+{
+    json_t *line = json_object();
+    add_entry(slice, line, MODEL_ENTRY_RECEIVER,
+              bytes_of_string(receiver->key + strlen(ALERTS_RECEIVER_PREFIX)),
+              open_secret(slice, receiver, line));
+}
+
+static bool add_node(void *context, const struct core_member *member)
+{
+    if (member->listed && member->status != CORE_MEMBER_LEFT)
+        add_entry(context, json_object(), MODEL_ENTRY_NODE, member->record->name,
+                  labels_describe(member->record));
+    return true;
+}
+
 static bool visit(void *context, const struct core_object *object)
 {
     struct slice *slice = context;
@@ -142,6 +181,10 @@ static bool visit(void *context, const struct core_object *object)
         add_object(slice, kind, object);
     else if (model_status_is_key(object->key))
         add_status(slice, object);
+    else if (string_has_prefix(object->key, ACCESS_PREFIX))
+        add_credential(slice, object);
+    else if (string_has_prefix(object->key, ALERTS_RECEIVER_PREFIX))
+        add_receiver(slice, object);
     else if (loaded_parse(object, &image))
         add_image(slice, &image);
     (void)snprintf(slice->after, sizeof(slice->after), "%s", object->key);
@@ -159,6 +202,8 @@ static void read_slice(void *owner, void *argument)
     slice->has_more = false;
     slice->visited_count = 0;
     core_each_object_after(agent->core, "", after, visit, slice);
+    if (!slice->has_more)
+        core_each_member(agent->core, add_node, slice);
 }
 
 static void wipe(struct buf *buf)

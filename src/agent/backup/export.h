@@ -3,11 +3,13 @@
  *     {"key", "uid", "created", "written", "sealed", "volume", "object"}
  *     {"key", "written", "object"}, where `object` is the stored status of a custom object
  *     {"image", "digest", "architecture", "node"}
+ *     {"type", "name", "value"}, an entry (model/object/backup_entry.h)
  *
  * `object` is the manifest, with the values of a Secret decrypted unless `sealed` is set. A bound
  * PVC has `volume`: {"name", "node", "remote", "subject", "excluded", "retain"}, where only a
  * volume that Shoal provisioned has the last three. Any other PVC has {"subject", "unbound"},
- * because it may get a volume and a backup later. Objects that controllers recreate are omitted. */
+ * because it may get a volume and a backup later. Objects that controllers recreate are omitted.
+ * docs/reference/backup-contents.md accounts for everything that a cluster stores. */
 #ifndef SHOAL_AGENT_BACKUP_EXPORT_H
 #define SHOAL_AGENT_BACKUP_EXPORT_H
 
@@ -25,7 +27,7 @@ struct agent;
 struct object_export {
     struct buf lines;
     json_t *images;        /* The lines about images, as an array. */
-    size_t sealed_count;   /* Secrets that could not be decrypted. */
+    size_t sealed_count;   /* Secrets and receivers that could not be decrypted. */
     bool has_applications; /* There is a workload or a PVC. */
 };
 

@@ -9,7 +9,7 @@
  * | configure | settings, force                                 |                          |
  * | list      | For a volume: claim, cluster, subject, until,   | One for each backup      |
  * |           | existing                                        |                          |
- * | objects   | backup                                          | The backup, and export.h |
+ * | objects   | backup, and cluster if it is "latest"           | The backup, and export.h |
  * | image     | image, digest                                   | {"result"}               |
  * | volume    | claim, source, cluster, snapshot                | {"volume"}               | */
 #ifndef SHOAL_AGENT_BACKUP_OPERATIONS_H

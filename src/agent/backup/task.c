@@ -95,7 +95,8 @@ static int store_cluster(struct backup_task *task, struct target *target, json_t
     *ret_wall_ms = agent_now().wall_ms;
     int code = export_objects(task->agent, task->cancelled, &export, error);
     if (export.sealed_count > 0)
-        (void)error_set(warning, ERROR_DENIED, "%zu Secrets cannot be decrypted; recreate them",
+        (void)error_set(warning, ERROR_DENIED,
+                        "%zu Secrets or alert receivers cannot be decrypted; recreate them",
                         export.sealed_count);
     if (code == 0)
         code = backup_images_store(task, target, export.images, tags, warning, error);

@@ -116,6 +116,27 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
     ret_record->unschedulable = field_true(agent->cluster->labels, "unschedulable");
 }
 
+static json_t *label_text(struct bytes text)
+{
+    return json_stringn(text.size_bytes > 0 ? (const char *)text.data : "", text.size_bytes);
+}
+
+json_t *labels_describe(const struct wire_member *record)
+{
+    json_t *labels = json_object(), *taints = json_array();
+    for (size_t i = 0; i < record->labels_count; i++)
+        (void)json_object_setn_new(labels, (const char *)record->labels[i].name.data,
+                                   record->labels[i].name.size_bytes,
+                                   label_text(record->labels[i].value));
+    for (size_t i = 0; i < record->taints_count; i++)
+        (void)json_array_append_new(taints, json_pack("{s:o, s:o, s:o}", "key",
+                                                      label_text(record->taints[i].name), "value",
+                                                      label_text(record->taints[i].value), "effect",
+                                                      label_text(record->taints[i].effect)));
+    return json_pack("{s:{s:o}, s:{s:o, s:b}}", "metadata", "labels", labels, "spec", "taints",
+                     taints, "unschedulable", (int)record->unschedulable);
+}
+
 int labels_load(struct agent *agent, struct error *error)
 {
     buf_auto_t text = BUF_INIT;

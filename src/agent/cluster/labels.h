@@ -21,6 +21,8 @@ struct labels {
 /* Puts labels, taints and the cordon into the record. They point into `labels` and are valid until
  * the next `labels_set`. */
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
+/* Returns a new {"metadata": {"labels"}, "spec": {"taints", "unschedulable"}}, as in a Node. */
+json_t *labels_describe(const struct wire_member *record);
 /* Implements `struct api_host_node`. `context` is the agent. */
 void labels_set(void *context, const json_t *node);
 /* Reports the current labels, taints and devices to the core. */

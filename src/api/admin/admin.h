@@ -62,6 +62,7 @@ void credentials_list(struct api_request *request);
 void credentials_create(struct api_request *request);
 void credentials_add_token(struct api_request *request);
 void credentials_delete(struct api_request *request);
+void credentials_restore(struct api_request *request); /* See entries.h. */
 void servers_handle(struct api_request *request);
 
 /* ---- reviews.c */

@@ -1,4 +1,5 @@
 /* /shoal/v1/access: lists, creates and revokes credentials. Each token is returned only once. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,9 +9,13 @@
 #include "auth/authorize.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/json_foreach.h"
+#include "entries.h"
 #include "floating/floating.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_writer.h"
 #include "model/validation/name.h"
 #include "request/pending.h"
 #include "seal/digest.h"
@@ -125,6 +130,13 @@ static void submit(struct api_request *request, enum core_verb verb, const char 
     free(text);
 }
 
+static void remove_expired_tokens(json_t *tokens, wall_ms_t now_wall_ms)
+{
+    for (size_t i = json_array_size(tokens); i > 0; i--)
+        if (field_number(json_array_get(tokens, i - 1), "ends", 0) <= (json_int_t)now_wall_ms)
+            (void)json_array_remove(tokens, i - 1);
+}
+
 /* Adds a new token and removes the expired ones. */
 static void add_token(struct api *api, json_t *credential,
                       char ret_token[static 2 * TOKEN_BYTES + 1])
@@ -134,12 +146,7 @@ static void add_token(struct api *api, json_t *credential,
     json_t *tokens = json_object_get(credential, "tokens");
     wall_ms_t now_wall_ms = api_now(api).wall_ms;
     json_int_t ttl_s = json_integer_value(json_object_get(credential, "ttl"));
-    for (size_t i = json_array_size(tokens); i > 0; i--) {
-        json_int_t ends =
-            json_integer_value(json_object_get(json_array_get(tokens, i - 1), "ends"));
-        if (ends <= (json_int_t)now_wall_ms)
-            (void)json_array_remove(tokens, i - 1);
-    }
+    remove_expired_tokens(tokens, now_wall_ms);
     api->host.random(api->host.context, secret, sizeof(secret));
     hex_encode(secret, sizeof(secret), ret_token);
     seal_digest(bytes_of_string(ret_token), hash);
@@ -298,6 +305,99 @@ void credentials_delete(struct api_request *request)
     if (credential != NULL)
         submit(request, CORE_DELETE, request->name, NULL,
                present(request->api, request->name, credential));
+}
+
+/* ---- Restoring. A token that this cluster has had once and lacks now was revoked. */
+
+static const char *restored_key(const struct api_request *request, const json_t *entry,
+                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    const char *cluster = field_text(entry, "cluster");
+    (void)snprintf(
+        ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64,
+        hash64(request->name, strlen(request->name), hash64(cluster, strlen(cluster), 0)));
+    return ret_key;
+}
+
+static bool has_had(const struct api_request *request, const json_t *entry)
+{
+    const struct api_host *host = &request->api->host;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    return string_has_prefix(host->cluster_id, field_text(entry, "cluster")) ||
+           core_object(host->core, restored_key(request, entry, key), &object);
+}
+
+/* Comes after the credential, so that an interrupted restore can be repeated. */
+static void note_restored(struct api_request *request)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_auto_t *entry = model_body_parse(bytes_of_buf(&request->body));
+    entry_write(request, &(struct core_request){.verb = CORE_APPLY,
+                                                .key = restored_key(request, entry, key),
+                                                .body = bytes_of_string("{}"),
+                                                .ack = CORE_ACK_SHOWN});
+}
+
+/* Writes the entry's credential with `tokens`. */
+static void write_restored(struct api_request *request, const json_t *entry, bool exists,
+                           json_t *tokens)
+{
+    char key[ACCESS_KEY_BYTES];
+    buf_auto_t text = BUF_INIT;
+    json_t *credential = field_at(entry, "value");
+    (void)json_object_set(credential, "tokens", tokens);
+    model_json_write(credential, &text);
+    set_key(request->name, key);
+    if (field_true(entry, "dryRun"))
+        entry_respond(request, "restored");
+    else
+        pending_submit(request,
+                       &(struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
+                                              .key = key,
+                                              .body = bytes_of_buf(&text)},
+                       note_restored);
+}
+
+static void restore_tokens(struct api_request *request, const json_t *entry)
+{
+    const json_t *saved = field_at(entry, "value");
+    const wall_ms_t now_wall_ms = api_now(request->api).wall_ms;
+    json_auto_t *current = find(request->api, request->name);
+    json_auto_t *tokens = model_entry_select_tokens(saved, current, false);
+    remove_expired_tokens(tokens, now_wall_ms);
+    remove_expired_tokens(field_at(current, "tokens"), now_wall_ms);
+    const size_t missing_count = json_array_size(tokens);
+    (void)json_array_extend(tokens, field_at(current, "tokens"));
+    if (credentials_expiry(saved) <= now_wall_ms)
+        entry_respond(request, "omitted: it has expired");
+    else if (missing_count == 0 && has_had(request, entry))
+        entry_respond(request, "unchanged");
+    else if (has_had(request, entry))
+        entry_respond(request, "omitted: it has been revoked");
+    else if (json_array_size(tokens) > missing_count && !model_entry_has_same_role(saved, current))
+        entry_respond(request, "skipped: it exists with another role or namespace; revoke it, and "
+                               "run this again");
+    else if (json_array_size(tokens) > TOKENS_MAX ||
+             (current == NULL && sweep(request->api) >= CREDENTIALS_MAX))
+        entry_respond(request, "skipped: there are too many tokens or credentials; revoke unused "
+                               "ones, and run this again");
+    else
+        write_restored(request, entry, current != NULL, tokens);
+}
+
+void credentials_restore(struct api_request *request)
+{
+    json_auto_t *entry = entry_read(request);
+    if (entry == NULL)
+        return;
+    const char *problem = validate(&(struct params){request->name, field_text(entry, "value.role"),
+                                                    field_text(entry, "value.namespace"),
+                                                    field_number(entry, "value.ttl", 0)});
+    if (problem != NULL)
+        respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
+    else
+        restore_tokens(request, entry);
 }
 
 /* ---- Server addresses and CA certificate for kubeconfig files */

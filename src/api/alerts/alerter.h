@@ -16,6 +16,7 @@ void alerter_test(struct alerter *alerter, const struct core_object *receiver,
 void receivers_list(struct api_request *request);
 void receivers_put(struct api_request *request);
 void receivers_delete(struct api_request *request);
+void receivers_restore(struct api_request *request); /* See admin/entries.h. */
 void receivers_test(struct api_request *request);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/entries.h"
 #include "alerter.h"
 #include "api/vault.h"
 #include "base/ascii.h"
@@ -174,6 +175,34 @@ void receivers_delete(struct api_request *request)
         pending_submit(
             request, &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
             respond_success);
+}
+
+void receivers_restore(struct api_request *request)
+{
+    const struct api_host *host = &request->api->host;
+    char key[ALERTS_KEY_BYTES];
+    buf_auto_t url = BUF_INIT, body = BUF_INIT, sealed = BUF_INIT;
+    struct error error = ERROR_INIT;
+    struct core_object current;
+    json_auto_t *entry = key_of(request, key) ? entry_read(request) : NULL;
+    if (entry == NULL)
+        return;
+    base64_decode(field_text(entry, "value.data.url"), &url);
+    json_auto_t *document =
+        json_pack("{s:s, s:s}", "url", buf_text(&url), "format", field_text(entry, "value.format"));
+    const bool exists = core_object(host->core, key, &current);
+    if (encode(document, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
+        vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
+        respond_error(request, error.code, error.message);
+    else if (exists && bytes_equal(current.body, bytes_of_buf(&sealed)))
+        entry_respond(request, "unchanged");
+    else if (exists && !field_true(entry, "overwrite"))
+        entry_respond(request, "skipped: it exists and differs; --overwrite replaces it");
+    else
+        entry_write(request, &(struct core_request){.verb = CORE_APPLY,
+                                                    .key = key,
+                                                    .body = bytes_of_buf(&sealed),
+                                                    .ack = CORE_ACK_SHOWN});
 }
 
 /* ---- Testing */

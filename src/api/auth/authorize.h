@@ -2,11 +2,9 @@
 #ifndef SHOAL_API_AUTH_AUTHORIZE_H
 #define SHOAL_API_AUTH_AUTHORIZE_H
 
+#include "model/object/backup_entry.h"
 #include "request/request.h"
 
-/* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
- * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
-#define ACCESS_PREFIX "accesses.shoal.dev//"
 /* Maximum credentials. Every node reloads them all on any change, which takes 1 ms at this
  * limit. */
 #define CREDENTIALS_MAX 1000

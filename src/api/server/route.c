@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/entries.h"
 #include "admin/offsite.h"
 #include "admin/set_aside.h"
 #include "admission/admit.h"
@@ -83,14 +84,17 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/access", credentials_list, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
     {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
+    {HTTP1_POST, "/shoal/v1/access/{name}/restore", credentials_restore, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
     {HTTP1_GET, "/shoal/v1/alerts", receivers_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_PUT, "/shoal/v1/alerts/{name}", receivers_put, NULL, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/alerts/{name}", receivers_delete, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/alerts/{name}/restore", receivers_restore, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/alerts/{name}/test", receivers_test, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backups", offsite_status, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_DELETE, "/shoal/v1/backups", offsite_disable, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/backups/nodes/{name}/restore", entry_defer_node, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/operations/{name}", offsite_start_operation, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backups/placement", offsite_check_placement, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/run", offsite_request_run, NULL, RULE_OWNER},

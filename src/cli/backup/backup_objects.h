@@ -5,6 +5,9 @@
 #include "cli_internal.h"
 #include "model/kind.h"
 
+/* The exit code of a restore that has skipped something, but has not failed. */
+#define RESTORE_EXIT_SKIPPED 3
+
 #define BACKUP_TOKEN_SECRET_TYPE "kubernetes.io/service-account-token"
 
 struct backup_object {
@@ -18,6 +21,7 @@ struct backup_object {
     bool is_generated; /* Created by a controller. */
     bool is_named;     /* Named on the command line. */
     bool is_implied; /* A Namespace or definition included only because selected objects need it. */
+    bool is_skipped; /* The cluster does not have it as it is in the backup. */
     bool awaits_owners; /* The object in the cluster has pending owners (restore_owners.h). */
 
     /* For a PVC in an off-site backup. */
@@ -34,6 +38,7 @@ struct backup_objects {
     struct backup_object *items; /* Sorted by key. */
     size_t count, capacity;
     bool is_offsite;
+    size_t skipped_count; /* Images and entries that were skipped. */
     json_t *failures; /* The stage of each namespace's first failure. "" is the whole cluster. */
 };
 
@@ -61,5 +66,8 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
  * apply to its writes. Call it after all other writes. Returns an exit code. */
 int backup_objects_restore_admission(struct cli *cli, const struct cli_arguments *arguments,
                                      const struct backup_objects *objects);
+/* Returns the exit code of a whole restore whose steps returned `code`, and explains it if
+ * something was skipped. */
+int backup_objects_conclude(struct cli *cli, const struct backup_objects *objects, int code);
 
 #endif

@@ -54,6 +54,17 @@ int offsite_extract(const struct offsite *offsite, const char *node, const char 
 /* Implements `shoal restore --backup`. Returns an exit code. */
 int offsite_restore(struct cli *cli, const struct cli_arguments *arguments);
 
+/* ---- restore_entries.c. `lines` are those of a backup. Each function reports what it cannot
+ * restore, and counts that in `objects` as skipped. */
+
+/* Restores the labels and taints of nodes, which pods and volumes need first. */
+void entries_restore_nodes(const struct offsite *offsite, const json_t *lines,
+                           struct backup_objects *objects);
+/* Restores alert receivers and credentials. Call it last, so that no user gets access before the
+ * quotas and policies are back. */
+void entries_restore_access(const struct offsite *offsite, const json_t *lines,
+                            struct backup_objects *objects);
+
 /* ---- restore_volumes.c */
 
 struct volume_restore {

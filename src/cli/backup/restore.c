@@ -35,7 +35,8 @@ static int restore_selected(struct cli *cli, const struct cli_arguments *argumen
 {
     int objects_code = backup_objects_restore(cli, arguments, objects);
     int admission_code = backup_objects_restore_admission(cli, arguments, objects);
-    return objects_code != CLI_OK ? objects_code : admission_code;
+    return backup_objects_conclude(cli, objects,
+                                   objects_code != CLI_OK ? objects_code : admission_code);
 }
 
 static int use_objects(struct cli *cli, const struct cli_arguments *arguments)
@@ -106,11 +107,15 @@ const struct cli_command command_restore = {
         "pass\n"
         "--overwrite. FILE comes from `shoal state save`. Jobs and PVCs are restored only by "
         "name,\n"
-        "since a Job would run again and a file has no volume data.\n\n"
+        "since a Job would run again and a file has no volume data. The exit status is 3 if "
+        "anything\n"
+        "was skipped, and 1 after an error.\n\n"
         "With --backup, reads an off-site backup, and also restores the volumes of the selected\n"
         "PVCs and the built images that the objects use. If it is interrupted, run it again. New\n"
         "nodes need --storage and --password-file. It never overwrites a volume; for that, use\n"
-        "`shoal volume restore`.",
+        "`shoal volume restore`. With -A alone, it also restores alert receivers, credentials, and "
+        "the\n"
+        "labels and taints of nodes.",
     .examples = "shoal restore saved --list\n"
                 "shoal restore saved deployment/web secret/web-tls -n shop\n"
                 "shoal restore saved -n shop --dry-run              # a whole namespace\n"

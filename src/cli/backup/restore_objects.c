@@ -94,6 +94,18 @@ static const bool records_writer[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = true,
 };
 
+/* Returns why the cluster is complete without the object, or NULL. */
+static const char *why_omit(const struct backup_object *object)
+{
+    if (object->is_named)
+        return NULL;
+    if (field_at(object->json, "shoal.workload") != NULL)
+        return "its workload creates a new pod; name it to restore it as a standalone Pod";
+    if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
+        return "it was being deleted; name it to restore it";
+    return NULL;
+}
+
 /* Returns why the object is not restored, or NULL if it is. */
 static const char *why_skip(const struct restore *restore, const struct backup_object *object)
 {
@@ -107,15 +119,11 @@ static const char *why_skip(const struct restore *restore, const struct backup_o
         return NULL;
     if (lacks_webhook_pods(restore, object))
         return "the namespace of its Service is incomplete, so it could block the next attempt";
-    if (field_at(object->json, "shoal.workload") != NULL)
-        return "its workload creates a new pod; name it to restore it as a standalone Pod";
     if (kind->runs_to_completion ||
         (kind->standalone && strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
         return "it would run again; name it to restore it";
     if (records_writer[kind->kind])
         return "it would name you as its requester; name it to restore it";
-    if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
-        return "it was being deleted; name it to restore it";
     return NULL;
 }
 
@@ -131,17 +139,26 @@ static void print(const struct restore *restore, const struct backup_object *obj
     cli_print(restore->cli, buf_text(&line));
 }
 
+static int skip(const struct restore *restore, struct backup_object *object, const char *reason)
+{
+    object->is_skipped = true;
+    print(restore, object, "skipped", reason);
+    return 0;
+}
+
 /* ---- One object */
 
 static int create(const struct restore *restore, struct backup_object *object, json_t *json,
                   struct error *error)
 {
     bool changed = false;
-    const char *reason = why_skip(restore, object);
+    const char *reason = why_omit(object);
     if (reason != NULL) {
-        print(restore, object, "skipped", reason);
+        print(restore, object, "omitted", reason);
         return 0;
     }
+    if ((reason = why_skip(restore, object)) != NULL)
+        return skip(restore, object, reason);
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
     if (restore_write(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
@@ -175,17 +192,14 @@ static int replace(const struct restore *restore, struct backup_object *object, 
     if ((!changed || restore->overwrite) && json_object_get(current, "status") == NULL &&
         restore_write_status(restore, object, error) < 0)
         return -1;
-    if (!changed)
-        print(restore, object, "unchanged", NULL);
-    else if (restore->overwrite)
-        print(restore, object, "replaced", NULL);
-    else
-        print(restore, object, "skipped", "it exists and differs; --overwrite replaces it");
+    if (changed && !restore->overwrite)
+        return skip(restore, object, "it exists and differs; --overwrite replaces it");
+    print(restore, object, changed ? "replaced" : "unchanged", NULL);
     return 0;
 }
 
 /* No key will ever decrypt such a Secret, so one of the same name lets the restore continue. */
-static int skip_sealed(const struct restore *restore, const struct backup_object *object,
+static int skip_sealed(const struct restore *restore, struct backup_object *object,
                        struct error *error)
 {
     const struct model_key *key = &object->key;
@@ -197,8 +211,7 @@ static int skip_sealed(const struct restore *restore, const struct backup_object
                    : error_set(
                          error, ERROR_UNAVAILABLE,
                          "it could not be decrypted when it was backed up; create it yourself");
-    print(restore, object, "skipped", "it exists, and the backup does not have its values");
-    return 0;
+    return skip(restore, object, "it exists, and the backup does not have its values; check them");
 }
 
 /* A dry run has not created the definitions in the backup. */
@@ -226,10 +239,9 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
                          "created with --with-keys");
     const struct model_kind_info *kind = model_kind_info(key->kind);
     if (kind->is_custom && !restore_use_served_version(restore, object->json) &&
-        !would_restore_definition(restore, object->json)) {
-        print(restore, object, "skipped", "its CustomResourceDefinition does not exist");
-        return 0;
-    }
+        !would_restore_definition(restore, object->json))
+        return skip(restore, object,
+                    "its CustomResourceDefinition does not exist; create it, and run this again");
     if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
                      key->name, &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
@@ -406,4 +418,20 @@ int backup_objects_restore_admission(struct cli *cli, const struct cli_arguments
     return restore_stages(cli, arguments, client, objects, STAGE_ADMISSION, STAGE_ADMISSION)
                ? CLI_OK
                : report_failures(cli, objects);
+}
+
+int backup_objects_conclude(struct cli *cli, const struct backup_objects *objects, int code)
+{
+    struct error error = ERROR_INIT;
+    size_t count = objects->skipped_count;
+    for (size_t i = 0; i < objects->count; i++)
+        count += objects->items[i].is_skipped;
+    if (count == 0)
+        return code;
+    (void)error_set(
+        &error, ERROR_CONFLICT,
+        "%zu item%s skipped; each line with \"skipped\" says why, and how to restore it", count,
+        count == 1 ? " was" : "s were");
+    (void)cli_fail(cli, &error);
+    return code != CLI_OK ? code : RESTORE_EXIT_SKIPPED;
 }

@@ -7,6 +7,7 @@
 #include "base/json_foreach.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/object/backup_entry.h"
 #include "offsite.h"
 #include "output/output.h"
 
@@ -133,7 +134,7 @@ static const char *find_node_for(const json_t *nodes, const char *architecture)
 }
 
 static int restore_image(const struct offsite *offsite, const json_t *nodes, const json_t *image,
-                         struct error *error)
+                         struct backup_objects *objects, struct error *error)
 {
     const char *name = field_text(image, "image"),
                *architecture = field_text(image, "architecture");
@@ -156,28 +157,35 @@ static int restore_image(const struct offsite *offsite, const json_t *nodes, con
     buf_printf(&line, " %s",
                is_dry_run ? "restored (dry run)" : field_text(json_array_get(lines, 0), "result"));
     cli_print(offsite->cli, buf_text(&line));
+    objects->skipped_count +=
+        string_has_prefix(field_text(json_array_get(lines, 0), "result"), "skipped");
     json_decref(lines);
     return 0;
 }
 
-static void report_image(struct cli *cli, const struct backup_objects *objects, json_t *users,
+static void report_image(struct cli *cli, struct backup_objects *objects, json_t *users,
                          struct error *error)
 {
-    if (json_object_size(users) == 0)
-        output_warning(cli, error->message);
-    else
-        (void)cli_fail(cli, error);
+    if (json_object_size(users) == 0) {
+        objects->skipped_count++;
+        (void)error_prefix(error, "skipped an image that no restored object uses");
+    }
+    (void)cli_fail(cli, error);
     JSON_OBJECT_FOREACH (namespace_name, value, users)
         backup_objects_stop(objects, namespace_name);
+}
+
+static bool selects_everything(const struct offsite *offsite)
+{
+    return cli_flag(offsite->arguments, "all-namespaces", false) &&
+           cli_operands_count(offsite->arguments) == 0;
 }
 
 /* Images come first, because a pod would otherwise pull an image of that name from a registry. An
  * image that cannot be restored only stops the namespaces that use it. */
 static int restore_images(const struct offsite *offsite, const json_t *lines,
-                          const struct backup_objects *objects, struct error *error)
+                          struct backup_objects *objects, struct error *error)
 {
-    bool wants_all = cli_flag(offsite->arguments, "all-namespaces", false) &&
-                     cli_operands_count(offsite->arguments) == 0;
     json_auto_t *used = find_used_images(objects), *nodes = NULL;
     int result = 0;
     for (size_t i = 0; i < json_array_size(lines) && result == 0; i++) {
@@ -187,10 +195,10 @@ static int restore_images(const struct offsite *offsite, const json_t *lines,
         if (name[0] == '\0')
             continue;
         json_auto_t *users = find_users(used, name);
-        bool is_wanted = wants_all || json_object_size(users) > 0;
+        bool is_wanted = selects_everything(offsite) || json_object_size(users) > 0;
         if (is_wanted && nodes == NULL)
             result = resource_list(offsite->client, &model_kind_node, NULL, &nodes, error);
-        if (is_wanted && result == 0 && restore_image(offsite, nodes, line, &failure) < 0)
+        if (is_wanted && result == 0 && restore_image(offsite, nodes, line, objects, &failure) < 0)
             report_image(offsite->cli, objects, users, &failure);
     }
     return result;
@@ -228,16 +236,29 @@ static int restore_selected(struct volume_restore *restore, const json_t *lines,
 {
     const struct offsite *offsite = restore->offsite;
     struct error error = ERROR_INIT;
+    const bool has_entries =
+        selects_everything(offsite) && field_find(lines, "type", MODEL_ENTRY_NODE) != NULL;
+    if (has_entries)
+        entries_restore_nodes(offsite, lines, objects);
+    else if (selects_everything(offsite))
+        output_warning(offsite->cli,
+                       "version 0.2.0 made this backup, so it has no alert receivers, "
+                       "credentials, or labels and taints of nodes; create them again");
     volume_restore_plan(restore, objects);
     if (restore_images(offsite, lines, objects, &error) < 0)
         return cli_fail(offsite->cli, &error);
-    int objects_code = backup_objects_restore(offsite->cli, offsite->arguments, objects);
+    int objects_code = has_entries && objects->count == 0
+                           ? CLI_OK
+                           : backup_objects_restore(offsite->cli, offsite->arguments, objects);
     int volumes_code = volume_restore_run(restore, objects);
     int admission_code =
         backup_objects_restore_admission(offsite->cli, offsite->arguments, objects);
-    return objects_code != CLI_OK   ? objects_code
-           : volumes_code != CLI_OK ? volumes_code
-                                    : admission_code;
+    if (has_entries)
+        entries_restore_access(offsite, lines, objects);
+    return backup_objects_conclude(offsite->cli, objects,
+                                   objects_code != CLI_OK   ? objects_code
+                                   : volumes_code != CLI_OK ? volumes_code
+                                                            : admission_code);
 }
 
 static void print_source(struct cli *cli, const json_t *backup)

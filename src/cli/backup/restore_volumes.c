@@ -6,13 +6,15 @@
 #include "base/json_text.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
 #include "model/object/volume.h"
 #include "offsite.h"
 #include "output/output.h"
 #include "restore_owners.h"
 
-#define ADOPTING_PATCH(value)                                                                      \
-    "{\"metadata\":{\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING "\":" value "}}}"
+#define ADOPTED_PATCH "{\"metadata\":{\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING "\":null}}}"
+/* The ID of the backup that the PVC got its data from, by which a repeated restore knows it. */
+#define ANNOTATION_RESTORED_FROM "restore.shoal.dev/backup"
 
 static bool is_dry_run(const struct volume_restore *restore)
 {
@@ -63,12 +65,18 @@ static int find_snapshot(const struct volume_restore *restore, struct backup_obj
     return 0;
 }
 
+static json_t *adopting_patch(const struct volume_restore *restore)
+{
+    return json_pack("{s:{s:{s:s, s:s}}}", "metadata", "annotations", MODEL_ANNOTATION_ADOPTING,
+                     "true", ANNOTATION_RESTORED_FROM, field_text(restore->backup, "id"));
+}
+
 /* Makes the PVC wait for its data. */
-static void make_adopting(json_t *pvc)
+static void make_adopting(const struct volume_restore *restore, json_t *pvc)
 {
     static const char *const sources[] = {"dataSource", "dataSourceRef", "selector", "volumeName"};
     json_t *metadata = json_object_get(pvc, "metadata");
-    json_auto_t *patch = json_loads(ADOPTING_PATCH("\"true\""), 0, NULL);
+    json_auto_t *patch = adopting_patch(restore);
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         (void)json_object_del(json_object_get(pvc, "spec"), sources[i]);
     (void)json_object_del(json_object_get(metadata, "annotations"), MODEL_ANNOTATION_RESTORE);
@@ -81,14 +89,14 @@ static bool is_adopting(const json_t *pvc)
            NULL;
 }
 
-static int skip_bound(struct volume_restore *restore, const struct backup_object *pvc,
+static int skip_bound(struct volume_restore *restore, struct backup_object *pvc,
                       const json_t *current, struct error *error)
 {
     (void)json_object_set(restore->placed, field_text(pvc->volume, "node"),
                           field_at(current, "status.shoal.node"));
     /* An earlier run was interrupted just after it had bound the PVC. */
     if (is_adopting(current))
-        return patch_claim(restore, &pvc->key, ADOPTING_PATCH("null"), error);
+        return patch_claim(restore, &pvc->key, ADOPTED_PATCH, error);
     if (pvc->is_named && field_at(current, "metadata.deletionTimestamp") != NULL)
         return error_set(error, ERROR_CONFLICT,
                          "it is being deleted, and stays while a pod uses it; stop its pods, and "
@@ -98,11 +106,17 @@ static int skip_bound(struct volume_restore *restore, const struct backup_object
                          "it has a volume, which is never overwritten; use --as NAME, or `shoal "
                          "volume restore %s --backup latest --replace -n %s`",
                          pvc->key.name, pvc->key.namespace_name);
-    print(restore, &pvc->key, "skipped: it has a volume, which is never overwritten");
+    pvc->is_skipped = !json_equal(
+        field_at(restore->backup, "id"),
+        json_object_get(field_at(current, "metadata.annotations"), ANNOTATION_RESTORED_FROM));
+    print(restore, &pvc->key,
+          pvc->is_skipped ? "skipped: it has a volume, which is never overwritten; `shoal volume "
+                            "restore` replaces its data"
+                          : "unchanged: this backup has filled it");
     return 0;
 }
 
-static int skip_missing(struct volume_restore *restore, const struct backup_object *pvc,
+static int skip_missing(struct volume_restore *restore, struct backup_object *pvc,
                         struct error *error)
 {
     bool is_expected =
@@ -112,9 +126,11 @@ static int skip_missing(struct volume_restore *restore, const struct backup_obje
                          "this backup has no data for it; see `shoal backup list pvc/%s`",
                          pvc->key.name);
     restore->missing_count += !is_expected;
+    pvc->is_skipped = true;
     print(restore, &pvc->key,
           is_expected ? "skipped: its volume is not part of backups; create the PVC to start empty"
-                      : "skipped: this backup has no data for it");
+                      : "skipped: this backup has no data for it; choose another with --snapshot, "
+                        "or create the PVC to start empty");
     return 0;
 }
 
@@ -132,10 +148,14 @@ static int plan_data(struct volume_restore *restore, struct backup_object *pvc, 
     }
     if (pvc->snapshot == NULL)
         return skip_missing(restore, pvc, error);
-    if (current != NULL)
-        return patch_claim(restore, &pvc->key, ADOPTING_PATCH("\"true\""), error);
+    if (current != NULL) {
+        json_auto_t *patch = adopting_patch(restore);
+        buf_auto_t text = BUF_INIT;
+        model_json_write(patch, &text);
+        return patch_claim(restore, &pvc->key, buf_text(&text), error);
+    }
     pvc->is_handled = false;
-    make_adopting(pvc->json);
+    make_adopting(restore, pvc->json);
     return 0;
 }
 
@@ -276,7 +296,7 @@ static int adopt(const struct volume_restore *restore, const struct backup_objec
         buf_append_text(&url, "&discard=true");
     int result =
         client_call_json(restore->offsite->client, "POST", buf_text(&url), NULL, NULL, error);
-    return result < 0 ? -1 : patch_claim(restore, &pvc->key, ADOPTING_PATCH("null"), error);
+    return result < 0 ? -1 : patch_claim(restore, &pvc->key, ADOPTED_PATCH, error);
 }
 
 static int restore_one(struct volume_restore *restore, const struct backup_object *pvc,

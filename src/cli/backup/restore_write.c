@@ -102,30 +102,45 @@ static int send_document(const struct restore *restore, struct client_request re
     return result;
 }
 
+static int write_once(const struct restore *restore, const struct backup_object *object,
+                      const json_t *json, bool exists, bool dry_run, bool *ret_changed,
+                      struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
+    resource_path(kind, object->key.namespace_name, exists ? object->key.name : NULL, &path);
+    /* A stored custom object keeps the fields that were later removed from its schema. */
+    buf_printf(&path, "?fieldManager=shoal&fieldValidation=%s%s",
+               kind->is_custom ? "Warn" : "Strict", dry_run ? "&dryRun=All" : "");
+    const struct client_request request = {.method = exists ? "PUT" : "POST",
+                                           .content_type = "application/json"};
+    return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
+}
+
 int restore_write(const struct restore *restore, const struct backup_object *object, json_t *json,
                   const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
 {
-    buf_auto_t path = BUF_INIT;
-    const struct model_key *key = &object->key;
     const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
-    if (kind->is_custom || kind->defines_resource) /* These kinds have no unconditional update. */
-        (void)json_object_set(json_object_get(json, "metadata"), "resourceVersion",
-                              field_at(current, "metadata.resourceVersion"));
+    json_t *metadata = json_object_get(json, "metadata");
     /* A PVC keeps the built-in class, even if another one has become the default. */
     if (current == NULL && kind->owns_volume_data && kind->namespaced &&
         model_claim_lacks_class(json))
         (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
                                   json_string(MODEL_CLASS_BUILTIN));
-    if (current != NULL)
-        (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
-                                  json_string(field_text(current, "metadata.uid")));
-    resource_path(kind, key->namespace_name, current != NULL ? key->name : NULL, &path);
-    /* A stored custom object keeps the fields that were later removed from its schema. */
-    buf_printf(&path, "?fieldManager=shoal&fieldValidation=%s%s",
-               kind->is_custom ? "Warn" : "Strict", dry_run ? "&dryRun=All" : "");
-    const struct client_request request = {.method = current != NULL ? "PUT" : "POST",
-                                           .content_type = "application/json"};
-    return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
+    if (current == NULL)
+        return write_once(restore, object, json, false, dry_run, ret_changed, error);
+    (void)json_object_set_new(metadata, "uid", json_string(field_text(current, "metadata.uid")));
+    if (!restore->overwrite) /* Who wrote a field makes no difference. */
+        (void)json_object_del(metadata, "managedFields");
+    /* A version can conflict with a change of the status, so it is sent only if it is required. */
+    if (!kind->is_custom && !kind->defines_resource) {
+        int result = write_once(restore, object, json, true, dry_run, ret_changed, error);
+        if (result == 0 || strstr(error->message, "metadata.resourceVersion") == NULL)
+            return result;
+    }
+    (void)json_object_set(metadata, "resourceVersion",
+                          field_at(current, "metadata.resourceVersion"));
+    return write_once(restore, object, json, true, dry_run, ret_changed, error);
 }
 
 int restore_write_status(const struct restore *restore, const struct backup_object *object,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "arguments.h"
+#include "backup_objects.h"
 #include "cli_internal.h"
 #include "client/client.h"
 #include "os/file.h"
@@ -136,14 +137,15 @@ static int run_state_restore(struct cli *cli, const struct cli_arguments *argume
                        "belongs to this disk");
     if (unopened.size_bytes > 0) {
         cli_print(cli, "only a cluster that still has their key can decrypt these Secrets; "
-                       "otherwise recreate them:");
+                       "join one, or recreate them:");
         cli_print(cli, buf_text(&unopened));
     }
     cli_print(
         cli, new_identity
                  ? "restored as a new node; start the agent, with --join if other nodes are running"
                  : "restored; start the agent as before");
-    return CLI_OK;
+    /* --new-identity is for joining a running cluster, which has the keys. */
+    return unopened.size_bytes > 0 && !requested ? RESTORE_EXIT_SKIPPED : CLI_OK;
 }
 
 const struct cli_command command_state_restore = {
@@ -154,7 +156,8 @@ const struct cli_command command_state_restore = {
         "The node's agent must be stopped. The file is verified first and installed atomically. "
         "If\n"
         "other nodes are running, use --new-identity: the node then receives newer changes and\n"
-        "deletions from them. To take single objects from the file, use `shoal restore`.",
+        "deletions from them. To take single objects from the file, use `shoal restore`.\n"
+        "Without --new-identity, the exit status is 3 if a Secret cannot be decrypted.",
     .examples = "shoal state restore saved\n"
                 "shoal state restore saved --new-identity --force",
     .options = restore_options,

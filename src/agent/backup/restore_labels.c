@@ -1,0 +1,54 @@
+#include "restore_labels.h"
+
+#include <stdio.h>
+
+#include "agent_internal.h"
+#include "cluster/labels.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/backup_entry.h"
+#include "model/validation/node.h"
+#include "state/submit.h"
+
+#define LABELS_AGE_MS_MAX (MODEL_BACKUP_NODE_DAYS_MAX * INT64_C(86400000))
+
+static void take_labels(struct agent *agent, const json_t *saved)
+{
+    struct error error = ERROR_INIT;
+    struct core_member self;
+    buf_auto_t kept = BUF_INIT;
+    if (!core_member(agent->core, agent->identity.id, &self))
+        return;
+    json_auto_t *node = labels_describe(self.record);
+    bool has_changed = model_entry_merge_node(node, saved, false, &kept);
+    if (kept.size_bytes > 0)
+        agent_warn("these labels and taints differ from those in the restored backup: %s",
+                   buf_text(&kept));
+    if (model_node_check_labels_and_taints(node, &error) < 0) {
+        agent_warn("cannot restore the labels and taints of this node: %s", error.message);
+    } else if (has_changed) {
+        agent_log_at(AGENT_INFO, "restored the labels and taints of this node from a backup");
+        labels_set(agent, node);
+    }
+}
+
+/* After a failure, the next call deletes the object. */
+static void on_labels_deleted(void *user, enum error_code code, const char *message,
+                              struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object;
+}
+
+void restore_labels(struct agent *agent)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", agent->name);
+    if (!core_object(agent->core, key, &object))
+        return;
+    json_auto_t *saved = model_body_parse(object.body);
+    if (field_number(saved, "time", 0) > (int64_t)agent_now().wall_ms - LABELS_AGE_MS_MAX)
+        take_labels(agent, saved);
+    host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, on_labels_deleted,
+                NULL);
+}

@@ -1,0 +1,61 @@
+#include "entries.h"
+
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_writer.h"
+#include "model/object/backup_entry.h"
+#include "model/validation/node.h"
+#include "request/pending.h"
+
+json_t *entry_read(struct api_request *request)
+{
+    /* The parser's message could quote a secret, so it is not passed on. */
+    json_t *body = model_body_parse(bytes_of_buf(&request->body));
+    if (json_is_object(field_at(body, "value")))
+        return body;
+    json_decref(body);
+    respond_failure(request, 400, "BadRequest", NULL, "expected {\"value\": {...}}");
+    return NULL;
+}
+
+void entry_respond(struct api_request *request, const char *result)
+{
+    respond_json(request, 200, json_pack("{s:s}", "result", result));
+}
+
+void entry_write(struct api_request *request, const struct core_request *write)
+{
+    json_auto_t *body = model_body_parse(bytes_of_buf(&request->body));
+    if (field_true(body, "dryRun"))
+        entry_respond(request, "restored");
+    else
+        pending_submit_json(request, write, json_pack("{s:s}", "result", "restored"));
+}
+
+void entry_defer_node(struct api_request *request)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct error error = ERROR_INIT;
+    struct model_key node;
+    buf_auto_t text = BUF_INIT;
+    json_auto_t *body = entry_read(request);
+    if (body == NULL)
+        return;
+    if (!model_key_set(&node, MODEL_KIND_NODE, "", request->name))
+        (void)error_set(&error, ERROR_INVALID, "the name of the node is invalid");
+    if (error.code != ERROR_NONE ||
+        model_node_check_labels_and_taints(field_at(body, "value"), &error) < 0) {
+        respond_error(request, error.code, error.message);
+        return;
+    }
+    (void)snprintf(key, sizeof(key), MODEL_BACKUP_NODE_PREFIX "%s", node.name);
+    /* The time also makes a repeated restore a new version. */
+    (void)json_object_set_new(field_at(body, "value"), "time",
+                              json_integer((json_int_t)api_now(request->api).wall_ms));
+    model_json_write(field_at(body, "value"), &text);
+    entry_write(request, &(struct core_request){
+                             .verb = CORE_APPLY, .key = key, .body = bytes_of_buf(&text)});
+}

@@ -1,0 +1,19 @@
+/* Restores the entries of an off-site backup (model/object/backup_entry.h), one in each request.
+ * The body is {"value", "cluster", "overwrite", "dryRun"}, where `cluster` is the start of the ID
+ * of the cluster that made the backup. The response is {"result": "restored"}; other results are
+ * "unchanged", "omitted: WHY" if nothing is missing, and "skipped: WHY". */
+#ifndef SHOAL_API_ADMIN_ENTRIES_H
+#define SHOAL_API_ADMIN_ENTRIES_H
+
+#include "request/request.h"
+
+/* Returns a new reference to the body, or NULL after an error response. */
+json_t *entry_read(struct api_request *request);
+void entry_respond(struct api_request *request, const char *result);
+/* Submits the write unless the request is a dry run, and responds with "restored". */
+void entry_write(struct api_request *request, const struct core_request *write);
+
+/* Stores the labels and taints of a node for when it joins. */
+void entry_defer_node(struct api_request *request);
+
+#endif

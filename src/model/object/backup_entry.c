@@ -1,0 +1,83 @@
+#include "model/object/backup_entry.h"
+
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_list.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/qos.h"
+
+/* ---- Nodes */
+
+struct node_merge {
+    bool overwrites, has_changed;
+    struct buf *kept;
+};
+
+static bool describes_host(const char *name)
+{
+    static const char *const names[] = {"kubernetes.io/hostname", "kubernetes.io/os",
+                                        "kubernetes.io/arch", MODEL_TAINT_MEMORY_PRESSURE};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns true if the label or taint gets the `saved` value. `current` may be NULL. */
+static bool takes_saved(struct node_merge *merge, const char *name, const json_t *current,
+                        const json_t *saved)
+{
+    if (describes_host(name) || json_equal(current, saved))
+        return false;
+    if (current != NULL && !merge->overwrites) {
+        buf_printf(merge->kept, "%s%s", merge->kept->size_bytes > 0 ? ", " : "", name);
+        return false;
+    }
+    merge->has_changed = true;
+    return true;
+}
+
+static size_t find_taint(const json_t *taints, const json_t *taint)
+{
+    size_t i = 0;
+    while (i < json_array_size(taints) &&
+           (!json_equal(field_at(json_array_get(taints, i), "key"), field_at(taint, "key")) ||
+            !json_equal(field_at(json_array_get(taints, i), "effect"), field_at(taint, "effect"))))
+        i++;
+    return i;
+}
+
+bool model_entry_merge_node(json_t *node, const json_t *saved, bool overwrites, struct buf *kept)
+{
+    struct node_merge merge = {.overwrites = overwrites, .kept = kept};
+    json_t *labels = field_at(node, "metadata.labels"), *taints = field_at(node, "spec.taints");
+    JSON_OBJECT_FOREACH (name, value, field_at(saved, "metadata.labels"))
+        if (takes_saved(&merge, name, json_object_get(labels, name), value))
+            (void)json_object_set(labels, name, value);
+    JSON_ARRAY_FOREACH (taint, field_at(saved, "spec.taints")) {
+        size_t at = find_taint(taints, taint);
+        if (!takes_saved(&merge, field_text(taint, "key"), json_array_get(taints, at), taint))
+            continue;
+        (void)json_array_remove(taints, at);
+        (void)json_array_append(taints, taint);
+    }
+    return merge.has_changed;
+}
+
+/* ---- Credentials */
+
+bool model_entry_has_same_role(const json_t *credential, const json_t *other)
+{
+    return json_equal(field_at(credential, "role"), field_at(other, "role")) &&
+           json_equal(field_at(credential, "namespace"), field_at(other, "namespace"));
+}
+
+json_t *model_entry_select_tokens(const json_t *credential, const json_t *other, bool are_shared)
+{
+    json_t *tokens = json_array();
+    JSON_ARRAY_FOREACH (token, field_at(credential, "tokens"))
+        if (json_list_has_value(field_at(other, "tokens"), token) == are_shared)
+            (void)json_array_append(tokens, token);
+    return tokens;
+}
