@@ -270,8 +270,9 @@ START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
         OK("GET /version", "{}"),
         MISSING("GET " PVCS("a") "/data"),
         {.request = "POST " PVCS("a") CREATE "&dryRun=All",
-         .contains = "{\"shoal.dev/replicas\":\"2\",\"shoal.dev/"
-                     "adopting\":\"true\",\"restore.shoal.dev/backup\":\"01\"}},\"spec\":{}}",
+         .contains =
+             "{\"shoal.dev/replicas\":\"2\",\"shoal.dev/adopting\":\"true\",\"restore.shoal.dev/"
+             "backup\":\"01\"}},\"spec\":{\"storageClassName\":\"shoal-disk\"}}",
          .status = 201,
          .body = "{}"},
     };
