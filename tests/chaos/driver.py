@@ -6,6 +6,7 @@ import faults
 import journal
 import procedures
 import status
+import storage
 
 FAULTS_MAX = 2
 
@@ -42,6 +43,11 @@ def _can_fail_over(cluster):
     return not cluster.faults and _several(cluster) and any('instantMs' in replica for replica in replicas)
 
 
+def _is_calm(cluster):
+    """The checks of storage.py rely on the reports of the new version."""
+    return not cluster.faults and _several(cluster) and all(node.version == 'new' for node in cluster.members())
+
+
 def _running(cluster):
     return cluster.running()
 
@@ -70,6 +76,12 @@ ACTIONS = (
     Action(procedures.fail_over, 12, _can_fail_over),
     Action(procedures.move, 7, _several),
     Action(procedures.upgrade, 50, lambda cluster: any(node.version == 'old' for node in cluster.running())),
+    Action(storage.full_replica_disk, 2, _is_calm),
+    Action(storage.interrupted_refresh, 4, _is_calm),
+    Action(storage.interrupted_restore, 2, _is_calm),
+    Action(storage.interrupted_rollback, 2, _is_calm),
+    Action(storage.prune_during_backup, 2, _is_calm),
+    Action(storage.damaged_repository, 2, _is_calm),
     Action(procedures.days_pass, 7, lambda cluster: True),
 )
 NAMES = [action.run.__name__ for action in ACTIONS]

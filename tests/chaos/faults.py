@@ -47,8 +47,8 @@ def partition(cluster, random, victims=None):
     _mark(side, None)
 
 
-def full_disk(cluster, random):
-    node = cluster.pick(random, _intact(cluster))
+def full_disk(cluster, random, node=None):
+    node = node or cluster.pick(random, _intact(cluster))
     _mark([node], 'disk full')
     with open(node.data / 'ballast', 'wb') as file:
         size = 0

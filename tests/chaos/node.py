@@ -73,6 +73,10 @@ class Node:
             agent.wait()
         machines('_machine_wait_gone', self)
 
+    def kill_agent(self):
+        """Begins a power cut at a precise moment, because power_off() takes a while to start."""
+        os.killpg(self.agent.pid, signal.SIGKILL)
+
     def power_on(self):
         machines('machine_power_on', self)
 

@@ -5,6 +5,7 @@ import time
 import faults
 import journal
 import procedures
+import storage
 from cluster import SHARED
 
 WAIT_S = 180  # Enough for the first copy of the volume on a busy machine.
@@ -49,6 +50,31 @@ def _fail_over(cluster, random, fault):
            lambda: 'Orphaned' in source.shoal('volume', 'list', '-A', '-o', 'json', quiet=True).output)
 
 
+def _each(cluster, random, action, variants=(None,)):
+    for variant in variants:
+        journal.log(f'{action.__name__} {variant or ""}')
+        action(cluster, random, *([variant] if variant else []))
+        cluster.recover()
+
+
+def replica_faults(cluster, random):
+    """A replica's disk is full, and nodes lose power during refreshes."""
+    _each(cluster, random, storage.full_replica_disk)
+    _each(cluster, random, storage.interrupted_refresh, storage.REFRESH_VICTIMS)
+
+
+def restore_faults(cluster, random):
+    """Nodes lose power during restores."""
+    _each(cluster, random, storage.interrupted_restore)
+    _each(cluster, random, storage.interrupted_rollback, ('download', 'exchange'))
+
+
+def repository_faults(cluster, random):
+    """A repository is pruned during backups, and damaged in every way."""
+    _each(cluster, random, storage.prune_during_backup, ('restic', 'partition'))
+    _each(cluster, random, storage.damaged_repository, storage.DAMAGES)
+
+
 def partition(cluster, random):
     """The database's node is cut off until a replica has taken over."""
     _protect(cluster, 1)
@@ -76,7 +102,8 @@ def old_restore(cluster, random):
     _await_protection(cluster, 2)  # The replicas have seen later epochs than the backup.
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (partition, old_restore)}
+SCENARIOS = {scenario.__name__: scenario for scenario in (partition, old_restore, replica_faults, restore_faults,
+                                                          repository_faults)}
 
 
 def run(name, cluster, seed):
