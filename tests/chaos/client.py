@@ -61,21 +61,25 @@ class Client:
             time.sleep(2 * WRITE_INTERVAL_S)
 
     def _check_rows(self, server, connection):
-        """Oracle: a server has every acknowledged row, except those that are newer than the copy that it runs on."""
+        """Oracle: a server has every acknowledged row, except those that Shoal has said may be lost."""
         with self.lock:
             expected = dict(self.acknowledged)
         connection.query('create table if not exists rows (id bigint)')
         missing = expected.keys() - set(map(int, connection.query('select id from rows')))
         if not missing:
             return
-        copied_at = self.copies.may_lose_after(server.split('-')[0])
-        lost = [row for row in missing if copied_at is None or expected[row] < copied_at]
-        if lost:
-            reason = 'without a failover' if copied_at is None else \
-                f'up to {copied_at - min(map(expected.get, lost)):.1f} s older than the copy was shown to be'
-            journal.report(f'{len(lost)} of {len(expected)} acknowledged rows are lost, {reason}: server {server[:11]} '
-                           f'lacks rows between {min(lost)} and {max(lost)}')
-        journal.detail(f'server {server[:11]} lacks {len(missing)} rows')
+        first_at, last_at = min(map(expected.get, missing)), max(map(expected.get, missing))
+        allowed, reason = self.copies.may_lose(server.split('-')[0]), None
+        if isinstance(allowed, str):
+            reason = allowed
+        elif first_at < allowed.since:
+            reason = f'up to {allowed.since - first_at:.1f} s older than was shown or reported'
+        elif last_at - first_at > allowed.span_s:
+            reason = f'which span {last_at - first_at:.1f} s, although {allowed.span_s:.1f} s were reported'
+        if reason:
+            journal.report(f'{len(missing)} of {len(expected)} acknowledged rows are lost, {reason}: server {server[:11]} '
+                           f'lacks rows between {min(missing)} and {max(missing)}')
+        journal.detail(f'server {server[:11]} lacks {len(missing)} rows, which span {last_at - first_at:.1f} s: {allowed}')
         with self.lock:
             self.forfeited_count += len(missing)
             for row in missing:

@@ -12,6 +12,7 @@ from node import ROOT, RUN_DIRECTORY, Node, machines
 
 NODES_COUNT = 4
 RECOVERY_S = 60
+FAILOVER_S = 25  # Enough for a lease to expire, and for a replica to take over.
 SERVICE = ('10.96.54.32', 5432)  # as in database.yaml
 SHARED = RUN_DIRECTORY / 'shared'  # has the same path on every node
 MANIFEST = SHARED / 'database.yaml'
@@ -100,6 +101,14 @@ class Cluster:
     def load_image(self, node):
         """Loads the image, which stands in for a registry."""
         self.must('image', 'load', IMAGE, via=node)
+
+    def invite_failover(self, absent):
+        """Keeps a node away until its volume has failed over automatically, or for as long as that would take."""
+        others = [node for node in self.running() if node is not absent]
+        if self.client.node == absent.name and others and \
+                '"shoal.dev/failover": "automatic"' in others[0].shoal('get', 'pvc', 'data', '-o', 'json', quiet=True).output:
+            journal.detail(f'{absent} stays away')
+            journal.wait(FAILOVER_S, lambda: self.client.node != absent.name)
 
     def lose_state(self, node):
         node.synchronized = False
@@ -190,6 +199,7 @@ class Cluster:
                 raise journal.Failure(f'{RECOVERY_S} s after the repair, {node} {self._defect(node)}')
         for node in self.members():
             node.synchronized = True
+        self.copies.lossless = None
 
     def _wrong_members(self, node):
         result = node.shoal('gossip', 'status', '-o', 'json', timeout_s=10, quiet=True)

@@ -54,6 +54,7 @@ def _running(cluster):
 
 ACTIONS = (
     Action(faults.power_cut, 8, _can_fail),
+    Action(faults.blackout, 3, lambda cluster: not cluster.faults),
     Action(faults.partition, 7, _can_partition),
     Action(faults.full_disk, 5, _can_fail),
     Action(faults.clock_jump, 6, _can_fail),
@@ -64,6 +65,8 @@ ACTIONS = (
     Action(procedures.restart_pod, 5, _running),
     Action(procedures.restart_agent, 6, _running),
     Action(procedures.drain, 5, _running),
+    Action(procedures.reboot, 5, _running),
+    Action(procedures.failed_upgrade, 3, _running),
     Action(procedures.leave, 5, _can_leave),
     Action(procedures.rejoin, 10, _can_rejoin),
     Action(procedures.reinstall, 4, _can_lose_state),

@@ -25,14 +25,24 @@ def _mark(nodes, fault):
 def power_cut(cluster, random, victims=None):
     nodes = _intact(cluster)
     victims = victims or (nodes if random.random() < 0.15 else [cluster.pick(random, nodes)])
+    is_total = set(victims) == set(cluster.members())
+    if is_total:
+        cluster.copies.forbid_loss('a power cut of the whole cluster')
     _mark(victims, 'off')
     for node in victims:
         node.power_off()
     yield
-    for node in random.sample(victims, len(victims)):
+    # After a total power cut, the database's node is slow to boot.
+    for node in sorted(random.sample(victims, len(victims)), key=lambda node: is_total and node.name == cluster.client.node):
+        if is_total:
+            cluster.invite_failover(node)
         node.power_on()
         node.start_agent()
     _mark(victims, None)
+
+
+def blackout(cluster, random):
+    yield from power_cut(cluster, random, cluster.members())
 
 
 def partition(cluster, random, victims=None):

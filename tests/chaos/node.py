@@ -9,6 +9,7 @@ import subprocess
 import journal
 
 DISK_SIZE = '1g'
+SHUTDOWN_S = 150  # The pod's grace period, and the wait for the replicas.
 RUN_DIRECTORY = pathlib.Path(os.environ['CHAOS_RUN_DIRECTORY'])
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CRASH_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS)
@@ -127,9 +128,15 @@ class Node:
             self.run('sh', '-c', 'kill "$(cat /run/agent.pid)"')
         self.await_exit('SIGTERM')
 
-    def await_exit(self, cause):
-        if not journal.wait(60, lambda: not self.agent_runs()):
-            raise journal.Failure(f'the agent of {self} still runs 60 s after {cause}')
+    def shut_down(self):
+        """Does what shoal-pods.service does when the host shuts down."""
+        if self.agent_runs():
+            self.run('sh', '-c', 'kill -USR1 "$(cat /run/agent.pid)"')
+        self.await_exit('SIGUSR1', SHUTDOWN_S)
+
+    def await_exit(self, cause, timeout_s=60):
+        if not journal.wait(timeout_s, lambda: not self.agent_runs()):
+            raise journal.Failure(f'the agent of {self} still runs {timeout_s} s after {cause}')
         self._check_exit()
         self.agent = None
 

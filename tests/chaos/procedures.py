@@ -5,7 +5,7 @@ import time
 
 import faults
 import journal
-from cluster import MANIFEST, RECOVERY_S, RESET, SHARED
+from cluster import FAILOVER_S, MANIFEST, RECOVERY_S, RESET, SHARED
 
 TIMEOUT = ('--timeout', '20s')
 STORAGE, PASSWORD = SHARED / 'storage', ('--password-file', SHARED / 'password')
@@ -24,9 +24,10 @@ def _attempt(cluster, node, *words):
             cluster.retry(deadline, words, result)
 
 
-def _reboot(node):
-    node.stop_agent()
+def _power_cycle(cluster, node, stays_away):
     node.power_off()
+    if stays_away:
+        cluster.invite_failover(node)
     node.power_on()
     if node.fault == 'partitioned':
         faults.machines('machines_part', node)
@@ -58,19 +59,46 @@ def restart_pod(cluster, random):
 def restart_agent(cluster, random):
     node = cluster.pick(random, cluster.running())
     journal.detail(f'{node}# systemctl restart shoal')
+    cluster.copies.forbid_loss('a restart of the agent')
     node.stop_agent()
     node.start_agent()
 
 
-def drain(cluster, random):
-    node, via = cluster.pick(random, cluster.running()), random.choice(cluster.running())
+def _protects_volumes(cluster, node):
+    """The previous release is taken for failed if it stays away without a drain."""
+    return node.version == 'new' and not cluster.faults
+
+
+def failed_upgrade(cluster, random, node=None):
+    """The new binary does not start, and the operator takes a while to put the previous one back."""
+    node = node or cluster.pick(random, cluster.running())
+    journal.detail(f'{node}# systemctl stop shoal')
+    cluster.copies.forbid_loss('an upgrade')
+    node.stop_agent()
+    if _protects_volumes(cluster, node):
+        cluster.invite_failover(node)
+    node.start_agent()
+
+
+def reboot(cluster, random, node=None):
+    node = node or cluster.pick(random, cluster.running())
+    journal.detail(f'{node}# reboot')
+    cluster.copies.forbid_loss('a reboot')
+    node.shut_down()
+    _power_cycle(cluster, node, _protects_volumes(cluster, node))
+
+
+def drain(cluster, random, node=None):
+    node, via = node or cluster.pick(random, cluster.running()), random.choice(cluster.running())
+    cluster.copies.forbid_loss('a drain')
     words = ('drain', node, '--yes', *TIMEOUT)
     result = _attempt(cluster, via, *words)
     if result.ok and '--move-volumes' in result.output and len(cluster.members()) > 1 and random.random() < 0.5:
         result = _attempt(cluster, via, *words, '--move-volumes')
     if result.ok:
         journal.detail(f'{node}# reboot')
-        _reboot(node)
+        node.stop_agent()
+        _power_cycle(cluster, node, not cluster.faults)
     cluster.must('uncordon', node)
 
 
@@ -199,7 +227,7 @@ def fail_over(cluster, random):
     next(fault)
     if not is_automatic:  # The command may refuse, for example if the node was the only voter.
         journal.wait(10, lambda: via.shoal('volume', 'failover', 'data', '--node-is-off', '--yes', timeout_s=20).ok, 2)
-    journal.wait(25 if is_automatic else 5, lambda: cluster.client.node != source.name)
+    journal.wait(FAILOVER_S if is_automatic else 5, lambda: cluster.client.node != source.name)
     yield
     next(fault, None)
 
@@ -230,6 +258,7 @@ def interrupted_move(cluster, random):
 def upgrade(cluster, random):
     node = random.choice([node for node in cluster.running() if node.version == 'old'])
     journal.detail(f'{node}# ./shoal install')
+    cluster.copies.forbid_loss('an upgrade')
     node.stop_agent()
     node.version = 'new'
     node.start_agent()

@@ -81,6 +81,21 @@ def partition(cluster, random):
     _fail_over(cluster, random, faults.partition)
 
 
+def maintenance(cluster, random):
+    """The database's node stays away in every way that destroys no data, and then loses power."""
+    for procedure in (procedures.reboot, procedures.failed_upgrade, procedures.drain):
+        _protect(cluster, 2)
+        procedure(cluster, random, _database_node(cluster))
+        cluster.recover()
+    _await_protection(cluster, 2)
+    for _ in faults.blackout(cluster, random):
+        journal.pause(1)
+    cluster.recover()
+    _await_protection(cluster, 2)
+    journal.pause(2)
+    _fail_over(cluster, random, faults.power_cut)
+
+
 def old_restore(cluster, random):
     """The cluster is restored from a backup that predates two failovers, on the node that had the volume then."""
     first = _database_node(cluster)
@@ -102,8 +117,8 @@ def old_restore(cluster, random):
     _await_protection(cluster, 2)  # The replicas have seen later epochs than the backup.
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (partition, old_restore, replica_faults, restore_faults,
-                                                          repository_faults)}
+SCENARIOS = {scenario.__name__: scenario for scenario in (partition, maintenance, old_restore, replica_faults,
+                                                          restore_faults, repository_faults)}
 
 
 def run(name, cluster, seed):

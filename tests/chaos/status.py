@@ -17,7 +17,8 @@ def problems(output):
 
 def explains(output, data_node):
     """Returns true if the output has a problem that names the database, its claim or the node with its data."""
-    return 'All is well' not in output and re.search(rf'\b(db|data|{data_node})\b', problems(output)) is not None
+    current = re.sub(r'.*the volume failed over.*', '', problems(output))  # That warning outlasts the outage.
+    return 'All is well' not in output and re.search(rf'\b(db|data|{data_node})\b', current) is not None
 
 
 class StatusOracle:
