@@ -80,9 +80,13 @@ static void take_containers(struct history *history, const json_t *item, const c
     JSON_ARRAY_FOREACH (entry, names) {
         const char *name = json_text(entry);
         struct logs_item *current = find_current(history, pod, name);
-        if (current != NULL && archive[0] == '\0')
+        if (current != NULL && archive[0] == '\0') {
+            current->is_live = true;
             continue;
-        if (current != NULL && field_true(item, "removed") && strcmp(current->uid, uid) == 0)
+        }
+        /* After a reboot, a pod runs again with the UID of its archive. */
+        if (current != NULL && !current->is_live && field_true(item, "removed") &&
+            strcmp(current->uid, uid) == 0)
             remove_current(history, current); /* The pod was deleted just now. */
         logs_selection_add(history->selection, pod, uid, name, archive,
                            field_number(item, "startedMs", 0));

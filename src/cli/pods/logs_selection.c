@@ -55,8 +55,8 @@ void logs_selection_add(struct logs_selection *selection, const char *pod, const
         return;
     MEM_GROW(selection->items, selection->count, selection->capacity);
     selection->items[selection->count++] =
-        (struct logs_item){mem_strdup(pod), mem_strdup(uid), mem_strdup(container),
-                           mem_strdup(archive), started_wall_ms};
+        (struct logs_item){mem_strdup(pod),     mem_strdup(uid), mem_strdup(container),
+                           mem_strdup(archive), started_wall_ms, false};
 }
 
 static void take_containers(struct logs_selection *selection, const json_t *pod, const char *list)

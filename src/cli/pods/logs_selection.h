@@ -15,6 +15,7 @@ struct logs_item {
      * "". */
     char *archive;
     int64_t started_wall_ms; /* For an archived log. */
+    bool is_live;            /* Its node has confirmed that the log is not archived. */
 };
 
 struct logs_selection {
