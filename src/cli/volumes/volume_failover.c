@@ -48,8 +48,9 @@ static int explain(const struct failover *failover, struct error *error)
             (void)fputs(
                 "  The data was restored or adopted after that. The failover undoes this.\n", out);
         else if (field_true(claim, "uncertain"))
-            (void)fputs("  So may earlier ones: the replica may be from a former node of the volume.\n",
-                        out);
+            (void)fputs(
+                "  So may earlier ones: the replica may be from a former node of the volume.\n",
+                out);
         if (!field_true(claim, "fenced"))
             unfenced = field_text(claim, "from");
     }
