@@ -164,8 +164,10 @@ void target_close(struct target *target)
 
 int target_enter(struct target *target, const char *path, bool may_create, struct error *error)
 {
-    const struct repository_options options = {
-        .path = path, .password = target->password, .may_create = may_create};
+    const struct repository_options options = {.path = path,
+                                               .password = target->password,
+                                               .may_create = may_create,
+                                               .lock_wait_ms = target->lock_wait_ms};
     forget_list(target);
     repository_close(target->repository);
     target->repository = NULL;

@@ -33,6 +33,7 @@ int backup_settings_seal(struct agent *agent, const json_t *settings, struct buf
 struct target {
     const char *url, *password; /* Borrowed from the settings. */
     bool is_on_local_disk;      /* A directory on the file system of / or of the data directory. */
+    uint64_t lock_wait_ms;      /* For `target_enter`. 0 after `target_open`. */
     struct storage *storage;
     struct repository *repository; /* NULL until `target_enter`. */
     /* After `target_list`. The two lists have the same order. */

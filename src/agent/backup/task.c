@@ -14,6 +14,8 @@
 
 /* No snapshot has this ID, so a backup with this parent reads every file. */
 #define NO_PARENT "0000000000000000000000000000000000000000000000000000000000000000"
+/* Enough for a check or a prune by another cluster that has the same schedule. */
+#define LOCK_WAIT_MS 20000
 /* A check reads at least this much, and thus all of a small repository. */
 #define SAMPLE_BYTES_MIN ((uint64_t)16 << 20)
 
@@ -32,6 +34,7 @@ static int enter(struct backup_task *task, struct target *target, struct error *
 {
     struct model_key claim;
     buf_auto_t path = BUF_INIT;
+    target->lock_wait_ms = LOCK_WAIT_MS;
     if (!model_key_parse(task->backup.record.claim, &claim))
         return target_enter(target, TARGET_CLUSTER_PATH, false, error);
     target_volume_path(&claim, task->agent->cluster_id, &path);

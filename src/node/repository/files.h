@@ -31,6 +31,7 @@ struct repository {
     char prefix[STORAGE_PATH_BYTES_MAX + 2]; /* Empty, or ends with "/". */
     struct codec codec;
     struct repository_lock lock;
+    uint64_t lock_wait_ms;
     uint64_t read_bytes, written_bytes; /* Since it was opened. */
     const atomic_bool *revoked;         /* Of the backup in progress, or NULL. */
 };

@@ -22,6 +22,8 @@
 /* Both are restic's values. */
 #define STALE_MINUTES 30
 #define RENEW_MS      (5 * 60 * 1000)
+/* The pause is random, because two processes that start together can both give way. */
+#define LOCK_RETRY_MS_MAX 900
 
 struct host_name {
     char text[128];
@@ -155,7 +157,7 @@ static int write_lock(struct repository *repository, struct error *error)
     return result;
 }
 
-int repository_lock(struct repository *repository, bool is_exclusive, struct error *error)
+static int try_lock(struct repository *repository, bool is_exclusive, struct error *error)
 {
     struct repository_lock *lock = &repository->lock;
     *lock = (struct repository_lock){.is_exclusive = is_exclusive};
@@ -177,6 +179,18 @@ int repository_lock(struct repository *repository, bool is_exclusive, struct err
     return error->code == ERROR_NOT_FOUND
                ? error_set(error, ERROR_CONFLICT, "other processes are using the repository")
                : -1;
+}
+
+int repository_lock(struct repository *repository, bool is_exclusive, struct error *error)
+{
+    const boot_ms_t until_boot_ms = clock_ms(CLOCK_BOOTTIME) + repository->lock_wait_ms;
+    while (try_lock(repository, is_exclusive, error) < 0) {
+        if (error->code != ERROR_CONFLICT || clock_ms(CLOCK_BOOTTIME) >= until_boot_ms)
+            return -1;
+        *error = ERROR_INIT;
+        (void)usleep(1000 * (LOCK_RETRY_MS_MAX - randombytes_uniform(LOCK_RETRY_MS_MAX / 2)));
+    }
+    return 0;
 }
 
 void repository_unlock(struct repository *repository)

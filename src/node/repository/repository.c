@@ -165,6 +165,7 @@ int repository_open(struct storage *storage, const struct repository_options *op
         return error_set(error, ERROR_INVALID, "the password of the repository is empty");
     struct repository *repository = MEM_NEW(struct repository);
     repository->storage = storage;
+    repository->lock_wait_ms = options->lock_wait_ms;
     (void)snprintf(repository->prefix, sizeof(repository->prefix), "%s%s", options->path,
                    options->path[0] != '\0' ? "/" : "");
     codec_init(&repository->codec);

@@ -339,6 +339,20 @@ START_TEST(locks_conflict_until_they_are_stale)
 }
 END_TEST
 
+START_TEST(a_call_can_wait_for_a_lock)
+{
+    struct timespec time = clock_read(CLOCK_REALTIME);
+    faulty_storage_copy(saved, storage);
+    time.tv_sec -= 30 * 60 - 2; /* It is stale in two seconds. */
+    write_lock(rfc3339_text(time).text, true);
+    repository->lock_wait_ms = 60000;
+    EXPECT_OK(run_backup());
+    write_lock(rfc3339_text(clock_read(CLOCK_REALTIME)).text, true);
+    repository->lock_wait_ms = 1;
+    EXPECT_ERROR(run_backup(), ERROR_CONFLICT);
+}
+END_TEST
+
 START_TEST(a_holder_renews_its_lock_and_notices_its_removal)
 {
     struct repository *other = NULL;
@@ -374,6 +388,7 @@ int main(void)
     tcase_add_test(faults, a_damaged_snapshot_blocks_only_the_prune);
     tcase_add_loop_test(faults, a_lost_key_is_not_replaced, 2, 4);
     tcase_add_test(faults, locks_conflict_until_they_are_stale);
+    tcase_add_test(faults, a_call_can_wait_for_a_lock);
     tcase_add_test(faults, a_holder_renews_its_lock_and_notices_its_removal);
     suite_add_tcase(suite, faults);
     tcase_add_unchecked_fixture(large, setup, teardown);

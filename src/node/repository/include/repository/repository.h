@@ -21,9 +21,10 @@
 struct repository;
 
 struct repository_options {
-    const char *path;     /* Within the storage; see `storage_list_directories`. */
-    const char *password; /* Not empty. */
-    bool may_create;      /* Create the repository if it does not exist. */
+    const char *path;      /* Within the storage; see `storage_list_directories`. */
+    const char *password;  /* Not empty. */
+    bool may_create;       /* Create the repository if it does not exist. */
+    uint64_t lock_wait_ms; /* How long a call waits for a conflicting lock to go away. */
 };
 
 /* Derives the key, which takes about 100 ms and 32 MiB. Fails with ERROR_NOT_FOUND only if there is
