@@ -32,6 +32,7 @@
 #include "volumes/capture.h"
 #include "volumes/filesystems.h"
 #include "volumes/replica_tasks.h"
+#include "volumes/usage/monitor.h"
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
 
@@ -72,6 +73,8 @@ static void on_disk_low(void *user, const char *reason)
         event.payload = bytes_of_string(reason);
     agent_log_at(reason != NULL ? AGENT_WARNING : AGENT_INFO, "this node accepts %s%s",
                  reason != NULL ? "no new pods: " : "pods again", reason != NULL ? reason : "");
+    if (reason != NULL)
+        volume_monitor_on_pressure(agent);
     agent_step(agent, &event);
 }
 

@@ -7,6 +7,7 @@
 #include "host_info.h"
 #include "transport/net.h"
 #include "volumes/capture_report.h"
+#include "volumes/usage/monitor.h"
 
 typedef void (*counter_each)(void *user, const struct api_counter *counter);
 
@@ -93,4 +94,5 @@ const struct api_host_metrics host_metrics = {
     .each_rejection = metrics_rejected_each,
     .process = metrics_process,
     .snapshots = capture_report_stats,
+    .each_volume = volume_monitor_each,
 };

@@ -472,6 +472,14 @@ static void snapshots(void *context, struct api_snapshot_stats *ret_stats)
     *ret_stats = (struct api_snapshot_stats){.freezes_count = 2, .frozen_ms = 1050};
 }
 
+static void volume_each_stats(void *context,
+                              void (*each)(void *user, const struct api_volume_stats *stats),
+                              void *user)
+{
+    (void)context;
+    each(user, &(struct api_volume_stats){"persistentvolumeclaims/default/data", 1000, 1500});
+}
+
 static void process(void *context, struct api_process *ret_process)
 {
     (void)context;
@@ -656,7 +664,8 @@ static const struct rig_host fakes = {
                 .each_counter = counter_each,
                 .each_rejection = rejected_each,
                 .process = process,
-                .snapshots = snapshots},
+                .snapshots = snapshots,
+                .each_volume = volume_each_stats},
     .images = {.load_begin = image_begin,
                .measure_prefetch = measure_prefetch,
                .load_write = image_write,

@@ -130,6 +130,8 @@ START_TEST(test_metrics)
         "\nshoal_net_connections 2\n",
         "\nshoal_net_rejected_total{type=\"datagrams\",reason=\"unknown key\"} 3\n",
         "\nshoal_volume_freeze_seconds_total 1.050\n",
+        "\nkubelet_volume_stats_available_bytes{namespace=\"default\",persistentvolumeclaim="
+        "\"data\"} 0\n",
         "\nprocess_cpu_seconds_total 1.000002\n",
         "\nprocess_start_time_seconds 1748736000.000\n",
     };

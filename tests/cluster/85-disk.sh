@@ -71,6 +71,64 @@ YAML
     then_clean
 }
 
+_hog_is_named() { [[ $(machine_exec m6 shoal status) == *"Mi in PVC default/hog"* ]]; }
+
+# m6 is a single-node cluster here too.
+case_a_volume_that_fills_the_disk_is_named_and_evicts_no_pod() {
+    given_cluster
+    machine_exec m6 mount -t tmpfs -o size=200m tmpfs /var/lib/shoal
+    machine_agent_start m6
+    cluster_await_agent m6
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m6
+    machine_exec m6 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: calm}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sh, -c, 'dd if=/dev/zero of=/x bs=1M count=3; sleep 1000']}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: hog}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: owner}
+spec:
+  selector: {matchLabels: {app: owner}}
+  template:
+    metadata: {labels: {app: owner}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      volumes: [{name: data, persistentVolumeClaim: {claimName: hog}}]
+      containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data}]}]
+YAML
+    expect_soon 20 "the pod runs" machine_exec m6 shoal exec owner-0 -- sh -c 'echo kept >/data/diary'
+    expect_fail 1 machine_exec m6 shoal exec owner-0 -- dd if=/dev/zero of=/data/junk bs=64k
+    expect_soon 30 "the PVC is named" _hog_is_named
+    expect_match "status" 'PVC default/hog exceeds its size of 10Mi' "$(machine_exec m6 shoal status)"
+    expect_match "the Event" 'VolumeOverSize.*hog' "$(machine_exec m6 shoal events)"
+    machine_signal m6 agent KILL
+    machine_agent_start m6
+    cluster_await_agent m6
+    expect_soon 30 "the pressure is noticed again" eval '[[ $(machine_exec m6 shoal status) == *"takes no new pods"* ]]'
+    machine_exec m6 shoal scale statefulset/owner --replicas 0
+    expect_soon 10 "the pod is gone" eval '[[ $(pods_count m6) == 1 ]]'
+    machine_exec m6 sh -c 'sleep 1; cat /dev/zero >>/var/lib/shoal/volumes/"$(ls /var/lib/shoal/volumes)"/data/junk || true' 2>/dev/null
+    machine_exec m6 shoal scale statefulset/owner --replicas 1
+    expect_soon 30 "the pod returns to the full disk" machine_exec m6 shoal exec owner-0 -- rm /data/junk
+    expect_equal "the volume's file" kept "$(machine_exec m6 shoal exec owner-0 -- cat /data/diary)"
+    expect_equal "the other pod" "Running 0" "$(_pod m6 calm '"\(.status.phase) \(.status.containerStatuses[0].restartCount)"')"
+    machine_exec m6 shoal delete statefulset/owner pod/calm
+    expect_soon 10 "the pods are gone" eval '[[ $(pods_count m6) == 0 ]]'
+    machine_signal m6 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m6 agent'
+    machine_exec m6 umount /var/lib/shoal
+    then_clean
+}
+
 _status_has() { [[ $(machine_exec m1 shoal status) == *"node m6: "*"$1"* ]]; }
 
 # Adds ballast each time, because the agent may free space by removing images.

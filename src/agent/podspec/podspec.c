@@ -296,7 +296,8 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
         .resources = {.cpu_request_milli = milli_of(spec->resources.cpu_request_milli),
                       .cpu_limit_milli = milli_of(spec->resources.cpu_limit_milli),
                       .memory_limit_bytes = spec->resources.memory_limit_bytes,
-                      .disk_limit_bytes = spec->resources.ephemeral_limit_bytes},
+                      .disk_limit_bytes = spec->resources.ephemeral_limit_bytes,
+                      .disk_request_bytes = spec->resources.ephemeral_request_bytes},
         .stop_signal = image_stop_signal(spec->stop_signal[0] != '\0' ? spec->stop_signal
                                                                       : image->config.stop_signal),
         .oom_score_adj = model_oom_score_adj(&podspec->spec, spec, place->pods_memory_bytes),

@@ -17,6 +17,7 @@
 #include "model/validation/canonical.h"
 #include "pvc_storage.h"
 #include "state/persistence.h"
+#include "volume/disk.h"
 #include "volume/manifest.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
@@ -199,6 +200,7 @@ static void create(void *context)
         creation->agent->options->data_dir, creation->name,
         (struct bytes){(const uint8_t *)creation->metadata, creation->metadata_bytes},
         creation->dedicated_bytes, &creation->error);
+    volume_spare_keep(creation->agent->options->data_dir);
 }
 
 static void on_created(void *context)
@@ -284,5 +286,7 @@ int pvc_read(struct agent *agent, struct podspec *podspec, struct error *error)
         if (spec->volumes[i].kind == MODEL_VOLUME_CLAIM &&
             read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
             return error_prefix(error, "volume %s", spec->volumes[i].name);
+    if (json_object_size(podspec->claims) > 0)
+        volume_spare_release(agent->options->data_dir);
     return 0;
 }

@@ -234,15 +234,16 @@ static void check_expected(struct review *review, const json_t *item)
     const char *name = field_text(item, "volume"), *claim = field_text(item, "claim");
     uint64_t from = (uint64_t)field_number(item, "from", 0);
     buf_auto_t path = BUF_INIT;
-    bool exists = volume_find(data_dir, name, &path);
-    if (exists)
+    /* Read the record first. It is written after the data, which may be being created now. */
+    bool was_created = volume_was_created(data_dir, name);
+    if (volume_find(data_dir, name, &path))
         return;
-    if (field_true(item, "inherited") && !volume_was_created(data_dir, name))
-        (void)volume_note_created(data_dir, name, &review->error);
+    if (field_true(item, "inherited") && !was_created)
+        was_created = volume_note_created(data_dir, name, &review->error) == 0;
     /* A local PersistentVolume has its data at `path`. */
     if (from != 0 && has_files(field_text(item, "path")))
         plan_recovery(review, claim, from, (struct volume_history){.revision = 0});
-    else if ((from != 0 || volume_was_created(data_dir, name)) && review->missing_count++ == 0)
+    else if ((from != 0 || was_created) && review->missing_count++ == 0)
         (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
 }
 

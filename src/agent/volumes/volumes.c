@@ -10,6 +10,7 @@
 #include "transfer/transfer_send.h"
 #include "transfer/volume_send.h"
 #include "transfer/volume_stream.h"
+#include "usage/monitor.h"
 #include "volume_adopt.h"
 #include "volume_clone.h"
 #include "volume_review.h"
@@ -25,6 +26,7 @@ void volumes_init(struct agent *agent)
     agent_timer_init(agent, &agent->volumes->replicas_load_timer);
     captures_init(agent);
     filesystems_init(agent);
+    volume_monitor_init(agent);
 }
 
 void volumes_close(struct agent *agent)
@@ -39,6 +41,7 @@ void volumes_free(struct agent *agent)
     volume_clone_free_all(agent);
     captures_free(agent);
     filesystems_free(agent);
+    volume_monitor_free(agent);
     mem_free(agent->volumes);
 }
 

@@ -25,6 +25,7 @@ struct volumes {
 
     struct filesystems *filesystems;
     LIST_HEAD(, conversion) conversions;
+    struct volume_monitor *monitor;
 
     struct captures *captures;
     LIST_HEAD(, capture_hooks) capture_hooks;

@@ -225,12 +225,55 @@ void metrics_respond(struct api_request *request, const struct buf *text)
             (struct bytes){text->data, text->size_bytes});
 }
 
+struct volume_series {
+    struct buf capacity, used, available;
+};
+
+static void put_volume(void *user, const struct api_volume_stats *stats)
+{
+    struct volume_series *series = user;
+    struct model_key key;
+    if (!model_key_parse(stats->claim_key, &key))
+        return;
+    buf_auto_t labels = BUF_INIT;
+    buf_printf(&labels, "{namespace=\"%s\",persistentvolumeclaim=\"%s\"}", key.namespace_name,
+               key.name);
+    buf_printf(&series->capacity, "kubelet_volume_stats_capacity_bytes%s %" PRIu64 "\n",
+               buf_text(&labels), stats->size_bytes);
+    buf_printf(&series->used, "kubelet_volume_stats_used_bytes%s %" PRIu64 "\n", buf_text(&labels),
+               stats->used_bytes);
+    buf_printf(&series->available, "kubelet_volume_stats_available_bytes%s %" PRIu64 "\n",
+               buf_text(&labels),
+               stats->size_bytes > stats->used_bytes ? stats->size_bytes - stats->used_bytes : 0);
+}
+
+static void put_volume_gauge(struct buf *out, const char *name, const char *help,
+                             struct buf *series)
+{
+    buf_printf(out, "# HELP kubelet_volume_stats_%s %s\n# TYPE kubelet_volume_stats_%s gauge\n%s",
+               name, help, name, buf_text(series));
+    buf_fini(series);
+}
+
+/* These have the kubelet's names, so that existing alerting rules apply. */
+static void put_volumes(const struct api_host *host, struct buf *out)
+{
+    struct volume_series series = {BUF_INIT, BUF_INIT, BUF_INIT};
+    host->metrics->each_volume(host->context, put_volume, &series);
+    put_volume_gauge(out, "capacity_bytes", "Size that the PVC of a volume on this node requests.",
+                     &series.capacity);
+    put_volume_gauge(out, "used_bytes", "Disk space that the volume's files use.", &series.used);
+    put_volume_gauge(out, "available_bytes",
+                     "What remains of the size, or 0 if the volume exceeds it.", &series.available);
+}
+
 static void respond_metrics(struct api_request *request, bool of_agent, bool of_pods)
 {
     buf_auto_t out = BUF_INIT;
     if (of_agent) {
         put_agent(&request->api->host, &out);
         replicas_put_metrics(request->api, &out);
+        put_volumes(&request->api->host, &out);
         webhooks_put_metrics(request->api, &out);
     }
     if (of_pods)

@@ -11,6 +11,8 @@ static const char fix_clock[] =
 static const char fix_voters[] = "Bring back the voters that `shoal lease list` shows as down.";
 static const char fix_disk[] =
     "Free disk space on {name}, for example by running `shoal image prune` there.";
+static const char fix_volume_size[] = "Delete files from the volume, or raise the storage request "
+                                      "of its PVC. `shoal volume list -A` shows the usage.";
 static const char fix_policies[] =
     "Simplify or delete NetworkPolicies. `shoal get networkpolicies -A` lists them.";
 static const char fix_set_aside[] =
@@ -89,12 +91,17 @@ static const struct {
     {"StateNotWritable",
      "Free disk space on {name}, or check its disk for I/O errors with `journalctl -k`."},
     {"VolumeFileSystem", "Check the disk of {name} and its kernel messages with `journalctl -k`."},
-    {"VolumeInDirectory", "Follow the message, or accept the limits of a directory with `shoal "
-                          "annotate pvc NAME shoal.dev/filesystem=host`."},
+    {"VolumeInDirectory", "Follow the message, or accept the limits of a directory by annotating "
+                          "the PVC with shoal.dev/filesystem=host."},
+    {"VolumeAlmostFull", fix_volume_size},
+    {"VolumeOverSize", fix_volume_size},
+    {"VolumeDiskFull",
+     "Delete files from the largest volumes that `shoal volume list -A` shows on {name}, or move "
+     "one to another node. To empty the trash, remove the entries of volumes/.trash."},
     {"VolumeMissing", "Mount the disk with the volume on {name} again, or restore the volume from "
                       "a backup. `shoal volume list -A` shows which PVCs are affected."},
-    {"VolumeNotConverted", "Fix the error in the message, or keep the directory with `shoal "
-                           "annotate pvc NAME --overwrite shoal.dev/filesystem=host`."},
+    {"VolumeNotConverted", "Fix the error in the message, or keep the directory by annotating the "
+                           "PVC with shoal.dev/filesystem=host."},
     {"VolumeRecovery", "Bring back the voters that `shoal lease list` shows as down. Then check "
                        "the volumes with `shoal volume list -A`."},
     {"WebhookFailing",

@@ -155,6 +155,9 @@ struct managed_pod {
     boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
+    /* The pod's disk usage when it was first measured in the period of pressure with this number.
+     */
+    uint64_t pressure_number, pressure_bytes, pressure_files_count;
     bool gone;
     struct history history;
     struct managed_container *containers; /* Has `spec.containers_count` elements. */
@@ -182,6 +185,8 @@ struct eviction {
     uint64_t measured_used_bytes; /* Disk usage at `measured_at_ms`. */
     /* Least space that any pod had left below its limit at `measured_at_ms`. */
     uint64_t spare_bytes;
+    uint64_t pressures_count; /* How often disk pressure has begun. */
+    uint64_t volume_excess_bytes, volume_excess_files_count;
 };
 
 struct runtime {

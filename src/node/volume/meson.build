@@ -6,6 +6,7 @@ volume_lib = static_library('volume', files(
     'filesystem_image.c',
     'filesystem_size.c',
     'filesystem_snapshots.c',
+    'disk.c',
     'import.c',
     'manifest.c',
     'receipt.c',

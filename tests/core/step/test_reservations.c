@@ -281,6 +281,21 @@ START_TEST(a_pod_needs_a_node_that_has_all_of_its_shared_directories)
 }
 END_TEST
 
+START_TEST(a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes)
+{
+    const struct event pressure = {.kind = EVENT_PRESSURE, .payload = {(const uint8_t *)"full", 4}};
+    put_claim("a", "1Gi", ONCE);
+    run_pods(_i, "a", "");
+    const unsigned holder = peers_with_pods();
+    run_pods(0, "a", "");
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_step(&c, i, &pressure);
+    run_pods(1, "a", "");
+    ck_assert_int_eq(__builtin_popcount(holder), _i);
+    ck_assert_uint_eq(peers_with_pods(), holder);
+}
+END_TEST
+
 #define COUNT(array) (int)(sizeof(array) / sizeof((array)[0]))
 
 int main(void)
@@ -296,6 +311,7 @@ int main(void)
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
     tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
     tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);
+    tcase_add_loop_test(tcase, a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

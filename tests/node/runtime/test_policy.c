@@ -601,6 +601,53 @@ START_TEST(the_pod_that_fills_the_disk_is_evicted)
 }
 END_TEST
 
+/* 50 MiB of 1000 MiB are free, or 10 of 1000 inodes. */
+static const struct {
+    const char *name;
+    bool is_files;
+    uint64_t volumes, used[2], requests[2], grown[2];
+    size_t evicted; /* 2 if no pod is evicted. */
+} blames[] = {
+    {"a volume fills the disk", false, 860, {15, 60}, {0}, {0}, 2},
+    {"files of the host fill the disk", false, 0, {15, 60}, {0}, {0}, 2},
+    {"a large pod and a larger volume", false, 700, {200, 1}, {0}, {0}, 2},
+    {"a large pod and a smaller volume", false, 100, {200, 1}, {0}, {0}, 0},
+    {"a pod keeps growing", false, 700, {200, 30}, {0}, {0, 25}, 1},
+    {"a pod grows a little", false, 700, {200, 30}, {0}, {0, 24}, 2},
+    {"a pod grows within its request", false, 700, {1, 30}, {0, 40}, {0, 25}, 2},
+    {"the volumes are not measured yet", false, UINT64_MAX / MI, {200, 1}, {0}, {0}, 2},
+    {"the pods use most of the disk", false, UINT64_MAX / MI, {200, 300}, {0}, {0}, 1},
+    {"the largest pod is within its request", false, 0, {600, 200}, {600, 0}, {0}, 1},
+    {"a volume has the inodes", true, 900, {15, 60}, {0}, {0}, 2},
+    {"a pod keeps creating files", true, 900, {15, 60}, {0}, {15, 0}, 0},
+};
+
+START_TEST(only_a_cause_of_disk_pressure_is_evicted)
+{
+    struct evict_part parts[2] = {{.name = "a"}, {.name = "b"}};
+    struct evict_pod pods[2];
+    char why[512] = "";
+    const bool is_files = blames[_i].is_files;
+    const struct evict_disk disk = {.total_bytes = 1000 * MI,
+                                    .free_bytes = (is_files ? 500 : 50) * MI,
+                                    .total_files = 1000,
+                                    .free_files = is_files ? 10 : 500,
+                                    .volume_bytes = is_files ? 0 : blames[_i].volumes * MI,
+                                    .volume_files = is_files ? blames[_i].volumes : 0};
+    for (size_t i = 0; i < 2; i++) {
+        parts[i].used_bytes = is_files ? 0 : blames[_i].used[i] * MI;
+        pods[i] = (struct evict_pod){.parts = &parts[i],
+                                     .parts_count = 1,
+                                     .files_count = is_files ? blames[_i].used[i] : 0,
+                                     .request_bytes = blames[_i].requests[i] * MI,
+                                     .grown_bytes = is_files ? 0 : blames[_i].grown[i] * MI,
+                                     .grown_files_count = is_files ? blames[_i].grown[i] : 0};
+    }
+    ck_assert_msg(evict_largest(&disk, pods, 2, why, sizeof(why)) == blames[_i].evicted, "%s",
+                  blames[_i].name);
+}
+END_TEST
+
 /* The threshold is 100 MiB. */
 static const struct {
     const char *name;
@@ -790,6 +837,7 @@ int main(void)
     tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
+    tcase_add_loop_test(tcase, only_a_cause_of_disk_pressure_is_evicted, 0, COUNT(blames));
     tcase_add_loop_test(tcase, pods_are_ranked_as_by_the_kubelet, 0, COUNT(shortages));
     tcase_add_test(tcase, kernel_memory_counts_without_its_caches);
     tcase_add_test(tcase, pressure_ends_five_minutes_after_the_last_shortage);

@@ -38,9 +38,18 @@ static struct wire_resources requests_of(const struct model_workload *spec,
     return requests;
 }
 
+/* A pod whose data is on this node can run nowhere else, and is how users delete files from it. */
+static bool is_exempt_from_pressure(const struct reconcile_context *ctx,
+                                    const struct model_workload *spec, uint32_t ordinal)
+{
+    struct volume_constraints place;
+    volume_constraints(ctx->view, spec, ordinal, &place);
+    return place.node == ctx->control->config.node;
+}
+
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
 static bool reserve(const struct reconcile_context *ctx, const struct model_workload *spec,
-                    const uint8_t pod_uid[static 16], bool force,
+                    uint32_t ordinal, const uint8_t pod_uid[static 16], bool force,
                     char ret_reason[static PLACE_REASON_BYTES])
 {
     struct control *control = ctx->control;
@@ -48,7 +57,7 @@ static bool reserve(const struct reconcile_context *ctx, const struct model_work
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", DISK_STUCK_REASON);
         return false;
     }
-    if (ctx->view->pressure != NULL) {
+    if (ctx->view->pressure != NULL && !is_exempt_from_pressure(ctx, spec, ordinal)) {
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", ctx->view->pressure);
         return false;
     }
@@ -190,7 +199,8 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     }
     const bool may_run =
         is_eligible(self, spec, record, reason) && has_volumes(ctx, spec, ordinal, reason);
-    const bool fits = may_run && reserve(ctx, spec, assignment.pod_uid, options->preempts, reason);
+    const bool fits =
+        may_run && reserve(ctx, spec, ordinal, assignment.pod_uid, options->preempts, reason);
     if (!fits && options->decline_if_full)
         decline_slot(ctx, workload, ordinal, reason, DECLINE_HOLD_MS);
     if (!fits && !(may_run && options->decline_if_full && fails_if_full(workload, spec) &&

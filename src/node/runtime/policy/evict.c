@@ -5,6 +5,9 @@
 /* A pod that uses less than 1/1000 of the disk is not evicted, because that would not help. */
 #define MIN_SHARE_DIVISOR 1000
 
+/* A pod that takes this fraction of the threshold during disk pressure is making it worse. */
+#define GROWTH_DIVISOR 4
+
 #define QUANTITY_BYTES 32
 
 /* Formats a quantity in manifest notation, such as "512Mi" or "1.5Gi". */
@@ -37,7 +40,7 @@ bool evict_is_low(const struct evict_disk *disk)
            is_below(disk->free_files, disk->total_files, EVICT_FREE_FILES_PERCENT);
 }
 
-static uint64_t used_bytes(const struct evict_pod *pod)
+uint64_t evict_used_bytes(const struct evict_pod *pod)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < pod->parts_count; i++)
@@ -70,7 +73,7 @@ bool evict_beyond_limit(const struct evict_pod *pod, char *why, size_t why_bytes
         return true;
     }
     uint64_t all_bytes = limit_of_all(pod);
-    if (all_bytes == 0 || used_bytes(pod) <= all_bytes)
+    if (all_bytes == 0 || evict_used_bytes(pod) <= all_bytes)
         return false;
     snprintf(why, why_bytes,
              "Pod ephemeral local storage usage exceeds the total limit of containers %s.",
@@ -81,7 +84,7 @@ bool evict_beyond_limit(const struct evict_pod *pod, char *why, size_t why_bytes
 uint64_t evict_spare_bytes(const struct evict_pod *pod)
 {
     uint64_t all_bytes = limit_of_all(pod);
-    uint64_t used = used_bytes(pod);
+    uint64_t used = evict_used_bytes(pod);
     uint64_t spare = all_bytes == 0 ? UINT64_MAX : all_bytes > used ? all_bytes - used : 0;
     for (size_t i = 0; i < pod->parts_count; i++) {
         const struct evict_part *part = &pod->parts[i];
@@ -103,43 +106,88 @@ static struct evict_disk project_free_space(const struct evict_disk *disk,
     for (size_t i = 0; i < count; i++) {
         if (!pods[i].is_terminating)
             continue;
-        later.free_bytes += used_bytes(&pods[i]);
+        later.free_bytes += evict_used_bytes(&pods[i]);
         later.free_files += pods[i].files_count;
     }
     return later;
+}
+
+/* The bytes or the inodes of a disk that is low on them. */
+struct shortage {
+    bool is_files;
+    uint64_t total, free, threshold;
+    uint64_t of_volumes, of_pods; /* Usage beyond requests. */
+};
+
+static uint64_t excess_of(const struct shortage *shortage, const struct evict_pod *pod)
+{
+    const uint64_t bytes = evict_used_bytes(pod);
+    if (pod->is_terminating)
+        return 0;
+    if (shortage->is_files)
+        return pod->files_count;
+    return bytes > pod->request_bytes ? bytes - pod->request_bytes : 0;
+}
+
+static struct shortage shortage_of(const struct evict_disk *disk, const struct evict_pod *pods,
+                                   size_t count)
+{
+    const bool is_files = !is_below(disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT);
+    struct shortage shortage = {
+        .is_files = is_files,
+        .total = is_files ? disk->total_files : disk->total_bytes,
+        .free = is_files ? disk->free_files : disk->free_bytes,
+        .of_volumes = is_files ? disk->volume_files : disk->volume_bytes,
+    };
+    shortage.threshold =
+        shortage.total / 100 * (is_files ? EVICT_FREE_FILES_PERCENT : EVICT_FREE_PERCENT);
+    for (size_t i = 0; i < count; i++)
+        shortage.of_pods += excess_of(&shortage, &pods[i]);
+    return shortage;
+}
+
+/* Evicting any other pod would only hand a little space to whatever fills the disk. */
+static bool is_cause(const struct shortage *shortage, const struct evict_pod *pod)
+{
+    const uint64_t excess = excess_of(shortage, pod);
+    const uint64_t grown = shortage->is_files ? pod->grown_files_count : pod->grown_bytes;
+    return grown >= shortage->threshold / GROWTH_DIVISOR ||
+           shortage->of_pods > (shortage->total - shortage->free) / 2 ||
+           (excess >= shortage->threshold && excess > shortage->of_volumes);
 }
 
 size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
                      char *why, size_t why_bytes)
 {
     const struct evict_disk later = project_free_space(disk, pods, count);
-    bool by_files = !is_below(later.free_bytes, later.total_bytes, EVICT_FREE_PERCENT);
-    uint64_t most = (by_files ? disk->total_files : disk->total_bytes) / MIN_SHARE_DIVISOR;
-    size_t largest = count;
     if (!evict_is_low(&later))
         return count;
+    const struct shortage shortage = shortage_of(&later, pods, count);
+    uint64_t most = shortage.total / MIN_SHARE_DIVISOR;
+    size_t largest = count;
     for (size_t i = 0; i < count; i++) {
-        uint64_t used = by_files ? pods[i].files_count : used_bytes(&pods[i]);
-        if (pods[i].is_terminating || used <= most)
+        if (excess_of(&shortage, &pods[i]) <= most || !is_cause(&shortage, &pods[i]))
             continue;
-        most = used;
+        most = excess_of(&shortage, &pods[i]);
         largest = i;
     }
-    char threshold[QUANTITY_BYTES], available[QUANTITY_BYTES], used[QUANTITY_BYTES];
+    char threshold[QUANTITY_BYTES], available[QUANTITY_BYTES];
+    char used[QUANTITY_BYTES], request[QUANTITY_BYTES];
     if (largest == count)
         return count;
-    if (by_files)
+    if (shortage.is_files)
         snprintf(why, why_bytes,
                  "The node was low on resource: inodes. Threshold quantity: %llu, available: %llu. "
-                 "The pod was using %llu, more than any other.",
-                 (unsigned long long)(disk->total_files / 100 * EVICT_FREE_FILES_PERCENT),
-                 (unsigned long long)disk->free_files, (unsigned long long)most);
+                 "The pod was using %llu.",
+                 (unsigned long long)shortage.threshold, (unsigned long long)disk->free_files,
+                 (unsigned long long)most);
     else
         snprintf(why, why_bytes,
                  "The node was low on resource: ephemeral-storage. Threshold quantity: %s, "
-                 "available: %s. The pod was using %s, more than any other.",
-                 format(disk->total_bytes / 100 * EVICT_FREE_PERCENT, threshold),
-                 format(disk->free_bytes, available), format(most, used));
+                 "available: %s. The pod was using %s, request is %s.",
+                 format(shortage.threshold, threshold), format(disk->free_bytes, available),
+                 format(evict_used_bytes(&pods[largest]), used),
+                 format(pods[largest].request_bytes, request));
     return largest;
 }
 

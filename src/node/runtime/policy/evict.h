@@ -1,5 +1,5 @@
 /* Selects pods to evict, like the kubelet (pkg/kubelet/eviction): any pod over its own disk limit,
- * the largest pod under disk pressure, and the lowest-ranked pod when memory is low. */
+ * a pod that causes disk pressure, and the lowest-ranked pod when memory is low. */
 #ifndef SHOAL_RUNTIME_POLICY_EVICT_H
 #define SHOAL_RUNTIME_POLICY_EVICT_H
 
@@ -24,14 +24,17 @@ struct evict_pod {
     struct evict_part *parts;
     size_t parts_count;
     uint64_t files_count;
+    uint64_t request_bytes;
+    uint64_t grown_bytes, grown_files_count; /* Since disk pressure began. */
     bool is_terminating; /* Already evicted or stopping, so its space counts as free. */
 };
 
 /* File system statistics. */
 struct evict_disk {
     uint64_t total_bytes, free_bytes;
-    uint64_t total_files, free_files;  /* `total_files` is 0 if unlimited. */
-    uint64_t trash_bytes, trash_files; /* Space and files in the trash. */
+    uint64_t total_files, free_files;    /* `total_files` is 0 if unlimited. */
+    uint64_t trash_bytes, trash_files;   /* Space and files in the trash. */
+    uint64_t volume_bytes, volume_files; /* What persistent volumes use beyond their requests. */
 };
 
 bool evict_is_low(const struct evict_disk *disk);
@@ -41,8 +44,11 @@ bool evict_beyond_limit(const struct evict_pod *pod, char *why, size_t why_bytes
 /* Returns how much the pod can grow before it reaches a limit, or UINT64_MAX if it has none. */
 uint64_t evict_spare_bytes(const struct evict_pod *pod);
 
-/* Returns the index of the pod to evict under disk pressure. Returns `count` if enough space is or
- * will be free, or if no pod is large enough to matter. */
+/* Returns the bytes of all parts. */
+uint64_t evict_used_bytes(const struct evict_pod *pod);
+/* Returns the index of the pod to evict under disk pressure: of those that are a cause of it
+ * (docs/adr/0194), the one that is furthest above its request. Returns `count` if there is none, or
+ * if enough space is or will be free. */
 size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
                      char *why, size_t why_bytes);
 

@@ -170,6 +170,31 @@ static void evict(struct eviction_job *job, size_t index, const char *why)
         managed_pod_evict(pod, why);
 }
 
+void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t files_count)
+{
+    runtime->eviction.volume_excess_bytes = bytes;
+    runtime->eviction.volume_excess_files_count = files_count;
+}
+
+static uint64_t growth(uint64_t before, uint64_t after)
+{
+    return after > before ? after - before : 0;
+}
+
+static void note_growth(struct runtime *runtime, struct evict_pod *usage)
+{
+    struct managed_pod *pod = runtime_find(runtime, usage->id);
+    if (pod == NULL || !runtime->eviction.is_low)
+        return;
+    if (pod->pressure_number != runtime->eviction.pressures_count) {
+        pod->pressure_number = runtime->eviction.pressures_count;
+        pod->pressure_bytes = evict_used_bytes(usage);
+        pod->pressure_files_count = usage->files_count;
+    }
+    usage->grown_bytes = growth(pod->pressure_bytes, evict_used_bytes(usage));
+    usage->grown_files_count = growth(pod->pressure_files_count, usage->files_count);
+}
+
 static void measured(struct worker_job *worker_job, bool closing)
 {
     struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
@@ -186,7 +211,10 @@ static void measured(struct worker_job *worker_job, bool closing)
         uint64_t spare_bytes = evict_spare_bytes(&job->pods[i]);
         if (!job->pods[i].is_terminating && spare_bytes < eviction->spare_bytes)
             eviction->spare_bytes = spare_bytes;
+        note_growth(job->runtime, &job->pods[i]);
     }
+    job->disk.volume_bytes = eviction->volume_excess_bytes;
+    job->disk.volume_files = eviction->volume_excess_files_count;
     size_t largest = evict_largest(&job->disk, job->pods, job->pods_count, why, sizeof(why));
     if (largest < job->pods_count)
         evict(job, largest, why);
@@ -214,10 +242,13 @@ static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
     struct evict_part *parts = ARENA_NEW_ARRAY(&job->arena, struct evict_part,
                                                spec->containers_count + spec->volumes_count);
     size_t count = 0;
-    for (size_t i = 0; i < spec->containers_count; i++)
+    uint64_t request_bytes = 0;
+    for (size_t i = 0; i < spec->containers_count; i++) {
         parts[count++] =
             (struct evict_part){.name = arena_text(&job->arena, spec->containers[i].name),
                                 .limit_bytes = spec->containers[i].resources.disk_limit_bytes};
+        request_bytes += spec->containers[i].resources.disk_request_bytes;
+    }
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == RUNTIME_VOLUME_EMPTY_DIR)
             parts[count++] =
@@ -228,6 +259,7 @@ static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
         (struct evict_pod){.id = arena_text(&job->arena, spec->id),
                            .parts = parts,
                            .parts_count = count,
+                           .request_bytes = request_bytes,
                            .is_terminating = managed_pod_is_terminating(pod)};
 }
 
@@ -254,6 +286,7 @@ static void report_pressure(struct runtime *runtime, const struct evict_disk *di
     if (is_low == eviction->is_low || (!is_low && eviction->enough_count < ENOUGH_COUNT))
         return;
     eviction->is_low = is_low;
+    eviction->pressures_count += is_low;
     uint64_t free_percent = disk->free_bytes / (disk->total_bytes / 100 + 1);
     if (free_percent < EVICT_FREE_PERCENT)
         snprintf(reason, sizeof(reason),

@@ -34,6 +34,12 @@ struct api_snapshot_stats {
     uint64_t freezes_count, frozen_ms, longest_freeze_ms;
 };
 
+/* The last measurement of a volume on this node. */
+struct api_volume_stats {
+    const char *claim_key;
+    uint64_t size_bytes, used_bytes;
+};
+
 struct api_host_usage {
     /* Reports the resource usage of each local pod, and of the whole node. */
     void (*each_pod)(void *context, void (*each)(void *user, const struct pod_usage *usage),
@@ -56,6 +62,8 @@ struct api_host_metrics {
                            void *user);
     void (*process)(void *context, struct api_process *ret_process);
     void (*snapshots)(void *context, struct api_snapshot_stats *ret_stats);
+    void (*each_volume)(void *context,
+                        void (*each)(void *user, const struct api_volume_stats *stats), void *user);
 };
 
 #endif

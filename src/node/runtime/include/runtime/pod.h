@@ -105,6 +105,8 @@ struct runtime_resources {
     uint32_t pids_max;           /* 0 for RUNTIME_PIDS_MAX_DEFAULT. */
     /* The pod is evicted if the writable layer plus logs exceed this size. 0 for no limit. */
     uint64_t disk_limit_bytes;
+    uint64_t
+        disk_request_bytes; /* Disk pressure evicts only pods that use more than they request. */
 };
 #define RUNTIME_PIDS_MAX_DEFAULT 4096
 

@@ -125,6 +125,9 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
  * until the runtime's handles are closed, so the loop must still be usable. */
 void runtime_close(struct runtime *runtime);
 
+/* Reports how much of the data directory's disk persistent volumes use without having requested it.
+ * A pod that uses less is not blamed for disk pressure (policy/evict.h). */
+void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t files_count);
 /* Returns what `on_memory_pressure` last reported. */
 bool runtime_has_memory_pressure(const struct runtime *runtime);
 /* Returns true if the running shim is from another build than the agent. */
