@@ -705,6 +705,16 @@ static void store_failover(uint64_t node, struct model_failover failover)
                         .node = node, .node_name = "n1", .failover = failover}));
 }
 
+static char alerted[4096]; /* The body of the last request to the receiver of alerts. */
+
+static void post_alert(void *context, const char *url, struct bytes body,
+                       void (*done)(void *user, const struct error *error), void *user)
+{
+    (void)context, (void)url;
+    (void)snprintf(alerted, sizeof(alerted), "%.*s", (int)body.size_bytes, (const char *)body.data);
+    done(user, NULL);
+}
+
 START_TEST(the_last_failover_is_a_problem_for_an_hour)
 {
     const struct report_example *example = &report_examples[_i];
@@ -714,7 +724,7 @@ START_TEST(the_last_failover_is_a_problem_for_an_hour)
     failover.epoch = 5;
     failover.lost_ms = example->lost_ms;
     failover.since_wall_ms = rig.now.wall_ms - 20000;
-    store_failover(0x98, failover);
+    store_failover(RIG_NODE, failover);
     response_free(&response);
     ask(&rig, "PATCH", CLAIMS "/data", "application/merge-patch+json",
         "{\"metadata\":{\"annotations\":{\"shoal.dev/replicas\":\"1\"}}}", &response);
@@ -723,8 +733,13 @@ START_TEST(the_last_failover_is_a_problem_for_an_hour)
     ck_assert_str_eq(field_text(problem, "key"),
                      "namespace/default/persistentvolumeclaim/data/5/FailedOver");
     ck_assert_ptr_nonnull(strstr(field_text(problem, "summary"), example->summary));
+    rig.host.node.post = post_alert;
+    again("PUT", "/shoal/v1/alerts/hook", "{\"url\":\"https://chat.example/\"}", 200);
+    for (int i = 0; i < 120 && alerted[0] == '\0'; i++)
+        rig_turn(&rig, 1000);
+    ck_assert_msg(strstr(alerted, example->summary) != NULL, "%s", alerted);
     failover.wall_ms -= MODEL_FAILOVER_RECENT_MS;
-    store_failover(0x98, failover);
+    store_failover(RIG_NODE, failover);
     again("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_null(field_find(field_at(response.json, "items"), "reason", "FailedOver"));
 }

@@ -36,7 +36,7 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     machine_exec m2 shoal volume failover diary --node-is-off --yes
     expect_soon 60 "the pod has its data" diary_says 2 m2
     expect_match "the Event" "FailedOver .*replica on m2" "$(machine_exec m2 shoal get events)"
-    expect_soon 20 "the warning" status_says m2 "may be lost, for up to"
+    expect_soon 20 "the note" status_says m2 "may be lost, for up to"
     expect_soon 20 "the metric" _exports_loss m2
 
     machine_power_on m1

@@ -74,16 +74,18 @@ static void observe(struct alerter *alerter, const struct problem_list *list)
     add_consequences(list, summaries);
     for (size_t i = 0; i < list->count; i++) {
         const struct problem *problem = &list->items[i];
+        const bool is_note = problem->severity == PROBLEM_SEVERITY_NOTE;
         problems[i] = (struct alerts_problem){
             .key = problem->key,
             .reason = problem->reason,
-            .severity = problem_severity_name(problem->severity),
+            .severity =
+                problem_severity_name(is_note ? PROBLEM_SEVERITY_WARNING : problem->severity),
             .namespace_name = problem->namespace_name,
             .summary = buf_text(&summaries[i]),
             .hint = problem_hint(problem),
             .hides = problem->hides,
             .is_suppressed = problem->is_routine || problem->cause[0] != '\0' ||
-                             problem->severity == PROBLEM_SEVERITY_NOTE,
+                             (is_note && problem->hold_s == 0),
             .hold_s = problem->hold_s,
             .progress = problem->progress};
     }

@@ -166,7 +166,7 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                                "volume failover {name} -n {namespace}`.",
     [HINT_FAILED_OVER] =
         "If the old node returns, it keeps its copy as an orphaned volume. Find it with `shoal "
-        "volume list -n {namespace}`. This warning ends after an hour.",
+        "volume list -n {namespace}`. This note ends after an hour.",
     [HINT_NEWER_VOLUME] = "Compare the volumes with `shoal volume list -n {namespace}`, and adopt "
                           "the newer one as the message says.",
     [HINT_VOLUME_GONE] =

@@ -24,7 +24,8 @@ static const struct problem_type not_replicated = {"NotReplicated", PROBLEM_SEVE
                                                    HOLD_LONG_S, HINT_NOT_REPLICATED};
 static const struct problem_type failover_withheld = {"FailoverWithheld", PROBLEM_SEVERITY_ERROR,
                                                       HOLD_NODE_S, HINT_FAILOVER_WITHHELD};
-static const struct problem_type failed_over = {"FailedOver", PROBLEM_SEVERITY_WARNING, HOLD_NODE_S,
+/* People must hear of a failover, but there is nothing left to repair. */
+static const struct problem_type failed_over = {"FailedOver", PROBLEM_SEVERITY_NOTE, HOLD_NODE_S,
                                                 HINT_FAILED_OVER};
 static const struct problem_type newer_volume = {"NewerVolume", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                                  HINT_NEWER_VOLUME};
