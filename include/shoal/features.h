@@ -8,5 +8,7 @@
 
 /* Reservations of volumes, and default StorageClasses (docs/adr/0193). */
 #define CORE_FEATURE_STORAGE_CLASSES 13
+/* Leases are extended in the voters' memory (proto/registers.md 5.5). */
+#define CORE_FEATURE_LEASE_EXTENSIONS 13
 
 #endif

@@ -34,6 +34,7 @@ static const char usage[] =
     "  --run-once          create only Pods and CronJobs that must not run twice\n"
     "  --admission         let an unreliable webhook mutate all pods\n"
     "  --replicas          create only replicated volumes, and make their nodes fail\n"
+    "  --slow              make disks and CPUs slow, and check that no pod with a lease stops\n"
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
@@ -88,6 +89,7 @@ enum option_id {
     RUN_ONCE,
     ADMISSION,
     REPLICAS,
+    SLOW,
     CRON_FORBIDS,
     ON_DEMAND,
     HISTORY,
@@ -114,6 +116,7 @@ static const struct option long_options[] = {
     {"run-once", no_argument, NULL, RUN_ONCE},
     {"admission", no_argument, NULL, ADMISSION},
     {"replicas", no_argument, NULL, REPLICAS},
+    {"slow", no_argument, NULL, SLOW},
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
     {"on-demand", no_argument, NULL, ON_DEMAND},
@@ -221,6 +224,7 @@ static bool *flag_of(struct command *command, int id)
         [RUN_ONCE] = &command->options.run_once,
         [ON_DEMAND] = &command->options.on_demand,
         [REPLICAS] = &command->options.replicas,
+        [SLOW] = &command->options.slow,
         [CRON_FORBIDS] = &command->options.cron_forbids,
         [NO_API] = &command->options.no_api,
         [NO_SHRINK] = &command->no_shrink,
@@ -291,6 +295,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --run-once", stdout);
     if (options->replicas)
         (void)fputs(" --replicas", stdout);
+    if (options->slow)
+        (void)fputs(" --slow", stdout);
     if (options->on_demand)
         (void)fputs(" --on-demand", stdout);
     if (options->history)

@@ -203,7 +203,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     init(sim, options, ret_result);
     if (options->script != NULL)
         run_scenario(sim);
-    else if (options->replicas)
+    else if (options->replicas || options->slow)
         replicas_run(sim);
     else if (options->history)
         history_run(sim);

@@ -458,7 +458,7 @@ uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends);
 bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase);
 /* Creates a CronJob "f" that runs each minute. */
 void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
-                         uint32_t parallelism);
+                         uint32_t parallelism, uint32_t retries);
 
 /* ---- workloads/admission.c, for `options.admission` */
 void admission_sim_init(struct sim *sim);
@@ -479,6 +479,12 @@ void admission_sim_settle(struct sim *sim);
 void replicas_run(struct sim *sim);
 /* Call when a pod starts. */
 void replicas_check_pods(struct sim *sim);
+
+/* ---- checks/slowness.c, for `options.slow` */
+/* Call once the workloads of the `--replicas` mode are created. */
+void slowness_run(struct sim *sim);
+void slowness_check_stop(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod,
+                         const char *reason);
 
 /* ---- workloads/on_demand.c, for `options.on_demand` */
 void on_demand_run(struct sim *sim);

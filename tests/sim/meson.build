@@ -9,6 +9,9 @@ endforeach
 test('sim/admission', sim_run, args: ['--admission', '--nodes', '4', '--duration', '20', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/replicas', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '200', '--no-faults', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/moves', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '300', '--faults', 'partition,stall,crash,power', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
+foreach nodes : ['2', '3']
+  test('sim/slow-' + nodes, sim_run, args: ['--slow', '--nodes', nodes, '--duration', '200', '--no-faults', '--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
+endforeach
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/on-demand', sim_run, args: ['--on-demand', '--nodes', '3', '--no-faults', '--loss', '0', '--quiet'], suite: 'sim', timeout: 300)
 foreach nodes : ['2', '3', '5']

@@ -75,8 +75,12 @@ static inline uint64_t stretched_ms(const struct control_view *view, uint64_t ti
 
 /* Lease duration, and thus the delay before a dead node's pod can be replaced. A shorter lease
  * would stop pods during shorter partitions. */
-#define LEASE_MS       15000
-#define LEASE_RENEW_MS 3000
+#define LEASE_MS 15000
+/* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). */
+#define LEASE_DRIFT_MS (LEASE_MS / 100 + 2)
+/* How often a lease is extended in the voters' memory, or else renewed on their disks. */
+#define LEASE_EXTEND_MS 1000
+#define LEASE_RENEW_MS  3000
 /* A pod is asked to stop this long before its lease expires. */
 #define LEASE_STOP_MS 6000
 
@@ -293,8 +297,11 @@ struct control_lease {
     char *name;
     uint64_t ticket; /* Identifies the outstanding request; 0 if there is none. */
     enum control_lease_outcome outcome;
-    uint64_t token;                 /* Token of the last lease grant; 0 if never granted. */
-    boot_ms_t until_boot_ms;        /* The pod may run until this time; 0 if it may not run. */
+    uint64_t token;                   /* Token of the last lease grant; 0 if never granted. */
+    struct wire_chosen_ballot ballot; /* Of the last grant; zeroed if it cannot be extended. */
+    bool is_extending;                /* The last request was an extension. */
+    bool is_assumed;         /* The pod was adopted, and only the shim knows when its lease ends. */
+    boot_ms_t until_boot_ms; /* The pod may run until this time; 0 if it may not run. */
     boot_ms_t next_request_boot_ms; /* When to send the next lease request. */
     boot_ms_t start_boot_ms;        /* The pod does not start before this time. */
     bool shared;                    /* The holder is the Job, not the pod. */

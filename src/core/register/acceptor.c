@@ -81,8 +81,20 @@ static void promise(struct registers *registers, uint64_t to,
         promise.age_ms = wire.has_value ? registers->now.boot_ms - record->since_boot_ms : 0;
         sequence = max_u64(sequence, record->sequence);
     }
+    promise.is_extensible = register_pool_of(prepare->key) == REGISTER_POOL_SYSTEM;
+    if (promise.is_extensible)
+        promise.extended_age_ms = record_extended_age_ms(registers, record);
     wire_put_register_promise(&payload, &promise);
-    send_when_persisted(registers, to, sequence, &payload);
+    send_when_persisted(registers, to, prepare->operation, sequence, &payload);
+}
+
+/* Returns true if the proposer is too old to see that a lease was extended, and could take it. */
+static bool overlooks_extension(const struct registers *registers, uint64_t from,
+                                const struct wire_register_prepare *prepare,
+                                const struct record *record)
+{
+    return prepare->intent == WIRE_REGISTER_INTENT_UNKNOWN && record != NULL &&
+           from != record->extender && registers->now.boot_ms < record->extended_until_boot_ms;
 }
 
 void acceptor_prepare(struct registers *registers, uint64_t from,
@@ -102,6 +114,8 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     struct ballot ballot = ballot_of(requested);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
         return; /* The ballot is from another epoch (3.1). */
+    if (overlooks_extension(registers, from, prepare, record))
+        return;
     /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_PROMISED, requested,
@@ -118,8 +132,9 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
         return;
     }
     raise_promise(registers, record, ballot);
-    if (record->value_bytes == 0)
-        record->since_boot_ms = registers->now.boot_ms; /* Delays garbage collection. */
+    if (prepare->intent != WIRE_REGISTER_INTENT_PRESERVES)
+        record->contended = ballot;
+    record->promised_boot_ms = registers->now.boot_ms;
     record_persist(registers, record);
     promise(registers, from, prepare, record);
 }
@@ -143,7 +158,8 @@ static void confirm(struct registers *registers, uint64_t to,
         .operation = accept->operation, .epoch = accept->epoch, .ballot = accept->ballot};
     buf_auto_t payload = BUF_INIT;
     wire_put_register_accepted(&payload, &accepted);
-    send_when_persisted(registers, to, max_u64(sequence, registers->roster_sequence), &payload);
+    send_when_persisted(registers, to, accept->operation,
+                        max_u64(sequence, registers->roster_sequence), &payload);
 }
 
 void acceptor_accept(struct registers *registers, uint64_t from,
@@ -181,6 +197,39 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     record_set_value(record, &accept->value);
     record_persist(registers, record);
     confirm(registers, from, accept, record->sequence);
+}
+
+/* Needs no disk write, because an acceptor that restarts assumes a recent extension (5.5). */
+void acceptor_extend(struct registers *registers, uint64_t from,
+                     const struct wire_register_extend *extend)
+{
+    struct record *record = acceptor_find(registers, extend->key);
+    const struct ballot ballot = ballot_of(&extend->ballot);
+    const struct wire_register_accepted accepted = {.operation = extend->operation,
+                                                    .epoch = ballot.counter >> EPOCH_SHIFT,
+                                                    .ballot = extend->ballot};
+    buf_auto_t payload = BUF_INIT;
+    if (!votes(registers, accepted.epoch)) {
+        reject(registers, from, extend->operation, WIRE_REGISTER_REJECTION_EPOCH, &extend->ballot,
+               NULL);
+        return;
+    }
+    /* A voter that has missed the value can still uphold the lease. */
+    if (record == NULL && ballot.counter > registers->floor &&
+        records_have_capacity(registers, extend->key)) {
+        record = acceptor_add(registers, extend->key);
+        raise_promise(registers, record, ballot);
+    }
+    if (record == NULL || ballot_compare(&ballot, &record->contended) < 0) {
+        reject(registers, from, extend->operation, WIRE_REGISTER_REJECTION_PROMISED,
+               &extend->ballot, NULL);
+        return;
+    }
+    record->extended_boot_ms = registers->now.boot_ms;
+    record->extender = from;
+    record->extended_until_boot_ms = registers->now.boot_ms + lease_expired_ms(extend->duration_ms);
+    wire_put_register_accepted(&payload, &accepted);
+    send_now(registers, from, &payload);
 }
 
 /* Frees a record, unless it has seen a newer ballot. That means that the register is in use again,
@@ -236,5 +285,5 @@ void acceptor_list(struct registers *registers, uint64_t from,
     for (size_t i = 0; i < page.records_count; i++)
         sequence = max_u64(sequence, acceptor_find(registers, records[i].key)->sequence);
     wire_put_register_page(&payload, &page);
-    send_when_persisted(registers, from, sequence, &payload);
+    send_when_persisted(registers, from, list->operation, sequence, &payload);
 }

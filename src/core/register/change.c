@@ -17,6 +17,12 @@ uint64_t lease_held_ms(uint32_t duration_ms)
     return duration_ms > margin_ms ? duration_ms - margin_ms : 0;
 }
 
+bool change_joins_holder(const struct operation *operation, const struct wire_register_value *seen)
+{
+    return operation->joins && seen != NULL && seen->has_lease && !seen->lease.released &&
+           bytes_equal(seen->lease.holder, operation->holder);
+}
+
 static enum change acquire(const struct operation *operation,
                            const struct wire_register_value *seen, uint64_t age_ms,
                            wall_ms_t wall_ms, struct wire_lease *lease)
@@ -29,6 +35,10 @@ static enum change acquire(const struct operation *operation,
     bool same = old != NULL && bytes_equal(old->holder, operation->holder);
     if (!free && !same)
         return CHANGE_CONFLICT;
+    const struct ballot known = ballot_of_known(&operation->known);
+    if (change_joins_holder(operation, seen) && !operation->uncertain &&
+        ballot_compare(&operation->best, &known) > 0)
+        return CHANGE_NOTHING;
     if (old != NULL && operation->ballot.counter <= old->token)
         return CHANGE_BALLOT;
     *lease =
@@ -98,12 +108,16 @@ static enum change replace(const struct operation *operation,
 }
 
 static enum change delete_value(const struct operation *operation,
-                                const struct wire_register_value *seen,
+                                const struct wire_register_value *seen, uint64_t age_ms,
                                 struct wire_register_value *value)
 {
     /* Compare the operation ID too, because a committed and an uncommitted value can have the same
      * sequence. */
     if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
+        return CHANGE_CONFLICT;
+    /* The collecting voter may have missed the lease's extensions. */
+    if (operation->verb == VERB_EXPIRE && seen->has_lease && !seen->lease.released &&
+        age_ms < lease_expired_ms(seen->lease.duration_ms))
         return CHANGE_CONFLICT;
     /* Raise the tombstone's sequence number, so that no earlier sequence number or token exceeds it
      * (proto/registers.md 6.3). */
@@ -129,7 +143,7 @@ static enum change change_value(const struct operation *operation,
         return CHANGE_CONFLICT;
     switch (operation->verb) {
     case REGISTER_WRITE:
-        if (seen != NULL && seen->has_lease)
+        if (seen != NULL && (seen->has_lease || age_ms < operation->age_ms_min))
             return CHANGE_CONFLICT;
         value.body = operation->body;
         break;
@@ -154,7 +168,7 @@ static enum change change_value(const struct operation *operation,
         break;
     case REGISTER_DELETE:
     case VERB_EXPIRE:
-        change = delete_value(operation, seen, &value);
+        change = delete_value(operation, seen, age_ms, &value);
         break;
     default:
         return CHANGE_NOTHING; /* Read and copy operations change nothing. */

@@ -2,6 +2,7 @@
  * records in small steps. It deletes the values that `is_obsolete` selects, and commits tombstones
  * to all voters, which may then forget them. After a crash, the next pass finds any leftovers. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "register_internal.h"
 
 /* The pause between passes grows with the number of records, to keep an idle voter's CPU usage
@@ -16,8 +17,7 @@
 /* Maximum garbage collections in progress, including those that a client's deletion starts. */
 #define OPERATIONS_MAX 32
 #define TIMEOUT_MS     2000
-/* Minimum age of a record before it is collected. A younger tombstone is probably being collected
- * by its writer, and a younger promise may belong to a write in progress. */
+/* A younger tombstone is probably being collected by its writer. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
 /* Returns true if registers may be freed, which requires all voters to be alive. */
@@ -94,19 +94,31 @@ static bool is_obsolete(struct registers *registers, struct bytes key,
     return output->is_obsolete(output->context, &idle);
 }
 
+/* Returns true if a lease is being extended, or an operation may be under way. On slow disks, a
+ * collector that kept competing with it would keep it from ever finishing. */
+static bool is_busy(const struct registers *registers, const struct record *record)
+{
+    return record->sequence > registers->persisted_sequence ||
+           registers->now.boot_ms < record->extended_until_boot_ms ||
+           (ballot_compare(&record->promised, &record->accepted) != 0 &&
+            registers->now.boot_ms < record->promised_boot_ms + REGISTER_SLOW_MS_MAX);
+}
+
 /* Examines one record, and may free it. */
 static void visit(struct registers *registers, struct record *record)
 {
     struct wire_register_record wire = record_to_wire(record, &registers->arena);
     uint64_t age_ms = registers->now.boot_ms - record->since_boot_ms;
-    if (is_roster_key(record->key))
+    if (is_roster_key(record->key) || is_busy(registers, record))
         return;
     if (wire.has_value && !is_tombstone(&wire.value)) {
+        if (record->extender != 0)
+            age_ms = min_u64(age_ms, record_extended_age_ms(registers, record));
         if (is_obsolete(registers, record->key, &wire.value, age_ms))
             begin(registers, VERB_EXPIRE, record->key, &wire.value);
     } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
         begin(registers, VERB_COLLECT, record->key, NULL);
-    } else if (age_ms >= LEFT_OVER_MS) {
+    } else if (!wire.has_value) {
         /* The record holds only a promise, which the floor preserves. */
         record_forget(registers, record);
     }

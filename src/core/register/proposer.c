@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "register_internal.h"
 
 static uint64_t new_id(struct registers *registers)
@@ -27,8 +28,8 @@ struct operation *operation_new(struct registers *registers, int verb, struct by
     operation->key = bytes_copy(key);
     operation->body = bytes_copy(body);
     operation->start_boot_ms = registers->now.boot_ms;
-    operation->give_up_boot_ms =
-        registers->now.boot_ms + (timeout_ms == 0 ? REGISTER_TIMEOUT_MS_DEFAULT : timeout_ms);
+    operation->timeout_ms = timeout_ms == 0 ? REGISTER_TIMEOUT_MS_DEFAULT : timeout_ms;
+    operation->give_up_boot_ms = registers->now.boot_ms + operation->timeout_ms;
     registers->operations[registers->operations_count++] = operation;
     return operation;
 }
@@ -72,6 +73,23 @@ void operation_finish(struct registers *registers, struct operation *operation,
 
 /* ---- Sending requests */
 
+/* Returns true if the operation begins with a read, and takes a ballot only if it has to. A failed
+ * condition then costs no disk write, and does not disturb the holder of a lease (5.5). */
+static bool reads_first(const struct operation *operation)
+{
+    bool has_condition = operation->verb == REGISTER_ACQUIRE || operation->verb == VERB_EXPIRE ||
+                         (operation->verb == REGISTER_WRITE && operation->check_sequence);
+    return operation->verb == REGISTER_READ ||
+           (has_condition && !operation->preserves_lease &&
+            register_pool_of(operation->key) == REGISTER_POOL_SYSTEM);
+}
+
+static enum wire_register_intent intent_of(const struct operation *operation)
+{
+    bool preserves = operation->preserves_lease || (reads_first(operation) && !operation->contends);
+    return preserves ? WIRE_REGISTER_INTENT_PRESERVES : WIRE_REGISTER_INTENT_CONTENDS;
+}
+
 void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
                     bool with_roster)
 {
@@ -80,6 +98,12 @@ void operation_send(struct registers *registers, struct operation *operation, ui
         roster_put(&registers->roster, &payload);
     if (operation->phase == PHASE_LISTING) {
         listing_put_request(operation, target, &payload);
+    } else if (operation->phase == PHASE_EXTENDING) {
+        const struct wire_register_extend extend = {.operation = operation->id,
+                                                    .key = operation->key,
+                                                    .ballot = ballot_to_wire(&operation->ballot),
+                                                    .duration_ms = operation->duration_ms};
+        wire_put_register_extend(&payload, &extend);
     } else if (operation->phase == PHASE_ACCEPTING) {
         struct wire_register_accept accept = {.operation = operation->id,
                                               .epoch = operation->epoch,
@@ -93,6 +117,7 @@ void operation_send(struct registers *registers, struct operation *operation, ui
                                                 .epoch = operation->epoch,
                                                 .key = operation->key,
                                                 .collecting = operation->verb == VERB_COLLECT,
+                                                .intent = intent_of(operation),
                                                 .has_ballot = operation->phase == PHASE_PREPARING,
                                                 .ballot = ballot_to_wire(&operation->ballot)};
         if (!prepare.has_ballot)
@@ -102,14 +127,24 @@ void operation_send(struct registers *registers, struct operation *operation, ui
     send_now(registers, target, &payload);
 }
 
-static void send_all(struct registers *registers, struct operation *operation)
+/* Sends the request to the targets that have not responded. */
+static void send_rest(struct registers *registers, struct operation *operation)
 {
     uint64_t round_ms = (uint64_t)ROUND_MS << (operation->attempts < 3 ? operation->attempts : 3);
-    operation->responded = operation->rejected = operation->roster_sent = 0;
+    operation->sent_boot_ms = registers->now.boot_ms;
     operation->due_boot_ms =
         registers->now.boot_ms + prng_between(&registers->prng, round_ms, round_ms + round_ms / 4);
-    for (size_t i = 0; i < operation->quorum.targets_count; i++)
-        operation_send(registers, operation, operation->quorum.targets[i], false);
+    for (size_t i = 0; i < operation->quorum.targets_count; i++) {
+        uint64_t target = operation->quorum.targets[i];
+        if ((operation->responded & register_quorum_bit(&operation->quorum, target)) == 0)
+            operation_send(registers, operation, target, false);
+    }
+}
+
+static void send_all(struct registers *registers, struct operation *operation)
+{
+    operation->responded = operation->rejected = operation->roster_sent = operation->pending = 0;
+    send_rest(registers, operation);
 }
 
 static void wait(struct registers *registers, struct operation *operation, uint64_t wait_ms)
@@ -130,6 +165,13 @@ static struct ballot next_ballot(struct registers *registers)
 
 void operation_begin(struct registers *registers, struct operation *operation)
 {
+    if (operation->verb == REGISTER_EXTEND &&
+        (operation->known.counter == 0 ||
+         operation->known.counter >> EPOCH_SHIFT != registers->roster.epoch ||
+         operation->known.roster_number != registers->stats.rosters)) {
+        operation_finish(registers, operation, REGISTER_CONFLICT);
+        return;
+    }
     if (registers->roster.epoch == 0) {
         wait(registers, operation, operation->give_up_boot_ms - registers->now.boot_ms);
         return;
@@ -139,6 +181,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
     operation->value_bytes = 0;
     operation->uniform = 0;
     operation->age_ms = 0;
+    operation->extended_age_ms = UINT64_MAX;
     bool lists = operation->verb == REGISTER_LIST || operation->verb == VERB_KEYS;
     register_quorum_of(&registers->roster, lists || operation->verb == VERB_DECIDE,
                        &operation->quorum);
@@ -148,7 +191,10 @@ void operation_begin(struct registers *registers, struct operation *operation)
          * early. */
         operation->id = new_id(registers);
         listing_begin(operation);
-    } else if (operation->verb == REGISTER_READ && !operation->read_failed) {
+    } else if (operation->verb == REGISTER_EXTEND) {
+        operation->phase = PHASE_EXTENDING;
+        operation->ballot = ballot_of_known(&operation->known);
+    } else if (reads_first(operation) && !operation->needs_ballot) {
         operation->phase = PHASE_READING;
     } else {
         operation->phase = PHASE_PREPARING;
@@ -160,6 +206,14 @@ void operation_begin(struct registers *registers, struct operation *operation)
     send_all(registers, operation);
 }
 
+/* Restarts the timeout at `boot_ms`, because the operation is waiting only for slow disks. */
+static void prolong(struct operation *operation, boot_ms_t boot_ms)
+{
+    operation->give_up_boot_ms = max_u64(
+        operation->give_up_boot_ms,
+        min_u64(boot_ms + operation->timeout_ms, operation->start_boot_ms + REGISTER_SLOW_MS_MAX));
+}
+
 static void try_again(struct registers *registers, struct operation *operation)
 {
     uint64_t most_ms = (uint64_t)BACKOFF_MS << (operation->attempts < 6 ? operation->attempts : 6);
@@ -167,9 +221,32 @@ static void try_again(struct registers *registers, struct operation *operation)
         operation_finish(registers, operation, REGISTER_UNAVAILABLE);
         return;
     }
+    if (operation->verb == REGISTER_EXTEND) {
+        /* One voter may refuse what a quorum grants, so wait a while for the rest. */
+        if (register_quorum_is_lost(&operation->quorum, operation->rejected) ||
+            (operation->rejected != 0 &&
+             registers->now.boot_ms > operation->start_boot_ms + operation->timeout_ms / 3))
+            operation_finish(registers, operation, REGISTER_CONFLICT);
+        else /* It takes no ballot, so the responses of all rounds count. */
+            send_rest(registers, operation);
+        return;
+    }
     operation->attempts++;
-    wait(registers, operation,
-         prng_between(&registers->prng, 1, most_ms < BACKOFF_MS_MAX ? most_ms : BACKOFF_MS_MAX));
+    if (operation->verb != REGISTER_READ)
+        operation->needs_ballot = operation->contends = false;
+    /* On slow disks, a competing proposer needs as long for its round as this one did. */
+    most_ms = max_u64(min_u64(most_ms, BACKOFF_MS_MAX), 2 * operation->slow_ms);
+    wait(registers, operation, prng_between(&registers->prng, 1, most_ms));
+    if (operation->slow_ms != 0)
+        prolong(operation, operation->due_boot_ms);
+}
+
+static void begin_with_ballot(struct registers *registers, struct operation *operation,
+                              bool contends)
+{
+    operation->needs_ballot = true;
+    operation->contends = contends;
+    operation_begin(registers, operation);
 }
 
 /* ---- Prepare phase */
@@ -210,36 +287,65 @@ static void report_value(struct registers *registers, struct operation *operatio
         accept_value(registers, operation, outcome);
 }
 
+/* Decodes the newest value that an acceptor has reported. Returns NULL if there is none. */
+static const struct wire_register_value *best_value(struct registers *registers,
+                                                    const struct operation *operation,
+                                                    struct wire_register_value *storage)
+{
+    struct bytes encoded = {.data = operation->value, .size_bytes = operation->value_bytes};
+    if (encoded.size_bytes == 0)
+        return NULL;
+    ASSERT(wire_register_value_decode(encoded, &registers->arena, storage) == WIRE_OK);
+    return storage;
+}
+
+static bool is_own(const struct registers *registers, const struct operation *operation,
+                   const struct wire_register_value *seen)
+{
+    return seen != NULL && seen->writer == registers->config.node &&
+           seen->operation == operation->id;
+}
+
+/* Returns true if the outcome is unknown: an earlier attempt may have succeeded, and its value may
+ * since have been replaced or deleted (3.4). */
+static bool is_overtaken(const struct operation *operation, const struct wire_register_value *seen)
+{
+    return operation->uncertain &&
+           (seen != NULL ? operation->base_sequence != seen->sequence
+                         : operation->base_sequence != 0 || operation->has_floor);
+}
+
+/* Returns true if the operation's write may take a lease from its holder. */
+static bool must_contend(const struct operation *operation, const struct wire_register_value *seen)
+{
+    return reads_first(operation) && !change_joins_holder(operation, seen);
+}
+
 /* Applies the operation once a quorum has reported the newest value. */
 static void decide(struct registers *registers, struct operation *operation)
 {
-    struct wire_register_value seen;
-    struct wire_register_value value;
-    struct bytes encoded = {.data = operation->value, .size_bytes = operation->value_bytes};
-    bool any = operation->value_bytes > 0;
-    if (any)
-        ASSERT(wire_register_value_decode(encoded, &registers->arena, &seen) == WIRE_OK);
-    if (any && is_tombstone(&seen))
-        note_counter(registers, seen.sequence);
-    if (any && seen.writer == registers->config.node && seen.operation == operation->id) {
-        /* An earlier attempt of this operation succeeded. */
+    struct wire_register_value decoded, value;
+    const struct wire_register_value *seen = best_value(registers, operation, &decoded);
+    if (seen != NULL && is_tombstone(seen))
+        note_counter(registers, seen->sequence);
+    if (is_own(registers, operation, seen)) { /* An earlier attempt has succeeded. */
         report_value(registers, operation, REGISTER_DONE);
         return;
     }
-    /* The outcome is unknown: an earlier attempt may have succeeded, and its value may since have
-     * been replaced or deleted (3.4). */
-    if (operation->uncertain &&
-        (operation->base_sequence != (any ? seen.sequence : 0) || (!any && operation->has_floor))) {
+    if (is_overtaken(operation, seen)) {
         operation_finish(registers, operation, REGISTER_UNKNOWN);
         return;
     }
-    switch (change_decide(operation, any ? &seen : NULL, operation->age_ms, registers->config.node,
+    switch (change_decide(operation, seen, operation->age_ms, registers->config.node,
                           registers->now.wall_ms, &value)) {
     case CHANGE_WRITE:
-        write_value(registers, operation, &value, any ? seen.sequence : 0);
+        if (must_contend(operation, seen) && !operation->contends)
+            begin_with_ballot(registers, operation, true);
+        else
+            write_value(registers, operation, &value, seen != NULL ? seen->sequence : 0);
         return;
     case CHANGE_NOTHING:
-        if (operation->verb == VERB_COLLECT && any)
+        if (operation->verb == VERB_COLLECT && seen != NULL)
             /* Write the value again, so that freeing it raises the floor to this ballot. */
             accept_value(registers, operation, REGISTER_DONE);
         else
@@ -258,14 +364,28 @@ static void decide(struct registers *registers, struct operation *operation)
     UNREACHABLE();
 }
 
+/* Finishes the operation if a read settles it, and otherwise chooses the intent of its ballot. */
 static void read_quorum(struct registers *registers, struct operation *operation)
 {
-    if (register_quorum_is_met(&operation->quorum, operation->uniform)) {
+    struct wire_register_value decoded, value;
+    const struct wire_register_value *seen = best_value(registers, operation, &decoded);
+    enum change change =
+        is_own(registers, operation, seen)
+            ? CHANGE_NOTHING
+            : change_decide(operation, seen, operation->age_ms, registers->config.node,
+                            registers->now.wall_ms, &value);
+    bool is_chosen = register_quorum_is_met(&operation->quorum, operation->uniform);
+    if (!is_own(registers, operation, seen) && is_overtaken(operation, seen))
+        operation_finish(registers, operation, REGISTER_UNKNOWN);
+    else if (change == CHANGE_WRITE || change == CHANGE_BALLOT)
+        begin_with_ballot(registers, operation, must_contend(operation, seen));
+    else if (!is_chosen)
+        begin_with_ballot(registers, operation, false);
+    else if (change == CHANGE_NOTHING)
         operation_finish(registers, operation, REGISTER_DONE);
-        return;
-    }
-    operation->read_failed = true;
-    operation_begin(registers, operation);
+    else
+        operation_finish(registers, operation,
+                         operation->uncertain ? REGISTER_UNKNOWN : REGISTER_CONFLICT);
 }
 
 static void count_response(struct operation *operation, uint32_t bit)
@@ -314,6 +434,14 @@ static bool is_ballot(const struct operation *operation, const struct wire_ballo
     return ballot_compare(&ballot, &operation->ballot) == 0;
 }
 
+/* Returns true if further responses may spare a holder the disk writes that repair a register. */
+static bool may_become_uniform(const struct operation *operation)
+{
+    return register_pool_of(operation->key) == REGISTER_POOL_SYSTEM &&
+           !register_quorum_is_met(&operation->quorum, operation->uniform) &&
+           !register_quorum_is_lost(&operation->quorum, operation->responded & ~operation->uniform);
+}
+
 void proposer_promise(struct registers *registers, uint64_t from,
                       const struct wire_register_promise *promise)
 {
@@ -332,12 +460,16 @@ void proposer_promise(struct registers *registers, uint64_t from,
     note_counter(registers, promise->accepted.counter);
     note_value(operation, bit, promise);
     operation->has_floor = operation->has_floor || promise->has_floor;
+    if (promise->is_extensible)
+        operation->extended_age_ms = min_u64(operation->extended_age_ms, promise->extended_age_ms);
     if (!register_quorum_is_met(&operation->quorum, operation->responded))
         return;
-    if (operation->phase == PHASE_READING)
-        read_quorum(registers, operation);
-    else
+    /* One acceptor proves that a value is old, but only a quorum that it was not extended (5.5). */
+    operation->age_ms = min_u64(operation->age_ms, operation->extended_age_ms);
+    if (operation->phase != PHASE_READING)
         decide(registers, operation);
+    else if (!may_become_uniform(operation))
+        read_quorum(registers, operation);
 }
 
 /* ---- Accept phase */
@@ -348,7 +480,8 @@ void proposer_accepted(struct registers *registers, uint64_t from,
     uint32_t bit = 0;
     struct operation *operation =
         awaited(registers, accepted->operation, accepted->epoch, from, &bit);
-    if (operation == NULL || operation->phase != PHASE_ACCEPTING ||
+    if (operation == NULL ||
+        (operation->phase != PHASE_ACCEPTING && operation->phase != PHASE_EXTENDING) ||
         !is_ballot(operation, &accepted->ballot))
         return;
     count_response(operation, bit);
@@ -399,6 +532,25 @@ void proposer_rejected(struct registers *registers, uint64_t from,
 
 /* ---- Timeouts */
 
+void proposer_pending(struct registers *registers, uint64_t from,
+                      const struct wire_register_pending *pending)
+{
+    uint32_t bit = 0;
+    struct operation *operation =
+        awaited(registers, pending->operation, registers->roster.epoch, from, &bit);
+    if (operation == NULL)
+        return;
+    operation->pending |= bit;
+    if (!register_quorum_is_met(&operation->quorum,
+                                (operation->responded | operation->pending) & ~operation->rejected))
+        return;
+    /* A retry would only queue up behind the writes of this round. */
+    operation->pending = 0;
+    operation->slow_ms = registers->now.boot_ms - operation->sent_boot_ms;
+    operation->due_boot_ms = registers->now.boot_ms + PENDING_WAIT_MS;
+    prolong(operation, operation->due_boot_ms);
+}
+
 static void give_up(struct registers *registers, struct operation *operation)
 {
     operation_finish(registers, operation,
@@ -417,6 +569,9 @@ void proposer_timer(struct registers *registers)
             continue;
         else if (operation->phase == PHASE_WAITING)
             operation_begin(registers, operation);
+        else if (operation->phase == PHASE_READING &&
+                 register_quorum_is_met(&operation->quorum, operation->responded))
+            read_quorum(registers, operation);
         else
             try_again(registers, operation);
     }

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "register_internal.h"
 
 /* The floor is stored as the promised ballot of this pseudo-key. */
@@ -57,7 +58,8 @@ struct record *acceptor_add(struct registers *registers, struct bytes key)
 {
     struct record *record = MEM_NEW(struct record);
     record->key = bytes_copy(key);
-    record->since_boot_ms = registers->now.boot_ms;
+    record->since_boot_ms = record->promised_boot_ms = registers->now.boot_ms;
+    record->contended = (struct ballot){.counter = registers->floor, .node = UINT64_MAX};
     ASSERT(RB_INSERT(records, &registers->records, record) == NULL);
     registers->records_count++;
     registers->pool_counts[register_pool_of(key)]++;
@@ -94,6 +96,12 @@ struct wire_register_record record_to_wire(const struct record *record, struct w
         ASSERT(wire_register_value_decode(value, arena, &wire.value) == WIRE_OK);
     }
     return wire;
+}
+
+uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record)
+{
+    return registers->now.boot_ms -
+           max_u64(registers->roster_boot_ms, record != NULL ? record->extended_boot_ms : 0);
 }
 
 void records_free(struct registers *registers)
@@ -197,6 +205,9 @@ static uint64_t put(struct registers *registers, struct bytes name,
 void record_persist(struct registers *registers, struct record *record)
 {
     struct wire_register_record wire = record_to_wire(record, &registers->arena);
+    wire.has_contended = record->contended.counter != 0;
+    if (wire.has_contended)
+        wire.contended = ballot_to_wire(&record->contended);
     record->sequence = put(registers, record->key, &wire);
 }
 
@@ -253,6 +264,7 @@ bool records_restore(struct registers *registers, struct bytes payload)
     if (record == NULL)
         record = acceptor_add(registers, wire.key);
     record->promised = promised;
+    record->contended = wire.has_contended ? ballot_of(&wire.contended) : promised;
     if (wire.has_accepted) {
         record->accepted = accepted;
         record_set_value(record, &wire.value);

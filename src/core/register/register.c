@@ -82,8 +82,8 @@ void send_now(struct registers *registers, uint64_t to, const struct buf *payloa
         registers->output->send(registers->output->context, to, bytes);
 }
 
-void send_when_persisted(struct registers *registers, uint64_t to, uint64_t sequence,
-                         struct buf *payload)
+void send_when_persisted(struct registers *registers, uint64_t to, uint64_t operation,
+                         uint64_t sequence, struct buf *payload)
 {
     if (sequence <= registers->persisted_sequence) {
         send_now(registers, to, payload);
@@ -91,10 +91,28 @@ void send_when_persisted(struct registers *registers, uint64_t to, uint64_t sequ
     }
     if (registers->waiting_count >= WAITING_MAX)
         return;
+    if (registers->waiting_count == 0 ||
+        registers->pending_due_boot_ms > registers->now.boot_ms + PENDING_MS)
+        registers->pending_due_boot_ms = registers->now.boot_ms + PENDING_MS;
     MEM_GROW(registers->waiting, registers->waiting_count, registers->waiting_capacity);
     struct waiting *waiting = &registers->waiting[registers->waiting_count++];
-    *waiting = (struct waiting){.sequence = sequence, .to = to};
+    *waiting = (struct waiting){.sequence = sequence, .to = to, .operation = operation};
     waiting->payload.data = buf_take(payload, &waiting->payload.size_bytes);
+}
+
+/* Lets proposers tell a slow disk from a lost message (proto/registers.md 3.3). */
+static void report_pending(struct registers *registers)
+{
+    if (registers->now.boot_ms < registers->pending_due_boot_ms)
+        return;
+    registers->pending_due_boot_ms = registers->now.boot_ms + PENDING_PERIOD_MS;
+    for (size_t i = 0; i < registers->waiting_count; i++) {
+        const struct waiting *waiting = &registers->waiting[i];
+        buf_auto_t payload = BUF_INIT;
+        wire_put_register_pending(&payload,
+                                  &(struct wire_register_pending){.operation = waiting->operation});
+        send_now(registers, waiting->to, &payload);
+    }
 }
 
 static void release(struct registers *registers)
@@ -135,6 +153,12 @@ static bool take(struct registers *registers, uint64_t from, const struct wire_m
         return true;
     case WIRE_MESSAGE_REGISTER_ACCEPT:
         acceptor_accept(registers, from, &message->as.register_accept);
+        return true;
+    case WIRE_MESSAGE_REGISTER_EXTEND:
+        acceptor_extend(registers, from, &message->as.register_extend);
+        return true;
+    case WIRE_MESSAGE_REGISTER_PENDING:
+        proposer_pending(registers, from, &message->as.register_pending);
         return true;
     case WIRE_MESSAGE_REGISTER_LIST:
         acceptor_list(registers, from, &message->as.register_list);
@@ -229,7 +253,7 @@ void registers_start(struct registers *registers, struct instant now, bool alone
     ASSERT(!registers->started);
     enter(registers, now, output);
     registers->started = true;
-    registers->start_boot_ms = now.boot_ms;
+    registers->start_boot_ms = registers->roster_boot_ms = now.boot_ms;
     registers->driver.due_boot_ms = now.boot_ms + DRIVER_PERIOD_MS;
     registers->query_due_boot_ms = now.boot_ms + QUERY_FAST_MS;
     registers->roster_notified = true; /* A restored roster was already reported. */
@@ -262,6 +286,9 @@ static bool is_valid(const struct register_request *request)
         request->holder.size_bytes > REGISTER_HOLDER_BYTES_MAX || !wire_is_text(request->key) ||
         !wire_is_text(request->holder) || (!lists && is_roster_key(request->key)))
         return false;
+    if (request->verb == REGISTER_EXTEND)
+        return register_pool_of(request->key) == REGISTER_POOL_SYSTEM &&
+               request->duration_ms <= REGISTER_LEASE_MS_MAX;
     bool wants = request->verb == REGISTER_ACQUIRE ||
                  (request->verb == REGISTER_REPLACE && request->holder.size_bytes > 0);
     return !wants ||
@@ -318,6 +345,10 @@ void registers_submit(struct registers *registers, struct instant now,
         operation->duration_ms = request->duration_ms;
         operation->check_sequence = request->check_sequence;
         operation->sequence = request->sequence;
+        operation->age_ms_min = request->age_ms_min;
+        operation->preserves_lease = request->preserves_lease;
+        operation->joins = request->joins;
+        operation->known = request->ballot;
         operation_begin(registers, operation);
     }
     leave(registers);
@@ -336,6 +367,7 @@ void registers_timer(struct registers *registers, struct instant now,
 {
     enter(registers, now, output);
     if (registers->started) {
+        report_pending(registers);
         proposer_timer(registers);
         roster_timer(registers);
         collector_timer(registers);
@@ -350,6 +382,8 @@ boot_ms_t registers_deadline(const struct registers *registers)
     boot_ms_t deadline_ms = roster_deadline(registers);
     if (collector_deadline(registers) < deadline_ms)
         deadline_ms = collector_deadline(registers);
+    if (registers->waiting_count > 0 && registers->pending_due_boot_ms < deadline_ms)
+        deadline_ms = registers->pending_due_boot_ms;
     for (size_t i = 0; i < registers->operations_count; i++) {
         const struct operation *operation = registers->operations[i];
         boot_ms_t due_ms = operation->due_boot_ms < operation->give_up_boot_ms

@@ -12,9 +12,13 @@
 #define WAITING_MAX 4096
 /* The size limit of one list page. */
 #define PAGE_BYTES_MAX 65536
-/* The first round timeout, which covers a WAN round trip and two slow fsyncs. Retries wait
- * longer. */
+/* The first round timeout, which covers a WAN round trip and PENDING_MS. Retries wait longer. */
 #define ROUND_MS 500
+/* An acceptor reports a response that waits for its disk after PENDING_MS, and then periodically. A
+ * proposer waits for two more reports. */
+#define PENDING_MS        200
+#define PENDING_PERIOD_MS 1000
+#define PENDING_WAIT_MS   (2 * PENDING_PERIOD_MS + ROUND_MS)
 /* Randomized exponential backoff after a conflict, so that one competing proposer can finish both
  * rounds. */
 #define BACKOFF_MS     10
@@ -54,6 +58,11 @@ static inline struct ballot ballot_of(const struct wire_ballot *wire)
     return (struct ballot){.counter = wire->counter, .node = wire->node};
 }
 
+static inline struct ballot ballot_of_known(const struct wire_chosen_ballot *known)
+{
+    return (struct ballot){.counter = known->counter, .node = known->node};
+}
+
 static inline struct wire_ballot ballot_to_wire(const struct ballot *ballot)
 {
     return (struct wire_ballot){.counter = ballot->counter, .node = ballot->node};
@@ -75,13 +84,19 @@ struct record {
     size_t value_bytes;
     /* When the value was first accepted; for a restored record, when this process started. */
     boot_ms_t since_boot_ms;
-    uint64_t sequence; /* Disk sequence number of the record's last write. */
+    boot_ms_t promised_boot_ms; /* When it last promised a ballot, or was restored. */
+    uint64_t sequence;          /* Disk sequence number of the record's last write. */
+
+    /* Extensions (proto/registers.md 5.5). Only `contended` is on disk. */
+    struct ballot contended; /* No higher ballot that may end a lease has been promised. */
+    uint64_t extender;       /* The node that last extended a lease; 0 if none has. */
+    boot_ms_t extended_boot_ms, extended_until_boot_ms;
 };
 RB_HEAD(records, record);
 
 struct waiting {
     uint64_t sequence; /* Disk sequence number that must be durable before the message is sent. */
-    uint64_t to;
+    uint64_t to, operation;
     struct bytes payload; /* Owned. */
 };
 
@@ -102,6 +117,7 @@ enum phase {
     PHASE_PREPARING,
     PHASE_ACCEPTING,
     PHASE_LISTING,
+    PHASE_EXTENDING,
 };
 
 struct listing;
@@ -116,14 +132,19 @@ struct operation {
     uint32_t duration_ms;
     bool check_sequence;
     uint64_t sequence;
+    uint64_t age_ms_min;
+    bool preserves_lease, joins;
+    struct wire_chosen_ballot known; /* The request's `ballot`. */
 
+    uint32_t timeout_ms;
     boot_ms_t start_boot_ms, give_up_boot_ms, due_boot_ms;
     uint32_t attempts;
     enum phase phase;
-    bool read_failed; /* The read without a ballot was inconclusive. */
-    bool has_floor;   /* An acceptor has freed records before, possibly this key's. */
-    bool full;        /* An acceptor has reached its register limit. */
-    bool uncertain;   /* The operation has proposed its own value, which may have been accepted. */
+    bool needs_ballot; /* The read without a ballot did not settle the operation. */
+    bool contends;     /* The ballot ends the extensions of a lease, so that it can be replaced. */
+    bool has_floor;    /* An acceptor has freed records before, possibly this key's. */
+    bool full;         /* An acceptor has reached its register limit. */
+    bool uncertain;    /* The operation has proposed its own value, which may have been accepted. */
     uint64_t base_sequence; /* Sequence of the value that the operation tried to replace, or 0. */
 
     /* State of the current attempt. */
@@ -131,6 +152,9 @@ struct operation {
     struct ballot ballot;
     struct register_quorum quorum;
     uint32_t responded, rejected, roster_sent;
+    uint32_t pending; /* The targets that have just reported waiting for their disks. */
+    uint64_t slow_ms; /* How long the last slow round has waited for disks; 0 if none was slow. */
+    boot_ms_t sent_boot_ms;
     uint32_t uniform;       /* The targets whose accepted ballot is `best`. */
     uint32_t responses_max; /* The highest response count of any attempt, for the error message. */
     struct ballot best;
@@ -138,6 +162,7 @@ struct operation {
     uint8_t value[VALUE_BYTES_MAX];
     size_t value_bytes;
     uint64_t age_ms;
+    uint64_t extended_age_ms; /* The least that an acceptor reported; UINT64_MAX if none did. */
     enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
     struct listing *listing;
 };
@@ -180,6 +205,8 @@ struct registers {
     bool roster_notified; /* `roster_changed` has been called for this roster. */
     bool roster_foreign;
     boot_ms_t start_boot_ms;
+    /* When this node started or last changed its roster. It knows no extension from before. */
+    boot_ms_t roster_boot_ms;
     boot_ms_t query_due_boot_ms;
 
     struct records records;
@@ -187,6 +214,7 @@ struct registers {
     uint64_t floor; /* For keys without a record, ballots up to this counter are rejected. */
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
+    boot_ms_t pending_due_boot_ms; /* When `waiting` is next reported, unless it is empty. */
     uint64_t persisted_sequence;
 
     struct operation *operations[REGISTER_OPERATIONS_MAX];
@@ -204,8 +232,8 @@ int bytes_compare(struct bytes a, struct bytes b);
 /* ---- register.c */
 /* Sends a message. Messages to this node wait in the inbox until the current call ends. */
 void send_now(struct registers *registers, uint64_t to, const struct buf *payload);
-void send_when_persisted(struct registers *registers, uint64_t to, uint64_t sequence,
-                         struct buf *payload);
+void send_when_persisted(struct registers *registers, uint64_t to, uint64_t operation,
+                         uint64_t sequence, struct buf *payload);
 void note_counter(struct registers *registers, uint64_t counter);
 
 /* ---- acceptor.c */
@@ -213,6 +241,8 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
                       const struct wire_register_prepare *prepare);
 void acceptor_accept(struct registers *registers, uint64_t from,
                      const struct wire_register_accept *accept);
+void acceptor_extend(struct registers *registers, uint64_t from,
+                     const struct wire_register_extend *extend);
 void acceptor_list(struct registers *registers, uint64_t from,
                    const struct wire_register_list *list);
 void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget);
@@ -234,6 +264,8 @@ void record_set_value(struct record *record, const struct wire_register_value *v
 void record_persist(struct registers *registers, struct record *record);
 /* Deletes the record, after raising `floor` to its promised ballot. */
 void record_forget(struct registers *registers, struct record *record);
+/* Returns how long this acceptor has extended no lease on the key. `record` may be NULL. */
+uint64_t record_extended_age_ms(const struct registers *registers, const struct record *record);
 void records_set_floor(struct registers *registers, uint64_t floor);
 /* Deletes all roster keys if `roster_keys` is set, and otherwise all other keys. */
 void records_erase(struct registers *registers, bool roster_keys);
@@ -257,6 +289,8 @@ enum change {
     CHANGE_CONFLICT, /* The precondition failed. */
     CHANGE_BALLOT,   /* Retry with a higher ballot, so that the lease token increases. */
 };
+/* Returns true if the operation `joins`, and its holder has the lease in `seen`. */
+bool change_joins_holder(const struct operation *operation, const struct wire_register_value *seen);
 /* Computes the change. `seen` is the current value, which may be a tombstone or NULL. */
 enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
@@ -281,6 +315,8 @@ void proposer_accepted(struct registers *registers, uint64_t from,
                        const struct wire_register_accepted *accepted);
 void proposer_rejected(struct registers *registers, uint64_t from,
                        const struct wire_register_reject *reject);
+void proposer_pending(struct registers *registers, uint64_t from,
+                      const struct wire_register_pending *pending);
 void proposer_timer(struct registers *registers);
 /* After a roster change, fails the operations that belong to the old epoch and restarts the
  * rest. */

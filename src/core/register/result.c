@@ -54,13 +54,17 @@ static void put_unavailable(const struct registers *registers, const struct oper
 static void put_conflict(const struct operation *operation, const struct wire_register_value *value,
                          uint64_t age_ms, char *text)
 {
-    if (value == NULL) {
+    if (operation->verb == REGISTER_EXTEND) {
+        (void)snprintf(text, TEXT_BYTES, "the lease must be renewed with a write");
+    } else if (value == NULL) {
         (void)snprintf(text, TEXT_BYTES, "%s not found",
                        operation->verb == REGISTER_WRITE ? "register" : "lease");
     } else if (operation->check_sequence && operation->sequence != value->sequence) {
         (void)snprintf(text, TEXT_BYTES, "it has been modified: its version is %llu, not %llu",
                        (unsigned long long)value->sequence,
                        (unsigned long long)operation->sequence);
+    } else if (age_ms < operation->age_ms_min) {
+        (void)snprintf(text, TEXT_BYTES, "it was written or extended too recently");
     } else if (!value->has_lease) {
         (void)snprintf(text, TEXT_BYTES, "the register is not a lease");
     } else if (operation->verb == REGISTER_WRITE) {
@@ -121,6 +125,19 @@ static size_t drop_tombstones(struct wire_register_record *records, size_t count
     return kept_count;
 }
 
+/* Counts a lease from the start of the request, so that it expires here before it does for any
+ * waiting node (proto/registers.md 5.2). Returns 0 if the operation has granted no time. */
+static boot_ms_t holds_until(const struct operation *operation, const struct wire_lease *lease)
+{
+    bool grants = operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_RENEW ||
+                  (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
+    if (operation->verb == REGISTER_EXTEND)
+        return operation->start_boot_ms + lease_held_ms(operation->duration_ms);
+    return grants && operation->uncertain /* One that joined a lease has proposed nothing. */
+               ? operation->start_boot_ms + lease_held_ms(lease->duration_ms)
+               : 0;
+}
+
 void report(struct registers *registers, const struct operation *operation,
             enum register_outcome outcome)
 {
@@ -142,13 +159,16 @@ void report(struct registers *registers, const struct operation *operation,
         if (!result.has_value)
             result.value = (struct wire_register_value){.sequence = 0};
     }
-    bool grants = operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_RENEW ||
-                  (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
-    if (grants && outcome == REGISTER_DONE)
-        /* Count the lease from the start of the request, so that it expires here before it does for
-         * any waiting node (proto/registers.md 5.2). */
-        result.holds_until_boot_ms =
-            operation->start_boot_ms + lease_held_ms(result.value.lease.duration_ms);
+    if (outcome == REGISTER_DONE)
+        result.holds_until_boot_ms = holds_until(operation, &result.value.lease);
+    if (result.has_value || (outcome == REGISTER_DONE && operation->verb == REGISTER_EXTEND)) {
+        bool has_proposed =
+            operation->phase == PHASE_ACCEPTING || operation->phase == PHASE_EXTENDING;
+        const struct ballot *chosen = has_proposed ? &operation->ballot : &operation->best;
+        result.ballot = (struct wire_chosen_ballot){.counter = chosen->counter,
+                                                    .node = chosen->node,
+                                                    .roster_number = registers->stats.rosters};
+    }
     put_text(registers, operation, &result, text);
     count(registers, outcome);
     registers->output->reply(registers->output->context, &result);

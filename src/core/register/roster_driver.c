@@ -80,6 +80,7 @@ static void enter_roster(struct registers *registers, const struct register_rost
         roster_notify(registers);
     if (concerned)
         records_erase(registers, true);
+    registers->roster_boot_ms = registers->now.boot_ms;
     proposer_restart(registers);
     driver_clear(&registers->driver);
     if (registers->started)

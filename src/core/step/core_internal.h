@@ -469,8 +469,7 @@ void strong_start(struct core *core);
 bool strong_receive(struct core *core, uint64_t node, const struct wire_message *message);
 void strong_request(struct core *core, const struct core_request *request);
 /* Implements `control_output.write_register`. */
-void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
-                  uint64_t sequence);
+void strong_write(void *context, const struct control_register_write *write);
 void strong_lease(struct core *core, const struct control_lease_request *request);
 /* Checks that a majority of the current roster responds, and so has that roster on disk. */
 void strong_confirm_roster(struct core *core);

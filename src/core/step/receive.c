@@ -260,6 +260,8 @@ static bool take_write(struct core *core, uint64_t node, const struct wire_messa
     case WIRE_MESSAGE_REGISTER_LIST:
     case WIRE_MESSAGE_REGISTER_PAGE:
     case WIRE_MESSAGE_REGISTER_FORGET:
+    case WIRE_MESSAGE_REGISTER_EXTEND:
+    case WIRE_MESSAGE_REGISTER_PENDING:
     case WIRE_MESSAGE_ROSTER:
     case WIRE_MESSAGE_ROSTER_QUERY:
         core->stats.messages_rejected += !strong_receive(core, node, message);

@@ -573,7 +573,7 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     submissions_send(core);
     if (core->started)
         settle(core, event->pauses_control);
-    if (event->kind == EVENT_TIMER)
+    if (event->kind == EVENT_TIMER || core->commits->outbox.is_urgent)
         commit_outbox_flush(core);
     commits_leave_trail(core);
     submissions_settle(core, first);

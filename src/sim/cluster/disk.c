@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "checks/contents.h"
 #include "sim_internal.h"
@@ -98,22 +99,37 @@ void sim_disk_collect(struct buf *batch, const struct effect *effect)
     buf_append(batch, effect->payload.data, effect->payload.size_bytes);
 }
 
-/* Makes the disk busy with a sync. On a slow disk, all commits that wait share one. */
-static void sync_disk(struct sim *sim, struct sim_node *node)
+/* On a slow disk, adds the batch to a commit that has yet to begin, as the agent does. */
+static bool join_commit(struct sim *sim, struct sim_node *node, struct buf *batch,
+                        uint64_t sequence)
 {
-    const uint64_t now_ms = node_time_ms(sim, node), sync_ms = prng_between(&sim->prng, 1, 5);
-    const bool is_slow = now_ms < node->slow_sync_until_ms;
-    if (is_slow && node->sync_begin_ms > now_ms)
-        return;
-    node->sync_begin_ms = MAX(node->disk_busy_until_ms, now_ms);
-    node->disk_busy_until_ms = node->sync_begin_ms + (is_slow ? node->slow_sync_ms : sync_ms);
+    for (size_t i = 0; i < sim->heap_count; i++) {
+        struct sim_event *event = sim->heap[i].event;
+        if (event->kind != SIM_PERSISTED || event->to != node->index ||
+            event->incarnation != node->incarnation || event->at_ms != node->disk_busy_until_ms)
+            continue;
+        struct buf joined = BUF_INIT;
+        buf_append_bytes(&joined, event->payload);
+        buf_append_bytes(&joined, bytes_of_buf(batch));
+        buf_fini(batch);
+        sim_release(event->payload);
+        event->payload.data = buf_take(&joined, &event->payload.size_bytes);
+        event->number = sequence;
+        return true;
+    }
+    return false;
 }
 
 void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence)
 {
     if (batch->size_bytes == 0)
         return;
-    sync_disk(sim, node);
+    const uint64_t now_ms = node_time_ms(sim, node), sync_ms = prng_between(&sim->prng, 1, 5);
+    const bool is_slow = now_ms < node->slow_sync_until_ms;
+    if (is_slow && node->sync_begin_ms > now_ms && join_commit(sim, node, batch, sequence))
+        return;
+    node->sync_begin_ms = MAX(node->disk_busy_until_ms, now_ms);
+    node->disk_busy_until_ms = node->sync_begin_ms + (is_slow ? node->slow_sync_ms : sync_ms);
     struct sim_event event = {.kind = SIM_PERSISTED,
                               .to = node->index,
                               .from = node->index,

@@ -100,6 +100,7 @@ void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *
     if (pod != NULL) {
         pod->stopping = true;
         apps_check_stop(sim, node, pod);
+        slowness_check_stop(sim, node, pod, (const char *)effect->text.data);
     }
     check_rollout(sim);
     check_drained(sim, node, effect->pod_uid);
@@ -147,9 +148,9 @@ static void end_pod(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
     ASSERT(wire_assignment_decode(pod->tag, &arena, &assignment) == WIRE_OK);
     pod->finished = true;
     pod->ready = false;
-    pod->failed = jobs_has(&assignment)
-                      ? jobs_pod_fails(sim, &assignment)
-                      : pod->late || (pod->is_cron_run && prng_below(&sim->job_prng, 8) == 0);
+    pod->failed = jobs_has(&assignment) ? jobs_pod_fails(sim, &assignment)
+                                        : pod->late || (pod->is_cron_run && !sim->options.slow &&
+                                                        prng_below(&sim->job_prng, 8) == 0);
     pod->late = false;
     node->used_cpu_milli -= pod->cpu_milli;
     node->used_memory_bytes -= pod->memory_bytes;
@@ -221,6 +222,7 @@ void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_ev
         return;
     sim_trace(sim, "m%u: the shim stops pod %02x%02x at its deadline", node->index, pod->uid[0],
               pod->uid[1]);
+    slowness_check_stop(sim, node, pod, "its deadline has passed");
     if (node->core == NULL || pod->stopping) {
         drop_pod(node, pod);
         return;

@@ -31,6 +31,14 @@ static bool holds_lease_now(const struct trial *trial, const struct trial_client
            voter_clock_ms(trial, &trial->nodes[client->node]) < client->holds_until_ms;
 }
 
+static void check_only_holder(struct trial *trial, const struct trial_client *client)
+{
+    for (uint32_t i = 0; i < trial->clients_count && holds_lease_now(trial, client); i++)
+        if (i != client->index && holds_lease_now(trial, &trial->clients[i]))
+            trial_break(trial, "invariant 2: %s and %s hold the lease at once", client->holder,
+                        trial->clients[i].holder);
+}
+
 /* Records a lease grant and checks that no other client holds the lease (invariant 2). */
 static void note_grant(struct trial *trial, struct trial_client *client,
                        const struct register_result *result)
@@ -44,6 +52,8 @@ static void note_grant(struct trial *trial, struct trial_client *client,
     client->holds_until_ms = result->holds_until_boot_ms;
     client->token = token;
     client->lease_sequence = result->value.sequence;
+    client->duration_ms = result->value.lease.duration_ms;
+    client->ballot = result->ballot;
     if (!holds_lease_now(trial, client))
         return;
     trial->result->grants += !renewed;
@@ -54,10 +64,18 @@ static void note_grant(struct trial *trial, struct trial_client *client,
                     (unsigned long long)token, (unsigned long long)trial->token_max);
     trial->token_max = token;
     trial->token_holder = client->index;
-    for (uint32_t i = 0; i < trial->clients_count; i++)
-        if (i != client->index && holds_lease_now(trial, &trial->clients[i]))
-            trial_break(trial, "invariant 2: %s and %s hold the lease at once", client->holder,
-                        trial->clients[i].holder);
+    check_only_holder(trial, client);
+}
+
+static void note_extension(struct trial *trial, struct trial_client *client,
+                           const struct register_result *result)
+{
+    if (result->outcome == REGISTER_CONFLICT)
+        client->ballot.counter = 0;
+    if (result->outcome != REGISTER_DONE)
+        return;
+    client->holds_until_ms = result->holds_until_boot_ms;
+    check_only_holder(trial, client);
 }
 
 /* ---- Requests */
@@ -124,6 +142,20 @@ static void submit(struct trial *trial, struct trial_client *client,
     voter_submit(trial, node, request);
 }
 
+/* An extension neither reads nor changes the value, so it is not part of the history. */
+static void extend(struct trial *trial, struct trial_client *client)
+{
+    const struct register_request request = {.id = ++trial->requests,
+                                             .verb = REGISTER_EXTEND,
+                                             .key = bytes_of_string(keys[KEY_LEASE]),
+                                             .duration_ms = client->duration_ms,
+                                             .ballot = client->ballot};
+    client->request = request.id;
+    client->verb = request.verb;
+    trial_trace(trial, "%s at n%u extends its lease", client->holder, client->node);
+    voter_submit(trial, node_of(trial, client), &request);
+}
+
 void client_act(struct trial *trial, struct trial_client *client)
 {
     struct trial_node *node = node_of(trial, client);
@@ -132,6 +164,10 @@ void client_act(struct trial *trial, struct trial_client *client)
         return;
     if (node->registers == NULL || node->paused) {
         act_again(trial, client, trial->think_us * 2);
+        return;
+    }
+    if (client->holds_lease && client->ballot.counter != 0 && prng_below(&trial->prng, 8) != 0) {
+        extend(trial, client);
         return;
     }
     client->key = (uint32_t)prng_below(&trial->prng, TRIAL_KEYS);
@@ -276,7 +312,10 @@ void client_reply(struct trial *trial, const struct register_result *result)
     trial->result->hash =
         hash64_pair(trial->result->hash, (uint64_t)result->outcome ^ trial->now_us << 8);
     count(trial, result->outcome);
-    note(trial, client, result);
+    if (client->verb == REGISTER_EXTEND)
+        note_extension(trial, client, result);
+    else
+        note(trial, client, result);
     bool grants = client->verb == REGISTER_ACQUIRE || client->verb == REGISTER_RENEW ||
                   client->verb == REGISTER_REPLACE;
     if (result->outcome == REGISTER_DONE && grants)
@@ -289,6 +328,7 @@ void client_reply(struct trial *trial, const struct register_result *result)
 
 void client_lost(struct trial *trial, struct trial_client *client, bool power)
 {
+    client->ballot.counter = 0; /* It is valid only in one run of the agent. */
     if (power)
         client->holds_lease = false; /* A client loses power with its node. */
     if (client->request == 0)

@@ -70,6 +70,8 @@ struct trial_client {
     uint64_t token;
     uint64_t seen_sequence;  /* Last sequence that the client saw in the plain register. */
     uint64_t lease_sequence; /* Sequence of the client's last lease grant or renewal. */
+    uint32_t duration_ms;    /* Of that grant. */
+    struct wire_chosen_ballot ballot;
 };
 
 struct trial {

@@ -81,7 +81,7 @@ void soak_run(struct sim *sim)
     uint64_t begin_ms = MINUTE_MS + MINUTE_MS / 2 - SIM_EPOCH_WALL_MS % MINUTE_MS;
     if (!sim_run_until(sim, begin_ms))
         return;
-    once_create_cronjob(sim, &sim->nodes[0], sim->options.cron_forbids ? "Forbid" : "Allow", 1);
+    once_create_cronjob(sim, &sim->nodes[0], sim->options.cron_forbids ? "Forbid" : "Allow", 1, 0);
     for (uint64_t sample = 1; sample <= SAMPLES_COUNT; sample++) {
         uint64_t runs = sim->options.cron_runs * sample / SAMPLES_COUNT;
         if (!sim_run_until(sim, begin_ms + runs * MINUTE_MS))

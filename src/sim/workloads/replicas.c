@@ -452,8 +452,10 @@ void replicas_run(struct sim *sim)
         replicas_boot_later(sim, &sim->nodes[i], i == 0 ? 0 : 1000);
     if (replicas_run_for(sim, 30000))
         create_all(sim, &sim->nodes[0]);
-    if (replicas_await(sim, has_one_replica, SETTLE_MS_MAX,
-                       "invariant 54: volumes get no replicas")) {
+    if (sim->options.slow) {
+        slowness_run(sim);
+    } else if (replicas_await(sim, has_one_replica, SETTLE_MS_MAX,
+                              "invariant 54: volumes get no replicas")) {
         run_faults(sim);
         settle(sim);
     }

@@ -69,15 +69,15 @@ uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends)
 }
 
 void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
-                         uint32_t parallelism)
+                         uint32_t parallelism, uint32_t retries)
 {
     char text[512];
     (void)snprintf(text, sizeof(text),
                    "{apiVersion: batch/v1, kind: CronJob, metadata: {name: f}, spec: {schedule: "
-                   "'* * * * *', concurrencyPolicy: %s, jobTemplate: {spec: {backoffLimit: 0, "
+                   "'* * * * *', concurrencyPolicy: %s, jobTemplate: {spec: {backoffLimit: %u, "
                    "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
                    "containers: [{name: c, image: 'i:0'}]}}}}}}",
-                   policy, parallelism, parallelism);
+                   policy, retries, parallelism, parallelism);
     request_write(sim, node, CORE_CREATE, CRONJOB_KEY, text);
 }
 
@@ -142,7 +142,7 @@ void once_write(struct sim *sim)
         return;
     sim->writes_left--;
     if (once->pods_count == 0)
-        once_create_cronjob(sim, node, "Forbid", 1 + (uint32_t)(sim->options.seed % 2));
+        once_create_cronjob(sim, node, "Forbid", 1 + (uint32_t)(sim->options.seed % 2), 0);
     else if (prng_below(&sim->job_prng, 4) == 0 && find_pod(node, once->pods_count - 1, &object))
         apply_pod(sim, node, once->pods_count - 1, sim->requests);
     if (once->pods_count < PODS_MAX - PODS_SPARE)
@@ -179,7 +179,8 @@ static void check_job_start(struct sim *sim, const struct sim_pod *pod,
 {
     struct sim_once *once = once_of(sim);
     struct job_start start = {.ordinal = pod->slot.ordinal,
-                              .creation = pod->is_cron_run ? pod->generation : 0};
+                              .creation =
+                                  pod->is_cron_run && !sim->options.slow ? pod->generation : 0};
     memcpy(start.job_uid, pod->slot.workload_uid, sizeof(start.job_uid));
     for (uint32_t i = 0; i < once->job_starts_count; i++) {
         const struct job_start *other = &once->job_starts[i];

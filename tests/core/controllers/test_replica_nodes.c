@@ -26,11 +26,11 @@ static bool write_object(void *context, const struct control_write *write)
     return true;
 }
 
-static void write_register(void *context, uint64_t number, const char *name, struct bytes value,
-                           uint64_t sequence)
+static void write_register(void *context, const struct control_register_write *write)
 {
-    (void)context, (void)number, (void)name, (void)sequence;
-    (void)snprintf(written, sizeof(written), "%.*s", (int)value.size_bytes, value.data);
+    (void)context;
+    (void)snprintf(written, sizeof(written), "%.*s", (int)write->value.size_bytes,
+                   write->value.data);
     requests_count++;
 }
 

@@ -43,7 +43,8 @@ START_TEST(a_deleted_register_is_freed_and_its_sequence_keeps_increasing)
             group_restart(group, node);
     }
     ck_outcome(group_delete(group, 0, "leases/a/b"), REGISTER_CONFLICT);
-    group_run(group, PASSES_MS); /* The failed request left a promise to collect. */
+    /* The failed request left a promise, which is kept for as long as its operation can last. */
+    group_run(group, REGISTER_SLOW_MS_MAX + PASSES_MS);
     expect_records(group, 3, 0);
     group_free(group);
 }

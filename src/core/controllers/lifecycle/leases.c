@@ -2,8 +2,9 @@
  * even during a partition. Such a pod starts only after a majority of the voters grants this node a
  * lease on its name (proto/registers.md 5), and stops before the lease expires.
  *
- * The lease is renewed every 3 s. After 9 s without a majority the pod is stopped. The shim, which
- * runs even without the agent, kills it 1 s before another node can get the lease.
+ * The lease is extended every second, which waits for no disk (docs/adr/0189). After 9 s without a
+ * majority the pod is stopped. The shim, which runs even without the agent, kills it 1 s before
+ * another node can get the lease.
  *
  * The successor of a dead node assigns the slot as usual and reports that it is waiting for the
  * lease. The lease of a stopped pod is released, so that the next pod starts immediately.
@@ -108,7 +109,9 @@ static void send_request(const struct reconcile_context *ctx, struct control_lea
         .holder = bytes_of_buf(&holder),
         .token = lease->token,
         .duration_ms = LEASE_MS,
+        .ballot = lease->ballot,
     };
+    lease->is_extending = verb == CONTROL_LEASE_EXTEND;
     lease->ticket = request.ticket; /* Set first, because the response may be synchronous. */
     ctx->output->request_lease(ctx->output->context, &request);
 }
@@ -122,25 +125,48 @@ static struct control_lease *find_by_ticket(struct control *control, uint64_t ti
     return NULL;
 }
 
+static void note_grant(struct control_lease *lease, const struct control_lease_response *response,
+                       boot_ms_t now_boot_ms)
+{
+    boot_ms_t until_boot_ms = response->until_boot_ms;
+    /* The lease's previous holder may have completed the Job. Delay the start until that result can
+     * arrive. */
+    if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
+        lease->start_boot_ms = now_boot_ms + LEASE_RENEW_MS;
+    if (!lease->is_extending)
+        lease->token = response->token;
+    /* A pod that started on a nearly used-up grant would soon be stopped. */
+    bool is_stale = until_boot_ms < now_boot_ms + LEASE_MS - LEASE_RENEW_MS;
+    bool awaits_extension = is_stale && response->ballot.counter != 0 && lease->pod != NULL &&
+                            lease->pod->state == POD_ASSIGNED;
+    if (until_boot_ms != 0 && !awaits_extension) {
+        lease->until_boot_ms = until_boot_ms;
+        lease->is_assumed = false;
+    }
+    lease->ballot = response->ballot;
+    lease->again_ms = 0;
+    if (is_stale)
+        lease->next_request_boot_ms = now_boot_ms;
+    else if (lease->ballot.counter != 0) /* All extensions of a node share a wakeup. */
+        lease->next_request_boot_ms = now_boot_ms - now_boot_ms % LEASE_EXTEND_MS + LEASE_EXTEND_MS;
+    else
+        lease->next_request_boot_ms = now_boot_ms + LEASE_RENEW_MS;
+}
+
 void control_on_lease_response(struct control *control,
                                const struct control_lease_response *response, boot_ms_t now_boot_ms)
 {
     struct control_lease *lease = find_by_ticket(control, response->ticket);
-    if (lease == NULL)
+    if (lease == NULL) {
+        fencing_note_extension(control, response);
         return;
+    }
     lease->ticket = 0;
     lease->outcome = response->outcome;
     (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)response->holder.size_bytes,
                    (const char *)response->holder.data);
     if (response->outcome == CONTROL_LEASE_GRANTED) {
-        /* The lease's previous holder may have completed the Job. Delay the start until that result
-         * can arrive. */
-        if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
-            lease->start_boot_ms = now_boot_ms + LEASE_RENEW_MS;
-        lease->token = response->token;
-        lease->until_boot_ms = response->until_boot_ms;
-        lease->again_ms = 0;
-        lease->next_request_boot_ms = now_boot_ms + LEASE_RENEW_MS;
+        note_grant(lease, response, now_boot_ms);
     } else {
         lease->again_ms = lease->again_ms == 0 ? AGAIN_MS : lease->again_ms * 2;
         if (lease->again_ms > AGAIN_MS_MAX)
@@ -233,8 +259,11 @@ void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
         return;
     leases_new(ctx, pod, assignment);
     pod->lease->until_boot_ms = ctx->view->now.boot_ms + LEASE_MS;
-    if (pod->run_lease != NULL)
+    pod->lease->is_assumed = true;
+    if (pod->run_lease != NULL) {
         pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
+        pod->run_lease->is_assumed = true;
+    }
 }
 
 /* Appends why the pod is still waiting for its lease. Appends nothing if a response may arrive
@@ -295,8 +324,8 @@ void lease_limit_pod(const struct reconcile_context *ctx, struct control_pod *po
 {
     boot_ms_t until_boot_ms = fencing_until(ctx->control, pod);
     if (pod->lease != NULL &&
-        (pod->lease->token == 0 || (pod->run_lease != NULL && pod->run_lease->token == 0)))
-        return; /* The pod was adopted, and its lease is not renewed yet. */
+        (pod->lease->is_assumed || (pod->run_lease != NULL && pod->run_lease->is_assumed)))
+        return;
     if (pod->lease != NULL && until_of(pod) < until_boot_ms)
         until_boot_ms = until_of(pod);
     if (until_boot_ms == 0 || until_boot_ms == pod->limit_boot_ms)
@@ -316,13 +345,21 @@ void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod
     pod_stop(ctx, pod, reason, false);
 }
 
+static enum control_lease_verb next_verb(const struct control_lease *lease)
+{
+    bool is_granted = lease->outcome == CONTROL_LEASE_GRANTED;
+    if (lease->ballot.counter != 0 &&
+        (is_granted || (lease->is_extending && lease->outcome == CONTROL_LEASE_UNDECIDED)))
+        return CONTROL_LEASE_EXTEND;
+    /* A shared lease is reacquired instead of renewed, because other pods change its token. */
+    return is_granted && !lease->shared ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE;
+}
+
 static void request_if_due(const struct reconcile_context *ctx, struct control_lease *lease,
                            bool started)
 {
     struct control_workload *workload = lease->pod->workload;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    /* A shared lease is reacquired instead of renewed, because other pods change its token. */
-    bool renews = lease->outcome == CONTROL_LEASE_GRANTED && !lease->shared;
     bool is_due = lease->ticket == 0 && lease->next_request_boot_ms <= now_boot_ms;
     if (is_due && !started && workload->cron_lease != NULL && ctx->view->lacks_majority) {
         /* Wait for a majority, so that this node first learns whether others completed the run
@@ -331,7 +368,7 @@ static void request_if_due(const struct reconcile_context *ctx, struct control_l
         lease->again_ms = AGAIN_MS_MAX;
         lease->next_request_boot_ms = now_boot_ms + AGAIN_MS_MAX;
     } else if (is_due) {
-        send_request(ctx, lease, renews ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE);
+        send_request(ctx, lease, next_verb(lease));
     }
     if (lease->ticket == 0)
         workload_schedule(ctx->control, workload, lease->next_request_boot_ms);

@@ -7,7 +7,7 @@
 
 /* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000
-/* Poll interval while waiting for a permit handover to reach the disk. */
+/* Least poll interval while waiting for a permit handover to reach the disk. */
 #define DISK_POLL_MS 5
 /* How long to wait for the final writes of a node that has left. */
 #define LEFT_MS 5000
@@ -132,7 +132,8 @@ static void complete_handover(const struct reconcile_context *ctx,
     if (is_counted && once->promise_sequence == 0)
         once->promise_sequence = ctx->view->disk_requested;
     if (!is_counted || ctx->view->disk_reached < once->promise_sequence) {
-        requeue_after(ctx, workload, disk_is_stuck(ctx) ? RETRY_MS : DISK_POLL_MS);
+        uint64_t poll_ms = DISK_POLL_MS + (ctx->view->now.boot_ms - once->promised_boot_ms) / 8;
+        requeue_after(ctx, workload, disk_is_stuck(ctx) || poll_ms > RETRY_MS ? RETRY_MS : poll_ms);
         return;
     }
     permit->holder = permit->next;

@@ -149,6 +149,24 @@ bool fencing_has_pods(const struct control *control, const struct tracked_volume
     return false;
 }
 
+void fencing_note_extension(struct control *control, const struct control_lease_response *response)
+{
+    struct tracked_volume *volume = tracked_from(control, "");
+    while (volume != NULL && volume->extension.ticket != response->ticket)
+        volume = tracked_after(volume);
+    if (volume == NULL)
+        return;
+    struct lease_extension *extension = &volume->extension;
+    extension->ticket = 0;
+    control->replication->requests_count--;
+    if (extension->ballot.counter != 0 && response->until_boot_ms > volume->until_boot_ms)
+        volume->until_boot_ms = response->until_boot_ms;
+    if (response->outcome != CONTROL_LEASE_UNDECIDED &&
+        extension->ballot.counter == extension->sent_counter)
+        extension->ballot = response->ballot;
+    tracked_schedule(control, volume, 0);
+}
+
 boot_ms_t tracked_until(const struct tracked_volume *volume)
 {
     if (volume->tracked_boot_ms == 0)

@@ -94,9 +94,12 @@ static void send_query(const struct reconcile_context *ctx, const uint8_t waiter
         query->number = ++control->queries_sent_count;
         TAILQ_INSERT_TAIL(&control->queries, query, link);
         control->queries_count++;
-        ctx->output->write_register(ctx->output->context, query->number,
-                                    model_binding_register(subject->key, name),
-                                    (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
+        ctx->output->write_register(
+            ctx->output->context,
+            &(struct control_register_write){.number = query->number,
+                                             .name = model_binding_register(subject->key, name),
+                                             .value = {(const uint8_t *)text, size_bytes},
+                                             .sequence = sequence});
     }
 }
 

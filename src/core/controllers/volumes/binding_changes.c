@@ -146,7 +146,8 @@ static void request_register(const struct change_run *run, enum change_state nex
 {
     struct binding_change *change = run->change;
     enter(change, next);
-    binding_request_send(run->ctx, &change->request, change->claim.key, binding, 0, sequence);
+    binding_request_send(run->ctx, &change->request, change->claim.key, binding, 0,
+                         (struct control_register_write){.sequence = sequence});
 }
 
 static void decide(const struct change_run *run)

@@ -46,7 +46,7 @@ void binding_publish_node(const struct reconcile_context *ctx, const struct mode
 
 void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
                           const char *claim_key, const struct model_binding *binding,
-                          uint32_t idle_id, uint64_t sequence)
+                          uint32_t idle_id, struct control_register_write write)
 {
     char name[MODEL_BINDING_REGISTER_BYTES];
     size_t size_bytes = 0;
@@ -60,11 +60,12 @@ void binding_request_send(const struct reconcile_context *ctx, struct binding_re
                                   json_integer((json_int_t)ctx->view->now.wall_ms));
     MEM_AUTO char *text = model_dump_generated(json, &size_bytes);
     *request = (struct binding_request){.number = ++ctx->control->queries_sent_count,
-                                        .is_write = sequence != SEQUENCE_READ,
+                                        .is_write = write.sequence != SEQUENCE_READ,
                                         .sent_boot_ms = ctx->view->now.boot_ms};
-    ctx->output->write_register(ctx->output->context, request->number,
-                                model_binding_register(claim_key, name),
-                                (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
+    write.number = request->number;
+    write.name = model_binding_register(claim_key, name);
+    write.value = (struct bytes){(const uint8_t *)text, size_bytes};
+    ctx->output->write_register(ctx->output->context, &write);
 }
 
 static void note_response(struct binding_request *request,
@@ -78,6 +79,7 @@ static void note_response(struct binding_request *request,
     request->has_value = json != NULL && model_binding_decode(json, &request->value);
     request->sequence = response->sequence;
     request->age_ms = response->age_ms;
+    request->ballot = response->ballot;
     request->idle_id = (uint32_t)field_number(json, "idle", 0);
     request->renewed_wall_ms = (wall_ms_t)field_number(json, "renewed", 0);
 }
@@ -128,25 +130,38 @@ static uint32_t idle_id_to_store(const struct tracked_volume *volume,
 }
 
 static void send(const struct reconcile_context *ctx, struct tracked_volume *volume,
-                 const struct model_binding *binding, uint64_t sequence)
+                 const struct model_binding *binding, struct control_register_write write)
 {
     if (volume->request.number != 0)
         return;
-    uint32_t idle_id = sequence != SEQUENCE_READ ? idle_id_to_store(volume, binding) : 0;
+    uint32_t idle_id = write.sequence != SEQUENCE_READ ? idle_id_to_store(volume, binding) : 0;
     volume->may_store_idle = volume->may_store_idle || idle_id != 0;
     ctx->control->replication->requests_count++;
-    binding_request_send(ctx, &volume->request, volume->claim.key, binding, idle_id, sequence);
+    binding_request_send(ctx, &volume->request, volume->claim.key, binding, idle_id, write);
+}
+
+static bool is_held_here(const struct reconcile_context *ctx, const struct model_binding *binding)
+{
+    return binding->node == ctx->control->config.node && !binding->promoting;
 }
 
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
-    send(ctx, volume, &volume->claim.binding, SEQUENCE_READ);
+    send(ctx, volume, &volume->claim.binding,
+         (struct control_register_write){.sequence = SEQUENCE_READ});
 }
 
 void binding_request_write(const struct reconcile_context *ctx, struct tracked_volume *volume,
                            const struct model_binding *binding)
 {
-    send(ctx, volume, binding, volume->sequence);
+    const struct model_binding *stored = &volume->claim.binding;
+    struct control_register_write write = {.sequence = volume->sequence};
+    /* An extension leaves the sequence as it is, so the voters must check the age again. */
+    if (is_held_here(ctx, stored))
+        write.preserves_lease = is_held_here(ctx, binding);
+    else if (stored->leased && !stored->promoting)
+        write.age_ms_min = LEASE_MS + LEASE_DRIFT_MS;
+    send(ctx, volume, binding, write);
 }
 
 bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -171,6 +186,8 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
         volume->written_boot_ms = (int64_t)ctx->view->now.boot_ms - (int64_t)volume->age_ms;
         volume->stored_idle_id = request.idle_id;
         volume->renewed_wall_ms = request.renewed_wall_ms;
+        if (is_held_here(ctx, binding))
+            volume->extension.ballot = request.ballot;
         /* Only a write rules out that an earlier, undecided one still takes effect. */
         volume->may_store_idle = request.idle_id != 0 || (volume->may_store_idle && !has_written);
         return has_written;
@@ -179,6 +196,6 @@ bool binding_request_finish(const struct reconcile_context *ctx, struct tracked_
      * only with the knowledge of this node's peers. */
     if (!request.is_write && volume->claim_state == CLAIM_BOUND && ctx->view->may_heal &&
         !binding_request_is_superseded(ctx->view->store, &volume->claim, &request))
-        send(ctx, volume, binding, request.sequence);
+        send(ctx, volume, binding, (struct control_register_write){.sequence = request.sequence});
     return false;
 }

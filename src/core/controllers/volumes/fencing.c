@@ -2,9 +2,9 @@
  *
  * A node confirms that the volume is still its own by rewriting the binding's register, before it
  * starts the first pod. If the binding is `leased`, each rewrite is also a lease, and pods get a
- * deadline as in lifecycle/leases.c. The voters report how long a value has been unchanged, so
- * another node can see that the lease has expired. Its compare-and-set then fails if the lease was
- * renewed after all.
+ * deadline as in lifecycle/leases.c. The node then extends the lease without writes. The voters
+ * report for how long it has done neither, so another node can see that the lease has expired. Its
+ * compare-and-set then fails if the lease was renewed or extended after all.
  *
  * Only the volume's node changes `leased`. It sets the flag after its pods have deadlines, and
  * lifts the deadlines after it has cleared the flag.
@@ -14,11 +14,11 @@
  *
  * An agent that stops in order gives up the leases of the volumes that are in use. Their pods then
  * keep running, and no node takes them over (docs/adr/0187). */
+#include "base/bytes.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "replication.h"
 
-/* The clocks of the holder and of the voters may each drift by 1% (proto/registers.md 5.2). */
-#define DRIFT_MS (LEASE_MS / 100 + 2)
 /* Retry delay after a request that did not renew the lease. */
 #define RETRY_MS 250
 /* With this many outstanding requests, only leases that pods need are renewed. Unused PVCs could
@@ -143,7 +143,7 @@ bool fencing_has_expired(const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
     return volume->sequence != 0 &&
-           (binding->promoting || (binding->leased && volume->age_ms >= LEASE_MS + DRIFT_MS));
+           (binding->promoting || (binding->leased && volume->age_ms >= LEASE_MS + LEASE_DRIFT_MS));
 }
 
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms)
@@ -173,7 +173,8 @@ static void note_write(const struct reconcile_context *ctx, struct tracked_volum
         volume->fenced_disk_sequence = ctx->view->disk_requested;
     bool is_leased = volume->claim.binding.leased || wants_lease(ctx->control, volume);
     tenure_set(volume, is_leased ? TENURE_LEASED : TENURE_HELD);
-    volume->until_boot_ms = volume->read_boot_ms + LEASE_MS - DRIFT_MS;
+    volume->until_boot_ms =
+        max_u64(volume->until_boot_ms, volume->read_boot_ms + LEASE_MS - LEASE_DRIFT_MS);
 }
 
 /* Returns the value that `leased` should have. It is set only once the VolumeReplication is on
@@ -196,6 +197,37 @@ static bool needs_new_time(const struct reconcile_context *ctx, const struct tra
                volume->read_boot_ms + tracked_rewrite_ms(volume);
 }
 
+static bool is_yielding(const struct reconcile_context *ctx, const struct tracked_volume *volume)
+{
+    return volume->claim.binding.leased && ctx->view->now.boot_ms < volume->yields_until_boot_ms;
+}
+
+static void extend(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    struct lease_extension *extension = &volume->extension;
+    char name[MODEL_BINDING_REGISTER_BYTES];
+    boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (extension->ballot.counter == 0 || extension->ticket != 0 ||
+        !(tenure_is_fenced(volume) || wants_lease(ctx->control, volume)) ||
+        now_boot_ms < extension->due_boot_ms || is_yielding(ctx, volume))
+        return;
+    bool has_pods = fencing_has_pods(ctx->control, volume);
+    if (!has_pods && ctx->control->replication->requests_count >= BUSY_REQUESTS)
+        return;
+    extension->due_boot_ms =
+        now_boot_ms - now_boot_ms % VOLUME_TICK_MS + (has_pods ? LEASE_EXTEND_MS : LEASE_RENEW_MS);
+    extension->ticket = ++ctx->control->tickets_count;
+    extension->sent_counter = extension->ballot.counter;
+    ctx->control->replication->requests_count++;
+    const struct control_lease_request request = {
+        .ticket = extension->ticket,
+        .verb = CONTROL_LEASE_EXTEND,
+        .name = bytes_of_string(model_binding_register(volume->claim.key, name)),
+        .duration_ms = LEASE_MS,
+        .ballot = extension->ballot};
+    ctx->output->request_lease(ctx->output->context, &request);
+}
+
 static void renew(const struct reconcile_context *ctx, struct tracked_volume *volume)
 {
     const struct binding_request *last = &volume->request;
@@ -211,8 +243,10 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
                                                                   : RETRY_MS);
     if (last->number != 0 || (volume->tenure == TENURE_HELD && !wants && !volume->may_store_idle))
         return;
-    if (binding.leased && ctx->view->now.boot_ms < volume->yields_until_boot_ms)
+    if (is_yielding(ctx, volume))
         return;
+    if (is_renewed && !is_outdated && binding.leased && volume->extension.ballot.counter != 0)
+        return; /* There is nothing to write, and extensions keep the lease. */
     if (tenure_is_confirmed(volume) && binding.leased && wants && !is_outdated &&
         ctx->control->replication->requests_count >= BUSY_REQUESTS &&
         !fencing_has_pods(ctx->control, volume))
@@ -249,8 +283,10 @@ static void hold(const struct reconcile_context *ctx, struct tracked_volume *vol
     if (has_written)
         note_write(ctx, volume);
     update_idle_period(ctx, volume);
-    if (volume->claim_state != CLAIM_DELETED)
-        renew(ctx, volume);
+    if (volume->claim_state == CLAIM_DELETED)
+        return;
+    extend(ctx, volume);
+    renew(ctx, volume);
 }
 
 static void lose(const struct reconcile_context *ctx, struct tracked_volume *volume)
@@ -276,6 +312,7 @@ void fencing_reconcile(const struct reconcile_context *ctx, struct tracked_volum
         if (volume->tenure != TENURE_NONE && volume->tenure != TENURE_LOST)
             lose(ctx, volume);
         volume->yields_until_boot_ms = 0;
+        volume->extension.ballot.counter = 0;
     }
     if (volume->tenure != TENURE_NONE)
         fence_pods(ctx, volume, has_written);

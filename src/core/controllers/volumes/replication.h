@@ -21,8 +21,24 @@ struct binding_request {
     bool has_value;
     struct model_binding value;
     uint64_t sequence, age_ms;
+    struct wire_chosen_ballot ballot;
     uint32_t idle_id;
     wall_ms_t renewed_wall_ms;
+};
+
+/* Extensions of a volume's lease. They continue while a write waits for the voters' disks. */
+struct lease_extension {
+    /* Of a value that names this node; zeroed if none is known. */
+    struct wire_chosen_ballot ballot;
+    uint64_t ticket;       /* Of the outstanding request; 0 if there is none. */
+    uint64_t sent_counter; /* Of that request's ballot. */
+    boot_ms_t due_boot_ms;
+};
+
+/* The node that a refresh copies from, and the revision of the binding that named it. */
+struct replica_source {
+    uint64_t node;
+    uint32_t revision;
 };
 
 /* This node's replica. */
@@ -85,6 +101,7 @@ struct tracked_volume {
     enum tenure tenure;
     /* When the lease ends or the volume was lost; 0 if this agent has not held the lease. */
     boot_ms_t until_boot_ms;
+    struct lease_extension extension;
     uint64_t fenced_disk_sequence; /* The last disk write before pods were fenced. */
     /* The lease is not renewed before this time, because part of the group has failed over. */
     boot_ms_t yields_until_boot_ms;
@@ -143,10 +160,10 @@ struct replication {
 };
 
 /* ---- binding_requests.c */
-/* Writes `binding`, with the idle period unless that is 0, if the register has `sequence`. */
+/* Writes `binding`, with the idle period unless that is 0, on the conditions in `write`. */
 void binding_request_send(const struct reconcile_context *ctx, struct binding_request *request,
                           const char *claim_key, const struct model_binding *binding,
-                          uint32_t idle_id, uint64_t sequence);
+                          uint32_t idle_id, struct control_register_write write);
 /* Returns true if the response shows that the register belongs to a newer PVC of the same name. */
 bool binding_request_is_superseded(const struct store *store, const struct group_volume *claim,
                                    const struct binding_request *response);
@@ -160,7 +177,8 @@ void binding_set_node(const struct control_view *view, struct model_binding *bin
 void binding_publish_node(const struct reconcile_context *ctx, const struct model_binding *binding);
 /* The two requests of a tracked volume do nothing while another one is outstanding. */
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume);
-/* Writes `binding`, unless the register has changed since `volume->sequence`. */
+/* Writes `binding`, unless the register has changed since `volume->sequence`, or another node's
+ * lease in it has not expired. */
 void binding_request_write(const struct reconcile_context *ctx, struct tracked_volume *volume,
                            const struct model_binding *binding);
 /* Processes the response, if it has arrived. Returns true if a write has succeeded. */
@@ -257,6 +275,8 @@ void tracked_remove(struct replication *replication, struct tracked_volume *volu
 void fencing_note_claims(struct control_pod *pod, const struct model_workload *spec);
 /* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
 void fencing_note_stop(struct control *control, const struct control_pod *pod);
+/* Takes the response to an extension of a volume's lease. Ignores any other ticket. */
+void fencing_note_extension(struct control *control, const struct control_lease_response *response);
 bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume);
 /* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
  * and 0 if that is not known yet. */

@@ -182,7 +182,7 @@ static bool is_needed(const struct reconcile_context *ctx, const struct tracked_
     const struct store *store = ctx->view->store;
     uint64_t self = ctx->control->config.node;
     if (volume->replica.exists || volume->replica.task.number != 0 || volume->request.number != 0 ||
-        volume->replica.orphan_revision != 0)
+        volume->extension.ticket != 0 || volume->replica.orphan_revision != 0)
         return true;
     /* Pods must stay fenced even if the volume's objects are quarantined. After a deletion, they
      * belong to a new PVC of the same name. */

@@ -11,8 +11,10 @@
 #include "members/majority.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
+#include "shoal/features.h"
 #include "shoal/leases.h"
 #include "shoal/volume_moves.h"
+#include "writes/commits.h"
 
 /* A node gets a vote after it has been up for VOTER_STABLE_MS, which outlasts agent startup and
  * flapping links. It loses the vote after being down for VOTER_GONE_MS, which outlasts a reboot
@@ -34,9 +36,12 @@ struct registers *strong_new(const struct core_config *config)
 
 /* ---- Callbacks of the register module */
 
+/* The messages of one step share datagrams, so many leases cost a busy node few more steps. */
 static void send(void *context, uint64_t node, struct bytes payload)
 {
-    send_to_node(context, node, payload);
+    struct core *core = context;
+    commit_outbox_add(core, node, payload);
+    core->commits->outbox.is_urgent = true;
 }
 
 static uint64_t persist(void *context, struct bytes key, struct bytes payload)
@@ -161,12 +166,25 @@ static void put_response(struct core *core, const struct register_result *result
 #define OWN_LEASE    (UINT64_C(1) << 62)
 #define OWN_ROSTER   (OWN_REGISTER | OWN_LEASE)
 
+static bool extends_leases(const struct core *core)
+{
+    return core_all_support(core, CORE_FEATURE_LEASE_EXTENSIONS);
+}
+
+/* Without a ballot, the controllers renew their leases with writes, which every version sees. */
+static struct wire_chosen_ballot ballot_to_extend(const struct core *core,
+                                                  const struct register_result *result)
+{
+    return extends_leases(core) ? result->ballot : (struct wire_chosen_ballot){.counter = 0};
+}
+
 static void deliver_register_response(struct core *core, const struct register_result *result)
 {
     struct control_register_response response = {.number = result->id & ~OWN_REGISTER,
                                                  .value = result->value.body,
                                                  .sequence = result->value.sequence,
                                                  .age_ms = result->age_ms,
+                                                 .ballot = ballot_to_extend(core, result),
                                                  .code = codes[result->outcome],
                                                  .message = result->text};
     if (result->outcome == REGISTER_DONE)
@@ -201,6 +219,7 @@ static void deliver_lease_response(struct core *core, const struct register_resu
         response.outcome = CONTROL_LEASE_GRANTED;
         response.token = result->value.lease.token;
         response.until_boot_ms = result->holds_until_boot_ms;
+        response.ballot = ballot_to_extend(core, result);
     } else if (result->outcome == REGISTER_CONFLICT) {
         response.outcome = CONTROL_LEASE_TAKEN;
         if (result->has_value && result->value.has_lease)
@@ -284,15 +303,16 @@ static void submit(struct core *core, const struct register_request *request)
     registers_submit(core->registers, core->now, &keyed, &output);
 }
 
-void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
-                  uint64_t sequence)
+void strong_write(void *context, const struct control_register_write *write)
 {
-    const struct register_request register_request = {.id = number | OWN_REGISTER,
+    const struct register_request register_request = {.id = write->number | OWN_REGISTER,
                                                       .verb = REGISTER_WRITE,
-                                                      .key = {(const uint8_t *)name, strlen(name)},
-                                                      .body = value,
+                                                      .key = bytes_of_string(write->name),
+                                                      .body = write->value,
                                                       .check_sequence = true,
-                                                      .sequence = sequence};
+                                                      .sequence = write->sequence,
+                                                      .age_ms_min = write->age_ms_min,
+                                                      .preserves_lease = write->preserves_lease};
     submit(context, &register_request);
 }
 
@@ -378,23 +398,26 @@ void strong_timer(struct core *core)
 }
 
 /* Timeout of the controllers' register requests. It is shorter than a client's, so that a lost
- * request is retried soon. */
+ * request is retried soon. An extension retries by itself, and may wait longer for slow nodes. */
 #define CONTROL_TIMEOUT_MS 2000
 
 void strong_lease(struct core *core, const struct control_lease_request *request)
 {
     static const enum register_verb verbs[] = {[CONTROL_LEASE_ACQUIRE] = REGISTER_ACQUIRE,
                                                [CONTROL_LEASE_RENEW] = REGISTER_RENEW,
-                                               [CONTROL_LEASE_RELEASE] = REGISTER_RELEASE};
-    struct register_output output = output_of(core);
-    const struct register_request register_request = {.id = request->ticket | OWN_LEASE,
-                                                      .verb = verbs[request->verb],
-                                                      .key = request->name,
-                                                      .holder = request->holder,
-                                                      .token = request->token,
-                                                      .duration_ms = request->duration_ms,
-                                                      .timeout_ms = CONTROL_TIMEOUT_MS};
-    registers_submit(core->registers, core->now, &register_request, &output);
+                                               [CONTROL_LEASE_RELEASE] = REGISTER_RELEASE,
+                                               [CONTROL_LEASE_EXTEND] = REGISTER_EXTEND};
+    const struct register_request register_request = {
+        .id = request->ticket | OWN_LEASE,
+        .verb = verbs[request->verb],
+        .key = request->name,
+        .holder = request->holder,
+        .token = request->token,
+        .duration_ms = request->duration_ms,
+        .joins = request->verb == CONTROL_LEASE_ACQUIRE && extends_leases(core),
+        .ballot = request->ballot,
+        .timeout_ms = request->verb == CONTROL_LEASE_EXTEND ? 0 : CONTROL_TIMEOUT_MS};
+    submit(core, &register_request);
 }
 
 void strong_confirm_roster(struct core *core)

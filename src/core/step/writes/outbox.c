@@ -37,4 +37,5 @@ void commit_outbox_flush(struct core *core)
     for (size_t i = 0; i < outbox->count; i++)
         send_to_node(core, outbox->datagrams[i].node, bytes_of_buf(&outbox->datagrams[i].payload));
     commit_outbox_fini(outbox);
+    outbox->is_urgent = false;
 }

@@ -18,6 +18,7 @@ struct commit_outbox {
         struct buf payload;
     } datagrams[OUTBOX_DATAGRAMS_MAX];
     size_t count;
+    bool is_urgent; /* Flush at the end of this step. */
 };
 
 void commit_outbox_fini(struct commit_outbox *outbox);

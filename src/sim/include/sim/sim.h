@@ -57,6 +57,7 @@ struct sim_options {
     bool run_once;         /* Users create only work that must not run twice. */
     bool admission;        /* An unreliable webhook mutates all pods. */
     bool replicas;         /* Users create only replicated volumes and their pods. */
+    bool slow;             /* Pods with leases run on slow nodes, without other faults. */
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
     bool history;          /* Clients race for a few objects, and no pods run. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */

@@ -127,18 +127,24 @@ struct control_request {
 };
 
 /* Leases on names, granted by a majority of the voters (proto/registers.md 5). */
-enum control_lease_verb { CONTROL_LEASE_ACQUIRE, CONTROL_LEASE_RENEW, CONTROL_LEASE_RELEASE };
+enum control_lease_verb {
+    CONTROL_LEASE_ACQUIRE, /* Is granted no time if it finds a later `ballot` of the same holder. */
+    CONTROL_LEASE_RENEW,
+    CONTROL_LEASE_RELEASE,
+    CONTROL_LEASE_EXTEND, /* Needs no disk write. Also for the register of a volume's binding. */
+};
 struct control_lease_request {
     uint64_t ticket; /* Request ID, returned in the response; 0 if no response is wanted. */
     enum control_lease_verb verb;
     struct bytes name, holder;
     uint64_t token; /* The token of the lease to renew or release. */
     uint32_t duration_ms;
+    struct wire_chosen_ballot ballot; /* From the last response that showed this holder. */
 };
 enum control_lease_outcome {
     CONTROL_LEASE_UNDECIDED, /* No majority responded, or its decision is unknown. */
     CONTROL_LEASE_GRANTED,
-    CONTROL_LEASE_TAKEN,
+    CONTROL_LEASE_TAKEN, /* After an extension, this means only that the ballot is outdated. */
 };
 struct control_lease_response {
     uint64_t ticket;
@@ -146,6 +152,17 @@ struct control_lease_response {
     uint64_t token;          /* The lease's token, if it was granted. */
     boot_ms_t until_boot_ms; /* If granted, when the holder must consider the lease expired. */
     struct bytes holder;     /* For CONTROL_LEASE_TAKEN, the name of the holder's node. */
+    struct wire_chosen_ballot ballot; /* Zeroed if the lease cannot be extended. */
+};
+
+/* A compare-and-set on a strong register. See `struct register_request`. */
+struct control_register_write {
+    uint64_t number; /* Request ID, returned in the response. */
+    const char *name;
+    struct bytes value;
+    uint64_t sequence; /* That of the expected value, or 0 for none. */
+    uint64_t age_ms_min;
+    bool preserves_lease;
 };
 
 /* Callbacks into the core, which stores records and sends them to peers. The core fills in `seq`,
@@ -166,10 +183,8 @@ struct control_output {
     /* Requests the object with this UID, or its tombstone, from `node` and a few other peers. */
     void (*fetch_object)(void *context, const char *key, const uint8_t uid[static 16],
                          uint64_t node);
-    /* Starts a compare-and-set on a strong register. `sequence` is that of the expected value, or 0
-     * for none. The response arrives later in `control_on_register_response`, with `number`. */
-    void (*write_register)(void *context, uint64_t number, const char *name, struct bytes value,
-                           uint64_t sequence);
+    /* The response arrives in `control_on_register_response`. */
+    void (*write_register)(void *context, const struct control_register_write *write);
     /* The response arrives in `control_on_lease_response`, possibly before this call returns. */
     void (*request_lease)(void *context, const struct control_lease_request *request);
     /* Removes a terminating local pod from the endpoints on all nodes. Completion is reported later
@@ -266,7 +281,8 @@ struct control_register_response {
     enum control_register_result kind;
     struct bytes value;
     uint64_t sequence;
-    uint64_t age_ms; /* After a conflict: the register has held `value` for at least this long. */
+    uint64_t age_ms; /* After a conflict: `value` was neither written nor extended for this long. */
+    struct wire_chosen_ballot ballot; /* Zeroed if a lease in `value` cannot be extended. */
     enum error_code code; /* For CONTROL_REGISTER_UNDECIDED: the error that a client gets. */
     const char *message;
 };

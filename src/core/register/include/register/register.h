@@ -29,6 +29,8 @@
 #define REGISTER_LEASE_MS_MIN       1000
 #define REGISTER_LEASE_MS_MAX       600000
 #define REGISTER_TIMEOUT_MS_DEFAULT 5000
+/* An operation that waits only for the voters' disks outlasts its timeout, up to this limit. */
+#define REGISTER_SLOW_MS_MAX 30000
 /* A register that is never written. Reading it checks that a quorum responds. */
 #define REGISTER_PROBE_KEY "probe"
 
@@ -59,6 +61,10 @@ enum register_verb {
     REGISTER_REPLACE,
     /* Deletes the value, including any lease. Fails with a conflict if there is none. */
     REGISTER_DELETE,
+    /* Restarts a lease of `duration_ms` without a disk write (proto/registers.md 5.5). Requires the
+     * `ballot` of a result that showed the caller as the holder, and a key in REGISTER_POOL_SYSTEM.
+     * After a conflict, which has no value, the caller needs a later ballot. */
+    REGISTER_EXTEND,
     /* Lists keys with the prefix `key`, which may be empty. Not linearizable as a whole. */
     REGISTER_LIST,
 };
@@ -79,6 +85,14 @@ struct register_request {
      * whether to take the lease even if it is held. `overrides` requires `check_sequence`. */
     struct bytes object;
     bool overrides;
+    /* For `REGISTER_WRITE`: the value must have been neither written nor extended for this long. */
+    uint64_t age_ms_min;
+    /* For `REGISTER_WRITE`: the holder of a lease writes a value that leaves the lease with it. */
+    bool preserves_lease;
+    /* For `REGISTER_ACQUIRE`: if `holder` has the lease at a ballot above `ballot`, succeed without
+     * a write. The result then grants no time, but has a ballot to extend. */
+    bool joins;
+    struct wire_chosen_ballot ballot;
     uint32_t timeout_ms; /* 0 means `REGISTER_TIMEOUT_MS_DEFAULT`. */
 };
 
@@ -99,8 +113,9 @@ struct register_result {
     enum register_outcome outcome;
     bool has_value; /* False if the register is empty or its value is unknown. */
     struct wire_register_value value;
-    uint64_t age_ms; /* A lower bound on the value's age. */
-    /* After an acquire or renew, the time until which the holder may rely on the lease. */
+    uint64_t age_ms; /* A lower bound on the time since the value was written or extended. */
+    struct wire_chosen_ballot ballot; /* A ballot at which a quorum accepted `value`. */
+    /* After an acquire, renew or extend, the time until which the holder may rely on the lease. */
     boot_ms_t holds_until_boot_ms;
     const struct wire_register_record
         *records; /* The result of `REGISTER_LIST` in key order, without roster keys. */
