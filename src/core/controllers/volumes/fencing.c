@@ -143,7 +143,7 @@ bool fencing_has_expired(const struct tracked_volume *volume)
 {
     const struct model_binding *binding = &volume->claim.binding;
     return volume->sequence != 0 &&
-           (binding->promoting || (binding->leased && volume->age_ms >= LEASE_MS + LEASE_DRIFT_MS));
+           (binding->promoting || (binding->leased && volume->age_ms >= LEASE_EXPIRED_MS));
 }
 
 bool fencing_is_released(const struct tracked_volume *volume, boot_ms_t now_boot_ms)

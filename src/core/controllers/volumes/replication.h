@@ -9,6 +9,8 @@
 
 /* How often a tracked volume is reconciled if nothing wakes it. */
 #define VOLUME_TICK_MS 1000
+/* The age at which another node may take over a volume that has a lease. */
+#define LEASE_EXPIRED_MS (LEASE_MS + LEASE_DRIFT_MS)
 /* No value has this sequence number, so a write that expects it only returns the current value. */
 #define SEQUENCE_READ UINT64_MAX
 
