@@ -121,6 +121,15 @@ static struct wire_container_status as_shown(const struct wire_assignment *assig
     return status;
 }
 
+/* Includes the earlier pods of the slot that were stopped for their leases (docs/adr/0189). */
+static json_int_t restart_count(const struct wire_assignment *assignment,
+                                const struct wire_container_status *status)
+{
+    const bool is_main = !status->init && status->ephemeral.size_bytes == 0;
+    const json_int_t count = (json_int_t)status->restarts + (is_main ? assignment->lease_stops : 0);
+    return count < INT32_MAX ? count : INT32_MAX;
+}
+
 static void add_container(const struct wire_assignment *assignment,
                           const struct wire_container_status *reported, const json_t *spec,
                           json_t *lists)
@@ -132,7 +141,7 @@ static void add_container(const struct wire_assignment *assignment,
     json_t *image_id = model_image_id(image, json_text(digest));
     json_t *json = json_pack(
         "{s:o, s:b, s:I, s:s, s:o, s:o, s:b}", "name", present_text(status->name), "ready",
-        (int)pod_container_is_done(status, spec), "restartCount", (json_int_t)status->restarts,
+        (int)pod_container_is_done(status, spec), "restartCount", restart_count(assignment, status),
         "image", image, "imageID", image_id, "state", container_state(assignment, status, spec),
         "started", status->state == WIRE_CONTAINER_STATE_RUNNING);
     if (status->devices.size_bytes > 0)

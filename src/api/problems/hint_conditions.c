@@ -53,6 +53,8 @@ static const struct {
     {"ClonedDisk", "Stop the agent that runs on the copy of the disk, and join that host as a new "
                    "node with an empty data directory."},
     {"CronJobsBlocked", fix_voters},
+    {"LeaseNotRenewed", "Find out from `journalctl -u shoal` on {name} why it could not reach most "
+                        "voters. This warning lasts an hour."},
     {"NoMajority", fix_voters},
     {"VolumeMoveStuck", fix_voters},
     {"DiskFull", fix_disk},

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
+#include "lifecycle/lease_stops.h"
 #include "scheduling/scheduling.h"
 #include "volumes/replication.h"
 
@@ -96,6 +97,7 @@ void control_assignment_received(struct control *control, const struct wire_assi
                                          assignment->workload_key.size_bytes);
         (void)workload_ensure(control, assignment->slot.workload_uid, key);
     }
+    lease_stops_observe(control, assignment);
     control_assignments_changed(control, assignment->slot.workload_uid, now_boot_ms);
 }
 

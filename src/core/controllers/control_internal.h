@@ -309,6 +309,19 @@ struct control_lease {
     char holder[64]; /* The node that holds the lease if it is taken; may be truncated. */
 };
 
+/* See lifecycle/lease_stops.c. Further slots overwrite the oldest. */
+#define LEASE_STOPS_MAX 128
+struct lease_stops {
+    struct stopped_slot {
+        uint8_t workload_uid[16];
+        uint32_t ordinal, count;
+    } slots[LEASE_STOPS_MAX]; /* Those whose last pod was stopped for its lease, on any node. */
+    size_t noted_count;
+    uint32_t reported_count; /* The pods of this node. */
+    boot_ms_t reported_until_boot_ms;
+    char problem[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+};
+
 struct control_decline {
     uint8_t workload_uid[16];
     uint32_t ordinal;
@@ -388,6 +401,7 @@ struct control {
     uint64_t queries_sent_count;
     struct replication *replication; /* Replicated volumes (volumes/replication.h). */
     struct control_leases leases;
+    struct lease_stops lease_stops;
     bool has_orphaned_leases; /* Some lease may have lost its pod. */
     uint64_t tickets_count;
     struct object_tasks tasks;

@@ -379,7 +379,8 @@ static void read_quorum(struct registers *registers, struct operation *operation
         operation_finish(registers, operation, REGISTER_UNKNOWN);
     else if (change == CHANGE_WRITE || change == CHANGE_BALLOT)
         begin_with_ballot(registers, operation, must_contend(operation, seen));
-    else if (!is_chosen)
+    /* A node that only waits for a lease loses nothing if the holder's value was never chosen. */
+    else if (!is_chosen && !(operation->joins && change == CHANGE_CONFLICT))
         begin_with_ballot(registers, operation, false);
     else if (change == CHANGE_NOTHING)
         operation_finish(registers, operation, REGISTER_DONE);

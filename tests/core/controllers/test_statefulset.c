@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "control_internal.h"
+#include "controllers/lease_stops.h"
 #include "world.h"
 
 static struct world world;
@@ -219,6 +220,35 @@ START_TEST(without_a_majority_a_pod_stops_in_time)
 }
 END_TEST
 
+static uint32_t reporting_nodes(uint64_t in_ms)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < 5; i++)
+        count += control_lease_stops(world.nodes[i].control, world.now_ms + in_ms)[0] != '\0';
+    return count;
+}
+
+START_TEST(a_stop_for_the_lease_is_counted_and_reported)
+{
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    ck_assert_uint_eq(reporting_nodes(0), 0);
+    for (uint32_t count = 1; count <= 2; count++) {
+        world.no_majority = true;
+        world_run(&world, 14000);
+        world.no_majority = false;
+        await(1, 3000);
+        ck_assert_uint_eq(members().assignments[0]->lease_stops, count);
+    }
+    ck_assert_uint_gt(reporting_nodes(3500000), 0);
+    ck_assert_uint_eq(reporting_nodes(3700000), 0);
+    world_apply_statefulset(&world, 0, 2, 1, "");
+    world_run(&world, 5000);
+    await(1, 3000);
+    ck_assert_uint_eq(members().assignments[0]->lease_stops, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/statefulset");
@@ -233,6 +263,7 @@ int main(void)
     tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
     tcase_add_test(tcase, an_old_version_pod_keeps_its_lease_when_the_agent_restarts);
     tcase_add_test(tcase, without_a_majority_a_pod_stops_in_time);
+    tcase_add_test(tcase, a_stop_for_the_lease_is_counted_and_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -25,6 +25,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "lifecycle/lease_stops.h"
 #include "volumes/replication.h"
 
 /* A pod is killed this long before its lease expires. */
@@ -342,6 +343,12 @@ void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod
     uint64_t left_ms = kill_boot_ms > now_boot_ms ? kill_boot_ms - now_boot_ms : 1;
     if (pod->grace_ms > left_ms)
         pod->grace_ms = left_ms;
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
+    if (now != NULL && pod->state == POD_STARTED) {
+        struct wire_assignment assignment = *now;
+        lease_stops_record(ctx, &assignment, reason);
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+    }
     pod_stop(ctx, pod, reason, false);
 }
 

@@ -10,6 +10,7 @@
 #define CAUSE_PREEMPTION "PreemptionByScheduler"
 #define CAUSE_TAINT      "DeletionByTaintManager"
 #define CAUSE_NODE       "TerminationByKubelet"
+#define CAUSE_LEASE      "LeaseNotRenewed"
 
 /* Advances the assignment's phase to what `status`, a report of the runtime, implies. */
 void phase_advance(struct wire_assignment *assignment, const struct wire_assignment *status);

@@ -3,6 +3,7 @@
 
 #include "control_internal.h"
 #include "controllers/control.h"
+#include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "scheduling/scheduling.h"
 
@@ -67,6 +68,7 @@ void control_pod_status(struct control *control, const struct control_view *view
         pod_finish(&ctx, pod);
     if (wire_assignment_equal(&assignment, now))
         return;
+    lease_stops_observe(control, &assignment);
     const bool has_new_phase = assignment.phase != now->phase;
     bool has_new_images = has_images(&assignment) && !has_images(now);
     pod_publish(&ctx, &assignment, NULL, 0);

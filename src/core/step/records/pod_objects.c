@@ -129,6 +129,7 @@ void pods_update_tag(struct wire_assignment *tag, const struct wire_assignment *
     tag->mutation = last->mutation;
     tag->phase = last->phase;
     tag->disruption = last->disruption;
+    tag->lease_stops = last->lease_stops;
     tag->stopping_wall_ms = last->stopping_wall_ms;
     tag->grace_s = last->grace_s;
 }

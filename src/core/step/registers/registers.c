@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "binding_registers.h"
+#include "controllers/lease_stops.h"
 #include "controllers/volume_moves.h"
 #include "core_internal.h"
 #include "members/majority.h"
@@ -366,7 +367,7 @@ bool strong_sees_majority(const struct core *core)
     return has_majority(core, 0);
 }
 
-static void report_lost_majority(struct core *core)
+static void report_voter_problems(struct core *core)
 {
     bool is_lost = !core->config.safe_mode && swim_start_hold_over(core) && !has_majority(core, 0);
     const char *key = is_lost ? control_leased_cronjob(core->store) : NULL;
@@ -386,6 +387,8 @@ static void report_lost_majority(struct core *core)
                      : NULL);
     problems_set(core, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
     problems_set(core, "VolumeMoveStuck", PROBLEM_ERROR, control_stuck_move(core->control));
+    problems_set(core, "LeaseNotRenewed", PROBLEM_WARNING,
+                 control_lease_stops(core->control, core->now.boot_ms));
     core->majority_check_boot_ms = core->now.boot_ms + MAJORITY_CHECK_MS;
 }
 
@@ -393,7 +396,7 @@ void strong_timer(struct core *core)
 {
     struct register_output output = output_of(core);
     if (core->majority_check_boot_ms <= core->now.boot_ms)
-        report_lost_majority(core);
+        report_voter_problems(core);
     registers_timer(core->registers, core->now, &output);
 }
 
