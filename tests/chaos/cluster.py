@@ -147,7 +147,7 @@ class Cluster:
             advice = output + status.problems(node.shoal('status', timeout_s=10, quiet=True).output)
             if 'shoal lease reset' in advice and self._majority_is_lost(node):
                 journal.detail(f'Shoal advises:\n{advice}')
-                self.votes_lost = not node.shoal(*RESET).ok
+                self.votes_lost = not self.reset_voters(node)
             elif adoption := re.search(r'`shoal (volume adopt [^`]* --node (\S+) --replace)`', advice):
                 journal.detail(f'Shoal advises:\n{advice}')
                 if adoption[2] != self.client.node:
@@ -155,6 +155,13 @@ class Cluster:
                 self.advised_adoptions_count += node.shoal(*adoption[1].split()).ok
             elif 'shoal volume adopt' in advice:
                 self._handle_orphans(node, advice, obstructive='unbound volume' in output)
+
+    def reset_voters(self, node):
+        """Resets the voters, whose state the caller knows to be gone. Returns true on success."""
+        result = node.shoal(*RESET)
+        if confirmation := re.search(r'--off-for-good=\S+', result.output):
+            result = node.shoal(*RESET, confirmation[0])
+        return result.ok
 
     def _majority_is_lost(self, node):
         """The manual allows a reset only if voters are lost for good, and not merely slow to return."""

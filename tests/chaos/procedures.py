@@ -5,7 +5,7 @@ import time
 
 import faults
 import journal
-from cluster import FAILOVER_S, MANIFEST, RECOVERY_S, RESET, SHARED
+from cluster import FAILOVER_S, MANIFEST, RECOVERY_S, SHARED
 
 TIMEOUT = ('--timeout', '20s')
 STORAGE, PASSWORD = SHARED / 'storage', ('--password-file', SHARED / 'password')
@@ -167,7 +167,8 @@ def restore_cluster(cluster, random, first=None):
     _restore(cluster, first)
     cluster.found(first)
     first.synchronized = True
-    cluster.must(*RESET, via=first)
+    if not cluster.reset_voters(first):
+        raise journal.Failure(f'the voters cannot be reset on {first}')
     for node in others:
         cluster.join(node)
     for node in cluster.members():

@@ -32,7 +32,8 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
         "$(machine_exec m2 shoal get pvc diary -o json | jq '.status.shoal.replication.replicas[0].complete')"
     machine_power_off m1
     expect_soon 60 "the advice" status_says m2 "shoal volume failover"
-    machine_exec m2 shoal lease reset --voters-are-lost
+    expect_match "the refusal" "two writers.*--off-for-good=m1" "$(machine_exec m2 shoal lease reset --voters-are-lost 2>&1)"
+    machine_exec m2 shoal lease reset --voters-are-lost --off-for-good=m1
     machine_exec m2 shoal volume failover diary --node-is-off --yes
     expect_soon 60 "the pod has its data" diary_says 2 m2
     expect_match "the Event" "FailedOver .*replica on m2" "$(machine_exec m2 shoal get events)"

@@ -303,12 +303,16 @@ const struct backend leases_backend = {.get = get,
                                        .serve_implicit = nodes_lease_serve,
                                        .always_renews = true};
 
-/* ---- POST /shoal/v1/roster/reset?voters-are-lost=true */
+/* ---- POST /shoal/v1/roster/reset?voters-are-lost=true[&off-for-good=NODE,...] */
 
 void roster_reset_handle(struct api_request *request)
 {
     const struct core_register_request strong = {.verb = CORE_ROSTER_RESET};
-    const struct core_request core_request = {.verb = CORE_REGISTER, .key = "", .strong = &strong};
+    const char *off = request_query(request, "off-for-good");
+    const struct core_request core_request = {.verb = CORE_REGISTER,
+                                              .key = "",
+                                              .body = bytes_of_string(off != NULL ? off : ""),
+                                              .strong = &strong};
     if (!request_strict_flag(request, "voters-are-lost")) {
         respond_failure(request, 400, "BadRequest", NULL,
                         "set voters-are-lost=true to confirm that the voters are permanently lost");

@@ -24,6 +24,9 @@ static const struct cli_option show_options[] = {
 static const struct cli_option reset_options[] = {
     {.name = "voters-are-lost",
      .help = "Confirm that the other voters are permanently lost, not partitioned"},
+    {.name = "off-for-good",
+     .value = "NODE,...",
+     .help = "Confirm that these voters never start again with their state"},
     {.name = NULL},
 };
 
@@ -181,8 +184,12 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
-    const struct client_request request = {.method = "POST",
-                                           .path = "/shoal/v1/roster/reset?voters-are-lost=true"};
+    buf_auto_t path = BUF_INIT;
+    const char *off = cli_value(arguments, "off-for-good");
+    buf_append_text(&path, "/shoal/v1/roster/reset?voters-are-lost=true");
+    if (off != NULL)
+        percent_append(&path, "&off-for-good=", off);
+    const struct client_request request = {.method = "POST", .path = buf_text(&path)};
     if (!cli_flag(arguments, "voters-are-lost", false)) {
         (void)error_set(&error, ERROR_INVALID,
                         "this makes the agent's node the only voter on leases. State known only "
@@ -236,8 +243,11 @@ const struct cli_command command_lease_reset = {
         "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
         "permanently lost, never during a partition. State known only to the lost voters is gone, "
         "and\n"
-        "a holder may still rely on a lease they granted, so first wait for the longest lease.",
-    .examples = "shoal lease reset --voters-are-lost",
+        "a holder may still rely on a lease they granted, so first wait for the longest lease.\n"
+        "\n"
+        "Lost voters that start without reaching this node grant leases again. If they are a\n"
+        "majority, you must therefore name them with --off-for-good.",
+    .examples = "shoal lease reset --voters-are-lost --off-for-good=m1,m3",
     .options = reset_options,
     .remote = true,
     .acts_on_one_node = true,

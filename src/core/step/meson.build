@@ -40,6 +40,7 @@ step_lib = static_library('step', combine ? units : files(
     'registers/binding_registers.c',
     'registers/lease_objects.c',
     'registers/registers.c',
+    'registers/roster_reset.c',
     'replication/anti_entropy.c',
     'replication/archive.c',
     'replication/bootstrap.c',

@@ -247,6 +247,39 @@ START_TEST(a_lost_majority_is_a_problem_until_it_returns)
 }
 END_TEST
 
+static const struct response *reset_voters(size_t peer, const char *off)
+{
+    const struct core_register_request reset = {.verb = CORE_ROSTER_RESET};
+    return await(submit(peer, (struct core_request){.verb = CORE_REGISTER,
+                                                    .key = "",
+                                                    .body = {(const uint8_t *)off, strlen(off)},
+                                                    .strong = &reset}));
+}
+
+START_TEST(a_reset_demands_the_names_of_a_majority_that_could_return)
+{
+    static const size_t counts[] = {2, 3, 5};
+    const size_t last = counts[_i] - 1, lost_count = (size_t)_i + 1;
+    char off[256], part[256];
+    start(counts[_i]);
+    for (size_t i = 0; i < lost_count; i++)
+        cluster_kill(&c, i);
+    cluster_run(&c, 20000);
+    const struct response *refusal = reset_voters(last, "");
+    ck_assert_int_eq(refusal->code, ERROR_CONFLICT);
+    (void)snprintf(off, sizeof(off), "%s", strstr(refusal->text, "--off-for-good=") + 15);
+    size_t named_count = 1;
+    for (const char *at = off; *at != '\0'; at++)
+        named_count += *at == ',';
+    ck_assert_uint_eq(named_count, lost_count);
+    (void)snprintf(part, sizeof(part), "%.*s", (int)strlen(off) - 1, off);
+    ck_assert_int_eq(reset_voters(last, part)->code, ERROR_CONFLICT);
+    ck_assert_int_eq(create_register(last), ERROR_UNAVAILABLE);
+    ck_assert_int_eq(reset_voters(last, off)->code, ERROR_NONE);
+    ck_assert_int_eq(create_register(last), ERROR_NONE);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/leave");
@@ -259,6 +292,7 @@ int main(void)
     tcase_add_test(tcase, reinstalling_one_node_after_another_keeps_the_majority);
     tcase_add_test(tcase, an_earlier_identity_stays_superseded_after_its_successor_has_left);
     tcase_add_test(tcase, a_lost_majority_is_a_problem_until_it_returns);
+    tcase_add_loop_test(tcase, a_reset_demands_the_names_of_a_majority_that_could_return, 0, 3);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
     tcase_add_loop_test(tcase, no_departure_loses_registers, 0, 3);

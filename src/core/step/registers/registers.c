@@ -12,6 +12,7 @@
 #include "members/majority.h"
 #include "model/object/binding_register.h"
 #include "model/object/owner.h"
+#include "roster_reset.h"
 #include "shoal/features.h"
 #include "shoal/leases.h"
 #include "shoal/volume_moves.h"
@@ -448,6 +449,19 @@ bool core_is_voter(const struct core *core)
     return register_roster_is_voter(registers_roster(core->registers), core->node);
 }
 
+/* The request's body lists the nodes that are off for good. */
+static void reset_voters(struct core *core, const struct core_request *request)
+{
+    struct register_output output = output_of(core);
+    buf_auto_t why = BUF_INIT;
+    const bool is_safe = roster_reset_is_safe(core, request->body, &why);
+    if (is_safe)
+        registers_reset(core->registers, core->now, &output);
+    reply(core, &(struct register_result){.id = request->id,
+                                          .outcome = is_safe ? REGISTER_DONE : REGISTER_CONFLICT,
+                                          .text = buf_text(&why)});
+}
+
 void strong_request(struct core *core, const struct core_request *request)
 {
     static const enum register_verb verbs[] = {
@@ -457,12 +471,9 @@ void strong_request(struct core *core, const struct core_request *request)
         [CORE_LEASE_REPLACE] = REGISTER_REPLACE, [CORE_REGISTER_DELETE] = REGISTER_DELETE,
     };
     const struct core_register_request *strong = request->strong;
-    struct register_output output = output_of(core);
     ASSERT(strong != NULL && request->id < OWN_LEASE);
     if (strong->verb == CORE_ROSTER_RESET) {
-        registers_reset(core->registers, core->now, &output);
-        reply(core,
-              &(struct register_result){.id = request->id, .outcome = REGISTER_DONE, .text = ""});
+        reset_voters(core, request);
         return;
     }
     const struct register_request register_request = {

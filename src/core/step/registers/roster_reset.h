@@ -1,0 +1,13 @@
+/* Decides whether the voters may be reset (proto/registers.md 4.6). */
+#ifndef SHOAL_STEP_REGISTERS_ROSTER_RESET_H
+#define SHOAL_STEP_REGISTERS_ROSTER_RESET_H
+
+#include "base/buf.h"
+
+struct core;
+
+/* Returns true if the other voters cannot form a majority again, given that the nodes in the
+ * comma-separated list `off` never return. Otherwise appends the reason to `why`. */
+bool roster_reset_is_safe(const struct core *core, struct bytes off, struct buf *why);
+
+#endif
