@@ -165,13 +165,6 @@ static struct ballot next_ballot(struct registers *registers)
 
 void operation_begin(struct registers *registers, struct operation *operation)
 {
-    if (operation->verb == REGISTER_EXTEND &&
-        (operation->known.counter == 0 ||
-         operation->known.counter >> EPOCH_SHIFT != registers->roster.epoch ||
-         operation->known.roster_number != registers->stats.rosters)) {
-        operation_finish(registers, operation, REGISTER_CONFLICT);
-        return;
-    }
     if (registers->roster.epoch == 0) {
         wait(registers, operation, operation->give_up_boot_ms - registers->now.boot_ms);
         return;
@@ -589,6 +582,8 @@ void proposer_restart(struct registers *registers)
             operation_finish(registers, operation,
                              /* These operations apply only to the old epoch. */
                              REGISTER_UNAVAILABLE);
+        else if (operation->verb == REGISTER_EXTEND)
+            operation_finish(registers, operation, REGISTER_CONFLICT);
         else
             operation_begin(registers, operation);
     }

@@ -320,6 +320,12 @@ static bool has_capacity(const struct registers *registers, const struct registe
            (request->verb != REGISTER_LIST || lists_count < LEASE_LISTS_MAX);
 }
 
+static bool is_current(const struct registers *registers, const struct wire_chosen_ballot *ballot)
+{
+    return ballot->counter != 0 && ballot->counter >> EPOCH_SHIFT == registers->roster.epoch &&
+           ballot->roster_number == registers->stats.rosters;
+}
+
 void registers_submit(struct registers *registers, struct instant now,
                       const struct register_request *request, struct register_output *output)
 {
@@ -330,6 +336,8 @@ void registers_submit(struct registers *registers, struct instant now,
         reject_request(registers, request->id, REGISTER_INVALID,
                        "a key must be 1 to 253 bytes of UTF-8, a value 1 to 512 bytes, a holder 1 "
                        "to 128 bytes of UTF-8, and a lease 1 to 600 seconds");
+    } else if (request->verb == REGISTER_EXTEND && !is_current(registers, &request->ballot)) {
+        reject_request(registers, request->id, REGISTER_CONFLICT, "the voters have changed");
     } else if (!has_capacity(registers, request) ||
                (operation = operation_new(registers, (int)request->verb, request->key,
                                           request->body, request->timeout_ms)) == NULL) {

@@ -9,6 +9,7 @@
 #include "gossip/gossip.h"
 #include "keys/ring.h"
 #include "members/capacity.h"
+#include "members/outbox.h"
 #include "membership/member.h"
 #include "model/kind.h"
 #include "register/register.h"
@@ -268,7 +269,8 @@ struct core {
     struct deferred_write *deferred_write;
     size_t deferred_count, deferred_capacity;
     struct commits *commits; /* Writes that wait for their coordinator (writes/commits.h). */
-    bool releasing;          /* Deferred writes are being retried. */
+    struct datagram_outbox outbox;
+    bool releasing; /* Deferred writes are being retried. */
     /* Write confirmations that this node owes to other nodes. */
     struct confirmation *confirmations;
     size_t confirmations_count, confirmations_capacity;

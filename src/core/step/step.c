@@ -116,6 +116,7 @@ void core_free(struct core *core)
     buf_fini(&core->devices);
     control_free(core->control);
     registers_free(core->registers);
+    datagram_outbox_fini(&core->outbox);
     services_free(core->services);
     mem_free(core->voter_candidates);
     store_free(core->store);
@@ -573,8 +574,8 @@ void core_step(struct core *core, struct instant now, const struct event *event,
     submissions_send(core);
     if (core->started)
         settle(core, event->pauses_control);
-    if (event->kind == EVENT_TIMER || core->commits->outbox.is_urgent)
-        commit_outbox_flush(core);
+    if (event->kind == EVENT_TIMER || core->outbox.is_urgent)
+        datagram_outbox_flush(core);
     commits_leave_trail(core);
     submissions_settle(core, first);
     if (event->traces_messages)

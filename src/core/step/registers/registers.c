@@ -16,7 +16,6 @@
 #include "shoal/features.h"
 #include "shoal/leases.h"
 #include "shoal/volume_moves.h"
-#include "writes/commits.h"
 
 /* A node gets a vote after it has been up for VOTER_STABLE_MS, which outlasts agent startup and
  * flapping links. It loses the vote after being down for VOTER_GONE_MS, which outlasts a reboot
@@ -42,8 +41,8 @@ struct registers *strong_new(const struct core_config *config)
 static void send(void *context, uint64_t node, struct bytes payload)
 {
     struct core *core = context;
-    commit_outbox_add(core, node, payload);
-    core->commits->outbox.is_urgent = true;
+    datagram_outbox_add(core, node, payload);
+    core->outbox.is_urgent = true;
 }
 
 static uint64_t persist(void *context, struct bytes key, struct bytes payload)

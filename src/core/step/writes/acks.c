@@ -326,7 +326,7 @@ static void send_queries(struct core *core, struct ack *ack)
              is_known_to(core, ack, holder->coordinator)) ||
             (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT))
             continue;
-        commit_outbox_add(core, view.node, query);
+        datagram_outbox_add(core, view.node, query);
         ack->queried_up_to = view.node;
         budget--;
     }
@@ -398,7 +398,7 @@ static void confirm(struct core *core, const struct confirmation *confirmation, 
                                  .in_memory = confirmation->in_memory};
     memcpy(stored.uid, confirmation->uid, sizeof(stored.uid));
     wire_put_stored(&packet, &stored);
-    commit_outbox_add(core, confirmation->node, (struct bytes){packet.data, packet.size_bytes});
+    datagram_outbox_add(core, confirmation->node, (struct bytes){packet.data, packet.size_bytes});
 }
 
 /* A node that is dead in this node's view may have lost its keys to another coordinator. */

@@ -63,7 +63,6 @@ void commits_free(struct commits *commits)
 {
     for (size_t i = 0; i < commits->count; i++)
         commit_free(commits, commits->items[i]);
-    commit_outbox_fini(&commits->outbox);
     announcements_fini(&commits->announcements);
     mem_free(commits->arrivals);
     mem_free(commits->items);
@@ -234,8 +233,8 @@ static void transmit(struct core *core, struct commit *commit)
         message.target_generation = commit->list.nodes[i].generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
-        commit_outbox_add(core, coordinator_next_hop(core, message.target, commit->sends_count),
-                          (struct bytes){payload.data, payload.size_bytes});
+        datagram_outbox_add(core, coordinator_next_hop(core, message.target, commit->sends_count),
+                            (struct bytes){payload.data, payload.size_bytes});
     }
     const uint32_t doublings = is_impatient(core, commit) ? 0 : commit->sends_count;
     for (uint32_t i = 0; i < doublings && delay_ms < RESEND_MAX_MS; i++)
@@ -397,8 +396,7 @@ bool core_awaits_verdicts(const struct core *core)
 
 boot_ms_t commits_deadline(const struct core *core)
 {
-    boot_ms_t deadline =
-        core->commits->outbox.count > 0 ? core->now.boot_ms : majority_deadline(core);
+    boot_ms_t deadline = core->outbox.count > 0 ? core->now.boot_ms : majority_deadline(core);
     deadline = min_u64(deadline, announcements_deadline(core));
     for (size_t i = 0; i < core->commits->count; i++) {
         const struct commit *commit = core->commits->items[i];

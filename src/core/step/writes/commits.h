@@ -7,7 +7,6 @@
 #include "announcements.h"
 #include "core_internal.h"
 #include "members/majority.h"
-#include "outbox.h"
 #include "store/proposals.h"
 
 /* The coordinator, its successor, and one more node that is read after a membership change. */
@@ -100,7 +99,6 @@ struct arrival {
 struct commits {
     struct arrival *arrivals; /* Oldest first. */
     size_t arrivals_count, arrivals_capacity;
-    struct commit_outbox outbox;
     struct majority majority;
     struct announcements announcements;
     struct commit **items;

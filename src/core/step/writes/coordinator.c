@@ -29,14 +29,14 @@ static void send_commit(struct core *core, const struct wire_commit *commit)
 {
     buf_auto_t payload = BUF_INIT;
     wire_put_commit(&payload, commit);
-    commit_outbox_add(core, commit->target, (struct bytes){payload.data, payload.size_bytes});
+    datagram_outbox_add(core, commit->target, (struct bytes){payload.data, payload.size_bytes});
 }
 
 static void send_result(struct core *core, uint64_t node, const struct wire_commit_result *result)
 {
     buf_auto_t payload = BUF_INIT;
     wire_put_commit_result(&payload, result);
-    commit_outbox_add(core, node, (struct bytes){payload.data, payload.size_bytes});
+    datagram_outbox_add(core, node, (struct bytes){payload.data, payload.size_bytes});
 }
 
 static bool origin_lacks_newest(const struct core *core, const char *key,

@@ -1,8 +1,8 @@
 /* Collects the messages of commits and acknowledgments until the next EVENT_TIMER, which is due at
  * once. The agent first delivers all input that is ready, so concurrent writes share datagrams and
- * wake each peer once (docs/adr/0127). */
-#ifndef SHOAL_STEP_WRITES_OUTBOX_H
-#define SHOAL_STEP_WRITES_OUTBOX_H
+ * wake each peer once (docs/adr/0127). The messages of registers wait only until the step ends. */
+#ifndef SHOAL_STEP_MEMBERS_OUTBOX_H
+#define SHOAL_STEP_MEMBERS_OUTBOX_H
 
 #include "base/buf.h"
 
@@ -12,7 +12,7 @@
 struct core;
 
 /* A zeroed struct is empty. */
-struct commit_outbox {
+struct datagram_outbox {
     struct {
         uint64_t node;
         struct buf payload;
@@ -21,10 +21,10 @@ struct commit_outbox {
     bool is_urgent; /* Flush at the end of this step. */
 };
 
-void commit_outbox_fini(struct commit_outbox *outbox);
+void datagram_outbox_fini(struct datagram_outbox *outbox);
 /* Copies an encoded message for `node`. Messages may overtake each other, as in the network. One
  * that needs a stream is sent at once. */
-void commit_outbox_add(struct core *core, uint64_t node, struct bytes message);
-void commit_outbox_flush(struct core *core);
+void datagram_outbox_add(struct core *core, uint64_t node, struct bytes message);
+void datagram_outbox_flush(struct core *core);
 
 #endif

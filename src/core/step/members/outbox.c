@@ -1,9 +1,9 @@
 #include "outbox.h"
 
 #include "base/bytes.h"
-#include "commits.h"
+#include "core_internal.h"
 
-void commit_outbox_fini(struct commit_outbox *outbox)
+void datagram_outbox_fini(struct datagram_outbox *outbox)
 {
     while (outbox->count > 0)
         buf_fini(&outbox->datagrams[--outbox->count].payload);
@@ -12,18 +12,18 @@ void commit_outbox_fini(struct commit_outbox *outbox)
 /* Returns a datagram for `node` that has space for `size_bytes`. */
 static struct buf *datagram_for(struct core *core, uint64_t node, size_t size_bytes)
 {
-    struct commit_outbox *outbox = &core->commits->outbox;
+    struct datagram_outbox *outbox = &core->outbox;
     for (size_t i = 0; i < outbox->count; i++)
         if (outbox->datagrams[i].node == node &&
             outbox->datagrams[i].payload.size_bytes + size_bytes <= DATAGRAM_BYTES_MAX)
             return &outbox->datagrams[i].payload;
     if (outbox->count == OUTBOX_DATAGRAMS_MAX)
-        commit_outbox_flush(core);
+        datagram_outbox_flush(core);
     outbox->datagrams[outbox->count].node = node;
     return &outbox->datagrams[outbox->count++].payload;
 }
 
-void commit_outbox_add(struct core *core, uint64_t node, struct bytes message)
+void datagram_outbox_add(struct core *core, uint64_t node, struct bytes message)
 {
     if (message.size_bytes > DATAGRAM_BYTES_MAX)
         send_to_node(core, node, message);
@@ -31,11 +31,11 @@ void commit_outbox_add(struct core *core, uint64_t node, struct bytes message)
         buf_append_bytes(datagram_for(core, node, message.size_bytes), message);
 }
 
-void commit_outbox_flush(struct core *core)
+void datagram_outbox_flush(struct core *core)
 {
-    struct commit_outbox *outbox = &core->commits->outbox;
+    struct datagram_outbox *outbox = &core->outbox;
     for (size_t i = 0; i < outbox->count; i++)
         send_to_node(core, outbox->datagrams[i].node, bytes_of_buf(&outbox->datagrams[i].payload));
-    commit_outbox_fini(outbox);
+    datagram_outbox_fini(outbox);
     outbox->is_urgent = false;
 }
