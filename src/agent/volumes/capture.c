@@ -60,6 +60,7 @@ struct capture_hold *capture_acquire(struct agent *agent, const struct capture_r
         .keep_ms = request->keep_ms,
         .dedicated_bytes = request->dedicated_bytes,
         .is_exclusive = request->is_exclusive,
+        .on_revoked = request->on_revoked,
         .done = done,
         .user = user};
     (void)snprintf(hold->source.claim_key, sizeof(hold->source.claim_key), "%s",
@@ -112,7 +113,7 @@ static void decide(struct captures *captures, struct capture_hold *hold)
         (void)error_set(&hold->error, ERROR_UNAVAILABLE, "the agent on node %s is %s", agent->name,
                         agent->closing ? "stopping" : "in safe mode");
     else if (volume_is_sealed(agent, hold->source.claim_key) ||
-             conversions_include(agent, hold->source.claim_key))
+             conversions_block_captures(agent, hold->source.claim_key))
         hold->start_boot_ms = agent_now().boot_ms + REVIEW_SEALED_MS;
     else if (capture_source_find(agent, &hold->source, hold->is_exclusive, &hold->error) == 0) {
         hold->is_exclusive = hold->is_exclusive && hold->source.filesystem_id == 0;
@@ -158,6 +159,22 @@ int capture_check(const struct capture *capture, struct error *error)
                          ? "the volume is almost full, so its snapshot was given up; raise the "
                            "PVC's size"
                          : "a pod began to write to the volume while it was read");
+}
+
+/* Starts over after each callback, since it may release any hold. */
+static void notify_revoked(struct captures *captures)
+{
+    for (struct capture_hold *hold = TAILQ_FIRST(&captures->holds); hold != NULL;) {
+        void (*on_revoked)(void *user) = hold->on_revoked;
+        if (on_revoked == NULL || hold->state != CAPTURE_ANSWERED || hold->tree == NULL ||
+            !atomic_load(&hold->tree->capture.is_revoked)) {
+            hold = TAILQ_NEXT(hold, in_captures);
+            continue;
+        }
+        hold->on_revoked = NULL;
+        on_revoked(hold->user);
+        hold = TAILQ_FIRST(&captures->holds);
+    }
 }
 
 /* A round may still be choosing the method, so every tree of an idle volume is revoked. */
@@ -224,23 +241,18 @@ static void reject(struct captures *captures, const struct capture_round *round,
         tree->keep_boot_ms = 0;
 }
 
-/* Returns true if one of the volumes moves to a file system that can take snapshots. The requests
- * then continue to wait. Its mirror is removed, because the conversion needs the space. */
-static bool converts(struct capture_round *round)
+/* Returns true if the costliest volume moves to a file system that can take snapshots. The requests
+ * then continue to wait. */
+static bool converts(const struct capture_round *round)
 {
+    const struct capture_tree *tree = round->trees[0];
     struct pvc_storage storage;
-    for (size_t i = 0; i < round->trees_count && round->is_too_large; i++) {
-        struct capture_tree *tree = round->trees[i];
-        if (tree->method == CAPTURE_MIRROR && !tree->is_exclusive &&
-            pvc_storage_read(round->agent, tree->source.claim_key, &storage) &&
-            storage.plan.conversion != MODEL_CONVERSION_NEVER &&
-            conversions_start(round->agent, tree->source.claim_key,
-                              "its snapshots would freeze the pods for too long")) {
-            tree->keep_boot_ms = 0;
-            return true;
-        }
-    }
-    return false;
+    for (size_t i = 1; i < round->trees_count; i++)
+        tree = round->trees[i]->cpu_ms > tree->cpu_ms ? round->trees[i] : tree;
+    return round->is_too_large && !tree->is_exclusive &&
+           pvc_storage_read(round->agent, tree->source.claim_key, &storage) &&
+           storage.plan.conversion != MODEL_CONVERSION_NEVER &&
+           conversions_start(round->agent, tree->source.claim_key, CONVERSION_NEEDED);
 }
 
 static void on_round_ended(void *context)
@@ -294,6 +306,7 @@ static void on_timer(uv_timer_t *timer)
         answer_holds(captures);
     if (!captures->is_open || agent->closing)
         return;
+    notify_revoked(captures);
     TAILQ_FOREACH (hold, &captures->holds, in_captures)
         if (capture_needs_round(hold))
             start_round(captures, hold);

@@ -44,6 +44,8 @@ struct capture_request {
      * a dedicated file system gives a shared snapshot instead. */
     bool is_exclusive;
     uint64_t dedicated_bytes; /* For such a new tree; see volume/filesystem.h. */
+    /* For a reader that cannot watch `is_revoked`. Called at most once, and may be NULL. */
+    void (*on_revoked)(void *user);
 };
 
 /* Exactly one of `capture` and `error` is NULL. `error` is valid only during the call:
@@ -80,6 +82,8 @@ void captures_note_pod(struct agent *agent, const struct runtime_pod *pod);
  * set, also revokes those that are being read, if space has been lost since they were taken. */
 void captures_give_way(struct agent *agent, uint64_t filesystem_id, uint64_t free_bytes,
                        bool is_urgent);
+/* Removes the PVC's working copies as they become unused. Returns true once their space is free. */
+bool captures_remove_mirrors(struct agent *agent, const char *claim_key);
 /* Returns true if a snapshot of the file system is being read. */
 bool captures_are_held(const struct agent *agent, uint64_t filesystem_id);
 

@@ -38,6 +38,7 @@ struct capture_tree {
     uint64_t dedicated_bytes;      /* For the mirror. */
     uint32_t free_percent_min;     /* Of the mirror's file system. */
     int fd;                        /* The capture, if it is not a mirror; otherwise -1. */
+    uint64_t cpu_ms;               /* What the last pass cost. */
     uint64_t snapshot_id;          /* 0 if there is none. */
     uint64_t free_bytes;           /* In the file system, when the snapshot was taken. */
     bool is_idle;                  /* No pod wrote to the volume when the last round began. */
@@ -80,6 +81,7 @@ struct capture_hold {
     boot_ms_t after_boot_ms;      /* The capture must be newer than this. */
     boot_ms_t start_boot_ms;      /* No round starts for the hold before this. */
     uint64_t keep_ms, dedicated_bytes;
+    void (*on_revoked)(void *user);
     bool is_exclusive;
     capture_done_fn *done;
     void *user;
@@ -97,6 +99,7 @@ struct captures {
     TAILQ_HEAD(, capture_hold) holds;
     LIST_HEAD(, capture_tree) trees;
     LIST_HEAD(, capture_round) rounds;
+    size_t removals_count; /* Trees whose files are being removed. */
     uint64_t generation;
 };
 

@@ -36,6 +36,7 @@ static int update_trees(struct capture_round *round, struct dirtree_pass pass,
         ret_cost->compared_bytes += cost.compared_bytes;
         ret_cost->written_bytes += cost.written_bytes;
         ret_cost->cpu_ms += cost.cpu_ms;
+        round->trees[i]->cpu_ms = cost.cpu_ms;
     }
     return result;
 }

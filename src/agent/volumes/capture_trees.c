@@ -11,6 +11,7 @@
 #include "pvc.h"
 #include "volume/filesystem.h"
 #include "volume/import.h"
+#include "volumes_internal.h"
 
 /* How long a volume's second tree is kept, in case two readers overlap again. A snapshot is kept
  * for as long, because it holds on to overwritten data. */
@@ -99,6 +100,7 @@ static void remove_files(void *context)
 static void on_removed(void *context)
 {
     struct capture_tree *tree = context;
+    tree->agent->volumes->captures->removals_count--;
     if (tree->removal_error.code != ERROR_NONE)
         agent_warn("%s", tree->removal_error.message);
     capture_tree_free(tree);
@@ -148,7 +150,22 @@ void capture_trees_expire(struct captures *captures)
             !jobs_start(captures->agent->jobs, remove_files, on_removed, tree))
             continue;
         LIST_REMOVE(tree, in_captures);
+        captures->removals_count++;
         if (is_kept)
             capture_tree_new(captures, &tree->source, false)->keep_boot_ms = tree->keep_boot_ms;
     }
+}
+
+bool captures_remove_mirrors(struct agent *agent, const char *claim_key)
+{
+    struct captures *captures = agent->volumes->captures;
+    struct capture_tree *tree;
+    bool are_gone = true;
+    LIST_FOREACH (tree, &captures->trees, in_captures)
+        if (!tree->is_exclusive && strcmp(tree->source.claim_key, claim_key) == 0) {
+            tree->keep_boot_ms = 0;
+            are_gone = false;
+        }
+    capture_trees_expire(captures);
+    return are_gone && captures->removals_count == 0;
 }

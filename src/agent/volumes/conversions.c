@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent_internal.h"
 #include "api/adopt.h"
@@ -22,6 +23,9 @@
  * after a day, so that a lasting fault does not keep restarting them. */
 #define RETRY_MS         ((uint64_t)10 * 60 * 1000)
 #define RETRY_STOPPED_MS ((uint64_t)24 * 3600 * 1000)
+/* How long a conversion waits for the readers of the volume's working copies. */
+#define MIRRORS_MS_MAX  600000
+#define MIRRORS_POLL_MS 100
 
 /* In progress, or failed. There is at most one for each PVC on this node. */
 struct conversion {
@@ -30,6 +34,8 @@ struct conversion {
     struct api_volume_assignment volume; /* Only `name` and `pvc` are set. */
     struct buf path;
     uint64_t size_bytes;
+    uint32_t epoch; /* Of the binding. */
+    bool blocks_captures, has_no_mirrors;
     bool has_stopped_pods;
     struct error error;
     boot_ms_t retry_boot_ms; /* 0 until it has failed. */
@@ -51,6 +57,12 @@ bool conversions_include(const struct agent *agent, const char *claim_key)
     return conversion != NULL && conversion->retry_boot_ms == 0;
 }
 
+bool conversions_block_captures(const struct agent *agent, const char *claim_key)
+{
+    return conversions_include(agent, claim_key) &&
+           find_conversion(agent, claim_key)->blocks_captures;
+}
+
 static void conversion_free(struct conversion *conversion)
 {
     LIST_REMOVE(conversion, in_volumes);
@@ -58,7 +70,49 @@ static void conversion_free(struct conversion *conversion)
     mem_free(conversion);
 }
 
+static bool is_convertible(const struct agent *agent, const char *claim_key,
+                           struct bound_pvc *ret_bound, struct buf *path)
+{
+    const struct model_binding *binding = &ret_bound->binding;
+    return pvc_find(agent, claim_key, ret_bound) && binding->node == agent->identity.id &&
+           binding->moving_to == 0 && !binding->promoting &&
+           pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, &ERROR_INIT) ==
+               0 &&
+           volume_find(agent->options->data_dir, binding->volume, path) &&
+           volume_fs_of(AT_FDCWD, buf_text(path)) == 0;
+}
+
+static bool is_still_wanted(const struct conversion *conversion)
+{
+    struct bound_pvc bound;
+    struct pvc_storage storage;
+    buf_auto_t path = BUF_INIT;
+    return is_convertible(conversion->agent, conversion->volume.pvc, &bound, &path) &&
+           strcmp(bound.binding.volume, conversion->volume.name) == 0 &&
+           bound.binding.epoch == conversion->epoch &&
+           pvc_storage_read(conversion->agent, conversion->volume.pvc, &storage) &&
+           storage.plan.conversion != MODEL_CONVERSION_NEVER;
+}
+
 /* ---- The job */
+
+static void remove_mirrors(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct conversion *conversion = context;
+    conversion->blocks_captures = true;
+    conversion->has_no_mirrors =
+        agent->closing || captures_remove_mirrors(agent, conversion->volume.pvc);
+}
+
+static void await_mirrors(struct conversion *conversion)
+{
+    for (unsigned ms = 0; ms < MIRRORS_MS_MAX && !conversion->has_no_mirrors;
+         ms += MIRRORS_POLL_MS) {
+        jobs_call(conversion->agent->jobs, remove_mirrors, conversion);
+        (void)usleep(MIRRORS_POLL_MS * 1000);
+    }
+}
 
 static bool check_pod(void *context, const struct runtime_pod *pod)
 {
@@ -78,6 +132,8 @@ static void check_and_reserve(void *owner, void *context)
     struct conversion *conversion = context;
     if (agent->closing)
         (void)error_set(&conversion->error, ERROR_UNAVAILABLE, "the agent is stopping");
+    else if (!is_still_wanted(conversion) || volume_is_reserved(agent, conversion->volume.pvc))
+        (void)error_set(&conversion->error, ERROR_CONFLICT, "the PVC has changed meanwhile");
     else
         runtime_each_active_pod(agent->runtime, check_pod, conversion);
     conversion->has_stopped_pods = conversion->error.code == ERROR_NONE;
@@ -118,7 +174,16 @@ static void run_conversion(void *context)
     struct volume_conversion *copy = NULL;
     if (conversion->error.code != ERROR_NONE)
         return;
-    if (volume_conversion_open(&options, &copy, &conversion->error) == 0)
+    if (conversion->blocks_captures)
+        await_mirrors(conversion);
+    if (volume_conversion_open(&options, &copy, &conversion->error) < 0 &&
+        conversion->error.code == ERROR_NO_SPACE && !conversion->blocks_captures) {
+        volume_conversion_close(copy);
+        await_mirrors(conversion);
+        conversion->error = ERROR_INIT;
+        (void)volume_conversion_open(&options, &copy, &conversion->error);
+    }
+    if (conversion->error.code == ERROR_NONE)
         replace_data(conversion, copy);
     volume_conversion_close(copy);
 }
@@ -157,19 +222,7 @@ static void on_converted(void *context)
     volume_review_soon(agent);
 }
 
-static bool is_convertible(const struct agent *agent, const char *claim_key,
-                           struct bound_pvc *ret_bound, struct buf *path)
-{
-    const struct model_binding *binding = &ret_bound->binding;
-    return pvc_find(agent, claim_key, ret_bound) && binding->node == agent->identity.id &&
-           binding->moving_to == 0 && !binding->promoting &&
-           pvc_check_owner(agent, claim_key, binding->claim_uid, binding->volume, &ERROR_INIT) ==
-               0 &&
-           volume_find(agent->options->data_dir, binding->volume, path) &&
-           volume_fs_of(AT_FDCWD, buf_text(path)) == 0;
-}
-
-bool conversions_start(struct agent *agent, const char *claim_key, const char *reason)
+bool conversions_start(struct agent *agent, const char *claim_key, enum conversion_cause cause)
 {
     char message[ERROR_MESSAGE_BYTES_MAX];
     struct conversion *conversion = find_conversion(agent, claim_key);
@@ -184,7 +237,10 @@ bool conversions_start(struct agent *agent, const char *claim_key, const char *r
     if (conversion != NULL)
         conversion_free(conversion);
     conversion = MEM_NEW(struct conversion);
-    *conversion = (struct conversion){.agent = agent, .size_bytes = storage.size_bytes};
+    *conversion = (struct conversion){.agent = agent,
+                                      .size_bytes = storage.size_bytes,
+                                      .epoch = bound.binding.epoch,
+                                      .blocks_captures = cause == CONVERSION_NEEDED};
     buf_append(&conversion->path, path.data, path.size_bytes);
     memcpy(conversion->volume.name, bound.binding.volume, sizeof(conversion->volume.name));
     (void)snprintf(conversion->volume.pvc, sizeof(conversion->volume.pvc), "%s", claim_key);
@@ -192,7 +248,8 @@ bool conversions_start(struct agent *agent, const char *claim_key, const char *r
     runtime_each_active_pod(agent->runtime, check_pod, conversion);
     (void)snprintf(message, sizeof(message),
                    "moving the data to a dedicated file system, because %s. Its pods restart once",
-                   reason);
+                   cause == CONVERSION_NEEDED ? "its snapshots would freeze the pods for too long"
+                                              : "the PVC asks for one");
     if (conversion->error.code == ERROR_NONE)
         pvc_warn(agent, claim_key, "Converting", message);
     if (jobs_start(agent->jobs, run_conversion, on_converted, conversion))
@@ -205,16 +262,8 @@ void conversions_expire(struct agent *agent)
 {
     struct conversion *conversion, *next;
     LIST_FOREACH_SAFE(conversion, &agent->volumes->conversions, in_volumes, next)
-    {
-        struct bound_pvc bound;
-        struct pvc_storage storage;
-        buf_auto_t path = BUF_INIT;
-        if (conversion->retry_boot_ms != 0 &&
-            (!is_convertible(agent, conversion->volume.pvc, &bound, &path) ||
-             !pvc_storage_read(agent, conversion->volume.pvc, &storage) ||
-             storage.plan.conversion == MODEL_CONVERSION_NEVER))
-            conversion_free(conversion);
-    }
+    if (conversion->retry_boot_ms != 0 && !is_still_wanted(conversion))
+        conversion_free(conversion);
     report_conversions(agent);
 }
 

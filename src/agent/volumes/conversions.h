@@ -7,12 +7,17 @@
 
 struct agent;
 
+enum conversion_cause { CONVERSION_REQUESTED, CONVERSION_NEEDED };
+
 /* Converts the volume of a PVC that is bound to this node. Requires `captures_are_open`. Returns
- * false if that cannot begin now, for example soon after a failure. `reason` completes the sentence
- * "It is converted because" in an Event. A failure causes the problem VolumeNotConverted. */
-bool conversions_start(struct agent *agent, const char *claim_key, const char *reason);
+ * false if that cannot begin now, for example soon after a failure. A failure causes the problem
+ * VolumeNotConverted. */
+bool conversions_start(struct agent *agent, const char *claim_key, enum conversion_cause cause);
 /* Returns true if the PVC's volume is being converted, or any volume if `claim_key` is NULL. */
 bool conversions_include(const struct agent *agent, const char *claim_key);
+/* Returns true if captures of the volume have to wait, because they would fail or take its space.
+ */
+bool conversions_block_captures(const struct agent *agent, const char *claim_key);
 /* Forgets the failures that no longer matter. Call it periodically. */
 void conversions_expire(struct agent *agent);
 void conversions_free(struct agent *agent);

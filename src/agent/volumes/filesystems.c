@@ -33,6 +33,7 @@
 struct filesystems {
     uv_timer_t timer;
     boot_ms_t review_boot_ms, changed_boot_ms;
+    bool has_error;
     char warned[MODEL_KEY_TEXT_BYTES_MAX]; /* The PVC of the last VolumeInDirectory Event. */
     /* One file system is compacted at a time, in the order of their IDs. */
     bool is_compacting;
@@ -44,6 +45,7 @@ struct filesystems {
 struct filesystems_pass {
     struct agent *agent;
     bool reviews_directories;
+    bool mounts; /* After an error, only reviews try to, so as not to flood the kernel's log. */
     /* The volume that is being visited: */
     const char *name;
     struct volume_manifest manifest;
@@ -103,13 +105,15 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
     pass->name = fs->name;
     pass->id = fs->id;
     pass->request = (struct volume_fs_request){
-        .growth = fs->role == VOLUME_FS_VOLUME ? VOLUME_FS_FIXED : VOLUME_FS_COPY};
+        .growth = fs->role == VOLUME_FS_STAGED ? VOLUME_FS_COPY : VOLUME_FS_FIXED};
     if (atomic_load(jobs_closing(agent->jobs)))
         return;
     if (fs->role == VOLUME_FS_TRASHED) {
         volume_fs_retire(agent->options->data_dir, fs->id);
         return;
     }
+    if (!pass->mounts && !volume_fs_is_mounted(agent->options->data_dir, fs->id))
+        return;
     if (fs->role == VOLUME_FS_VOLUME) {
         volume_manifest_read(agent->options->data_dir, fs->name, &pass->manifest);
         jobs_call(agent->jobs, read_request, pass);
@@ -120,7 +124,7 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
         (void)error_set(&pass->error, error.code, "the file system of %s %.100s: %.800s",
                         fs->role == VOLUME_FS_VOLUME ? "volume" : "the replica of volume", fs->name,
                         error.message);
-    if (result == 0 && is_kept && pass->request.growth != VOLUME_FS_FIXED &&
+    if (result == 0 && is_kept &&
         pass->usage.free_bytes < pass->usage.size_bytes / COMPACT_FRACTION)
         jobs_call(agent->jobs, relieve, pass);
 }
@@ -163,7 +167,7 @@ static void judge_directory(void *owner, void *context)
         return;
     if (storage.plan.conversion == MODEL_CONVERSION_NOW) {
         if (captures_are_open(agent))
-            (void)conversions_start(agent, pass->manifest.pvc, "the PVC asks for one");
+            (void)conversions_start(agent, pass->manifest.pvc, CONVERSION_REQUESTED);
     } else if (pass->directories_count++ == 0) {
         memcpy(pass->directory_pvc, pass->manifest.pvc, sizeof(pass->directory_pvc));
     }
@@ -226,7 +230,10 @@ static void on_pass_ended(void *context)
     struct filesystems_pass *pass = context;
     struct agent *agent = pass->agent;
     if (!agent->closing) {
-        agent_problem(agent, "VolumeFileSystem", PROBLEM_ERROR, pass->error.message);
+        if (pass->mounts) {
+            agent->volumes->filesystems->has_error = pass->error.code != ERROR_NONE;
+            agent_problem(agent, "VolumeFileSystem", PROBLEM_ERROR, pass->error.message);
+        }
         if (pass->reviews_directories)
             report_directories(agent, pass);
         start_compaction(agent, pass->compact_id);
@@ -257,6 +264,7 @@ static void on_pass_due(uv_timer_t *timer)
     struct filesystems_pass *pass = MEM_NEW(struct filesystems_pass);
     pass->agent = agent;
     pass->reviews_directories = reviews;
+    pass->mounts = reviews || !state->has_error;
     if (reviews)
         state->review_boot_ms = now_boot_ms + REVIEW_MS;
     if (is_needed && !agent->closing && jobs_start(agent->jobs, run_pass, on_pass_ended, pass))

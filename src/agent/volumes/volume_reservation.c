@@ -31,6 +31,7 @@ struct last_user {
     const char *path;
     char name[MODEL_NAME_CHARS_MAX + 1]; /* "" if there is none. */
     uint32_t grace_ms;
+    bool is_unknown; /* The agent is stopping, and its pods outlive it. */
 };
 
 static struct volume_reservation *find_reservation(const struct agent *agent,
@@ -73,7 +74,8 @@ static void reserve_and_stop(void *owner, void *context)
     volume_facts_stop_users(agent, user->assignment->name);
     volume_data_path(agent->options->data_dir, user->assignment->name, &path);
     user->path = buf_text(&path);
-    if (!agent->closing)
+    user->is_unknown = agent->closing;
+    if (!user->is_unknown)
         runtime_each_active_pod(agent->runtime, note_last_user, user);
 }
 
@@ -84,6 +86,8 @@ int volume_reservation_begin(struct agent *agent, const struct api_volume_assign
     while (!atomic_load(jobs_closing(agent->jobs))) {
         struct last_user user = {.assignment = assignment};
         jobs_call(agent->jobs, reserve_and_stop, &user);
+        if (user.is_unknown)
+            break;
         if (user.name[0] == '\0')
             return 0;
         if (monotonic_ms() > began_ms + user.grace_ms + EXIT_SLACK_MS)

@@ -29,6 +29,7 @@ struct sender {
     struct dirtree_summary summary;
     uint64_t *paths; /* Path hashes of the directories from the root to the current one. */
     size_t depth, paths_capacity;
+    dev_t device;     /* Of the top directory. */
     bool is_entering; /* A directory was visited but not entered. */
     /* Hash table with open addressing. Its capacity is 0 or a power of two. */
     struct linked *linked;
@@ -198,6 +199,9 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
     if (!check_entered(sender, dir_fd) || reading_check_time(&sender->reading) < 0 ||
         (is_linked(status) && reserve_linked(sender) < 0))
         return false;
+    /* Inode numbers, which identify hard links, repeat in each Btrfs subvolume. */
+    if (S_ISDIR(status->st_mode) && status->st_dev != sender->device)
+        return record_fail(sender->error, EXDEV, "send the subvolume or mount point", name) == 0;
     sender->summary.entries_count++;
     struct linked *linked = is_linked(status) ? find_linked(sender, status->st_ino) : NULL;
     if (linked != NULL && linked->inode != 0) {
@@ -244,7 +248,9 @@ static void walk(struct sender *sender, int dir_fd)
 {
     const struct tree_visitor visitor = {
         .visit = visit, .enter = enter, .leave = leave, .context = sender};
-    int fd = open_beneath(dir_fd, ".", O_DIRECTORY);
+    struct stat top;
+    int fd = fstat(dir_fd, &top) < 0 ? -1 : open_beneath(dir_fd, ".", O_DIRECTORY);
+    sender->device = fd >= 0 ? top.st_dev : 0;
     MEM_GROW(sender->paths, sender->depth, sender->paths_capacity);
     sender->paths[sender->depth++] = 0;
     if (fd >= 0 && tree_walk(fd, UINT64_MAX, &visitor) && check_entered(sender, dir_fd))

@@ -97,7 +97,8 @@ int volume_conversion_complete(struct volume_conversion *conversion, struct erro
         return -1;
     if (copy != original)
         return error_set(error, ERROR_CORRUPT, DIRTREE_COPY_DIFFERS);
-    return volume_inherit_origin(copy_fd, conversion->data_fd) == 0
+    fd_auto_t root_fd = volume_open_directory(copy_fd, "..", false);
+    return volume_set_origin(root_fd, volume_origin(conversion->data_fd, ".")) == 0
                ? 0
                : error_set_errno(error, errno, "cannot write the copy to disk");
 }

@@ -109,7 +109,7 @@ static void count_link(struct link_search *search, int dir_fd)
     links->count += search->fs.id == links->id;
 }
 
-static size_t count_links(int volumes_fd, uint64_t id)
+size_t volume_fs_count_links(int volumes_fd, uint64_t id)
 {
     struct link_count links = {.id = id};
     search_links(volumes_fd, count_link, &links);
@@ -157,7 +157,7 @@ static int remove_unfinished(int volumes_fd, int dir_fd)
     uint64_t id = volume_fs_of(dir_fd, UNFINISHED);
     if (id == 0)
         return 0;
-    return count_links(volumes_fd, id) == 0 && destroy_filesystem(volumes_fd, id) < 0
+    return volume_fs_count_links(volumes_fd, id) == 0 && destroy_filesystem(volumes_fd, id) < 0
                ? -1
                : unlinkat(dir_fd, UNFINISHED, 0);
 }
@@ -167,7 +167,7 @@ static void release_link(struct link_search *search, int dir_fd)
 {
     int *errnum = search->context;
     if (remove_unfinished(search->volumes_fd, dir_fd) < 0 ||
-        (search->fs.id != 0 && count_links(search->volumes_fd, search->fs.id) == 1 &&
+        (search->fs.id != 0 && volume_fs_count_links(search->volumes_fd, search->fs.id) == 1 &&
          destroy_filesystem(search->volumes_fd, search->fs.id) < 0))
         *errnum = errno;
 }
@@ -187,11 +187,11 @@ int volume_fs_release(int volumes_fd, const char *parent, const char *name)
 
 /* ---- Creating */
 
-static int fill_root(int fs_fd)
+static int fill_root(int fs_fd, uint64_t id)
 {
     fd_auto_t fd = volume_open_directory(fs_fd, FS_MOUNT, false);
     return fd < 0 || mkdirat(fd, DATA, 0700) < 0 || mkdirat(fd, FS_SNAPSHOTS, 0700) < 0 ||
-                   syncfs(fd) < 0
+                   volume_set_origin(fd, id) < 0 || syncfs(fd) < 0
                ? -1
                : fsync(fs_fd);
 }
@@ -207,7 +207,7 @@ static int create_filesystem(int volumes_fd, int dir_fd, uint64_t size_bytes, st
         parent_fd < 0 ? -1 : volume_open_directory(parent_fd, volume_fs_name(id, name), true);
     if (fs_fd >= 0 && volume_fs_format(fs_fd, size_bytes, error) < 0)
         return -1;
-    return fs_fd < 0 || fill_root(fs_fd) < 0 || fsync(parent_fd) < 0 || fsync(volumes_fd) < 0 ||
+    return fs_fd < 0 || fill_root(fs_fd, id) < 0 || fsync(parent_fd) < 0 || fsync(volumes_fd) < 0 ||
                    finish_link(dir_fd) < 0
                ? error_set_errno(error, errno, "cannot create its directories")
                : 0;
@@ -235,7 +235,7 @@ int volume_create_data(int volumes_fd, int dir_fd, uint64_t dedicated_bytes)
 static bool remove_temporary(void *context, int root_fd, const char *name)
 {
     int *errnum = context;
-    if (strcmp(name, DATA) != 0 && strcmp(name, FS_SNAPSHOTS) != 0 &&
+    if (strcmp(name, DATA) != 0 && strcmp(name, FS_SNAPSHOTS) != 0 && strcmp(name, ORIGIN) != 0 &&
         dirtree_remove(root_fd, name) < 0)
         *errnum = errno;
     return true;
@@ -297,7 +297,7 @@ static bool open_filesystem(void *context, int parent_fd, const char *name)
         return true;
     }
     volume_fs_remove_snapshots(fs_fd);
-    if (count_links(volumes_fd, id) == 0 && adopt_filesystem(volumes_fd, id, name) < 0)
+    if (volume_fs_count_links(volumes_fd, id) == 0 && adopt_filesystem(volumes_fd, id, name) < 0)
         (void)error_set_errno(error, errno, "cannot link to file system %s", name);
     return true;
 }

@@ -21,6 +21,8 @@
 #define PATH_BYTES   64
 #define LOOP_PREFIX  "/dev/loop"
 #define SECTOR_BYTES 4096
+/* Growth is planned with a larger margin. This one is for space that the image had before. */
+#define RESERVE_FREE_PERCENT_MIN 5
 /* Another process can take a free loop device before this one does. */
 #define ATTACH_ATTEMPTS_MAX 64
 /* A discard would give reserved blocks back to the host. Checksums fail for programs that change a
@@ -59,6 +61,12 @@ int volume_fs_open(const char *data_dir, uint64_t id, const char *path, struct e
     (void)snprintf(full, sizeof(full), VOLUMES "/" FILESYSTEMS "/%s/" FS_MOUNT "/%s",
                    volume_fs_name(id, name), path);
     return volume_open_below(data_dir, full, false, error);
+}
+
+bool volume_fs_is_mounted(const char *data_dir, uint64_t id)
+{
+    fd_auto_t fd = volume_fs_open(data_dir, id, FS_SNAPSHOTS, &ERROR_INIT);
+    return fd >= 0;
 }
 
 /* ---- Loop devices */
@@ -164,7 +172,7 @@ void volume_fs_retire(const char *data_dir, uint64_t id)
     int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, &ERROR_INIT);
     if (fs_fd < 0)
         return;
-    if (is_mounted(fs_fd)) {
+    if (is_mounted(fs_fd) && volume_fs_count_links(volumes_fd, id) == 1) {
         fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
         if (syncfs(root_fd) == 0)
             (void)ioctl(root_fd, FITRIM, &(struct fstrim_range){.len = UINT64_MAX});
@@ -195,6 +203,9 @@ static int run_mkfs(const char *arguments, struct error *error)
 
 int volume_fs_check_host(const char *data_dir, struct error *error)
 {
+    fd_auto_t driver_fd = fsopen("btrfs", FSOPEN_CLOEXEC); /* Loads the module. */
+    if (driver_fd < 0 && errno == ENODEV)
+        return error_set(error, ERROR_UNSUPPORTED, "the kernel lacks Btrfs");
     fd_auto_t control_fd = open_loop_control(error);
     if (control_fd < 0 || run_mkfs("--version", error) < 0)
         return -1;
@@ -265,15 +276,26 @@ int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error)
 {
     struct btrfs_ioctl_dev_info_args device;
     struct stat image;
+    struct space host;
     fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
     if (read_device(root_fd, &device) < 0 || fstatat(fs_fd, FS_IMAGE, &image, 0) < 0)
         return error_set_errno(error, errno, "cannot measure it");
     if (size_bytes <= device.total_bytes && image.st_blocks * 512 >= image.st_size)
         return 0;
+    /* Checks first, because an allocation that fails keeps all that it could take. */
+    uint64_t image_bytes =
+        size_bytes > (uint64_t)image.st_size ? size_bytes : (uint64_t)image.st_size;
+    uint64_t allocated_bytes = (uint64_t)image.st_blocks * 512;
+    if (image_bytes > allocated_bytes &&
+        (space_of_fd(fs_fd, &host) < 0 ||
+         !space_keeps_bytes(&host, RESERVE_FREE_PERCENT_MIN, image_bytes - allocated_bytes)))
+        return error_set(
+            error, ERROR_NO_SPACE,
+            "%" PRIu64
+            " MiB of it cannot be reserved, so a full disk would cause I/O errors; free some space",
+            (image_bytes - allocated_bytes) >> 20);
     fd_auto_t image_fd = openat(fs_fd, FS_IMAGE, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
-    if (allocate_image(image_fd,
-                       size_bytes > (uint64_t)image.st_size ? size_bytes : (uint64_t)image.st_size,
-                       error) < 0)
+    if (allocate_image(image_fd, image_bytes, error) < 0)
         return -1;
     return size_bytes <= device.total_bytes || extend(root_fd, (const char *)device.path) == 0
                ? 0

@@ -28,6 +28,7 @@ int volume_create_data(int volumes_fd, int dir_fd, uint64_t dedicated_bytes);
 /* Makes the `data` at `path` durable, and removes the temporary files in its file system. Returns
  * -1 with errno set on failure. */
 int volume_finish_data(int dir_fd, const char *path);
+size_t volume_fs_count_links(int volumes_fd, uint64_t id);
 /* Destroys the file system of `parent`/`name`/DATA, unless it has another link. If `name` is NULL,
  * does so for each directory in `parent`. The caller then removes the link. */
 int volume_fs_release(int volumes_fd, const char *parent, const char *name);
@@ -37,6 +38,10 @@ int volume_fs_release(int volumes_fd, const char *parent, const char *name);
 /* Returns the size for a new file system that will receive `data_bytes`, or 0 if there is no room.
  */
 uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t data_bytes);
+
+/* Extends the file system to `size_bytes`, if that leaves `free_percent_min` of the host's disk. */
+void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
+                       unsigned free_percent_min);
 
 /* ---- filesystem_image.c: one file system, whose directory is `fs_fd` */
 
@@ -54,7 +59,8 @@ void volume_fs_unmount(int fs_fd);
 /* Returns -1 with errno set on failure. */
 int volume_fs_stat_image(int volumes_fd, uint64_t id, struct stat *ret_status);
 int volume_fs_measure(int fs_fd, struct volume_fs_usage *ret_usage, struct error *error);
-/* Allocates every block of the image again, and extends the file system to `size_bytes`. */
+/* Allocates every block of the image again, and extends the file system to `size_bytes`. Fails with
+ * ERROR_NO_SPACE if that would leave too little of the host's disk free. */
 int volume_fs_reserve(int fs_fd, uint64_t size_bytes, struct error *error);
 
 /* ---- filesystem_snapshots.c */

@@ -31,8 +31,8 @@ static uint64_t full_size_bytes(uint64_t request_bytes)
 
 static uint64_t spare_bytes(enum volume_fs_growth growth, uint64_t size_bytes)
 {
-    bool is_copy = growth == VOLUME_FS_COPY || growth == VOLUME_FS_FULL;
-    uint64_t min_bytes = is_copy ? smaller(SPARE_BYTES_MIN, size_bytes / 4) : SPARE_BYTES_MIN;
+    uint64_t min_bytes =
+        growth == VOLUME_FS_COPY ? smaller(SPARE_BYTES_MIN, size_bytes / 4) : SPARE_BYTES_MIN;
     return size_bytes / 8 > min_bytes ? size_bytes / 8 : min_bytes;
 }
 
@@ -41,8 +41,7 @@ uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage
 {
     const bool is_limited = request.growth == VOLUME_FS_LIMITED;
     uint64_t full_bytes = full_size_bytes(request.size_bytes);
-    uint64_t free_bytes =
-        request.growth == VOLUME_FS_FULL ? 0 : smaller(usage.free_bytes, usage.size_bytes);
+    uint64_t free_bytes = smaller(usage.free_bytes, usage.size_bytes);
     uint64_t used_bytes = usage.size_bytes - free_bytes;
     if (is_limited && full_bytes > usage.size_bytes &&
         full_bytes - usage.size_bytes <= room_bytes(host, AMPLE_FREE_PERCENT))
@@ -72,6 +71,8 @@ uint64_t volume_fs_first_size(int volumes_fd, uint64_t request_bytes, uint64_t d
     if (size_bytes < needed.size_bytes + FS_OVERHEAD_BYTES) /* The data nearly fills the limit. */
         size_bytes = volume_fs_plan((struct volume_fs_request){.growth = VOLUME_FS_UNLIMITED},
                                     needed, &host);
+    if (data_bytes == 0)
+        size_bytes = smaller(size_bytes, room_bytes(&host, AMPLE_FREE_PERCENT) / MIB * MIB);
     return size_bytes >= needed.size_bytes + FS_OVERHEAD_BYTES ? size_bytes : 0;
 }
 
@@ -98,6 +99,23 @@ int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_reque
     int result = maintain(fs_fd, request, ret_usage, error);
     volume_fs_unlock(fs_fd);
     return result;
+}
+
+void volume_fs_enlarge(const char *data_dir, uint64_t id, uint64_t size_bytes,
+                       unsigned free_percent_min)
+{
+    struct volume_fs_usage usage;
+    struct space host;
+    fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, &ERROR_INIT);
+    if (fs_fd < 0)
+        return;
+    size_bytes = size_bytes / MIB * MIB;
+    if (volume_fs_measure(fs_fd, &usage, &ERROR_INIT) == 0 && space_of_fd(fs_fd, &host) == 0 &&
+        size_bytes >= usage.size_bytes + STEP_BYTES_MIN &&
+        size_bytes - usage.size_bytes <= room_bytes(&host, free_percent_min))
+        (void)volume_fs_reserve(fs_fd, size_bytes, &ERROR_INIT);
+    volume_fs_unlock(fs_fd);
 }
 
 uint64_t volume_fs_compact(const char *data_dir, uint64_t id, const atomic_bool *cancelled)

@@ -79,7 +79,6 @@ int volume_rename(const char *data_dir, const char *from, const char *to, struct
 /* ---- Exchanges */
 
 #define EXCHANGED "exchanged"
-#define ORIGIN    "origin"
 
 /* Includes the birth time, because inode numbers are reused. */
 uint64_t volume_identify_directory(int dir_fd, const char *path)
@@ -90,25 +89,29 @@ uint64_t volume_identify_directory(int dir_fd, const char *path)
                        hash64_pair((uint64_t)status.stx_btime.tv_sec, status.stx_btime.tv_nsec));
 }
 
-/* ORIGIN is a sibling of the data. It identifies that directory, and then its original. */
+/* ORIGIN is a sibling of the data, and has its inode number and its origin. The birth time is of no
+ * use there, because Btrfs can change it when it replays its log after a power failure. */
 uint64_t volume_origin(int dir_fd, const char *path)
 {
     char file[VOLUME_NAME_BYTES_MAX];
-    uint64_t own = volume_identify_directory(dir_fd, path), stored[2];
+    struct stat data;
+    uint64_t stored[2];
     (void)snprintf(file, sizeof(file), "%s/../" ORIGIN, path);
     fd_auto_t fd = openat(dir_fd, file, O_RDONLY | O_CLOEXEC);
     return fd >= 0 && read(fd, stored, sizeof(stored)) == (ssize_t)sizeof(stored) &&
-                   stored[0] == own
+                   fstatat(dir_fd, path, &data, 0) == 0 && stored[0] == data.st_ino
                ? stored[1]
-               : own;
+               : volume_identify_directory(dir_fd, path);
 }
 
-int volume_inherit_origin(int copy_fd, int original_fd)
+int volume_set_origin(int root_fd, uint64_t origin)
 {
-    const uint64_t stored[2] = {volume_identify_directory(copy_fd, "."),
-                                volume_origin(original_fd, ".")};
-    fd_auto_t fd = volume_open_directory(copy_fd, "..", false);
-    return volume_write_file(fd, ORIGIN, (struct bytes){(const uint8_t *)stored, sizeof(stored)});
+    struct stat data;
+    if (fstatat(root_fd, DATA, &data, 0) < 0)
+        return -1;
+    const uint64_t stored[2] = {data.st_ino, origin};
+    return volume_write_file(root_fd, ORIGIN,
+                             (struct bytes){(const uint8_t *)stored, sizeof(stored)});
 }
 
 /* EXCHANGED identifies the directory that the volume had before the exchange. A crash between

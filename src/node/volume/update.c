@@ -264,33 +264,53 @@ static bool needs_admission(const struct replica_update *update, const struct vo
            delta->used_bytes > admitted_bytes + admitted_bytes / 10;
 }
 
+/* A dedicated file system never shrinks, so all of its growth needs admission. A delta can need
+ * room for a second copy of the data, which only a failure shows. */
+static void make_room(const struct replica_update *update, const struct volume_delta *delta,
+                      bool has_failed)
+{
+    const struct locked_replica *replica = &update->replica;
+    const uint64_t id = volume_fs_of(replica->fd, DATA);
+    uint64_t size_bytes = delta->used_bytes + delta->used_bytes / 8;
+    struct space space;
+    if (has_failed && space_of_fd(replica->data_fd, &space) == 0 &&
+        space.total_bytes / 3 < delta->used_bytes)
+        size_bytes = space.total_bytes + space.total_bytes / 4;
+    if (id != 0)
+        volume_fs_enlarge(replica->data_dir, id, size_bytes + FS_OVERHEAD_BYTES,
+                          update->options.is_move ? VOLUME_FREE_PERCENT_MIN
+                                                  : ADMISSION_FREE_PERCENT_MIN);
+}
+
+static uint32_t free_percent_min(const struct replica_update *update,
+                                 const struct volume_delta *delta)
+{
+    if (volume_fs_of(update->replica.fd, DATA) != 0)
+        return FS_FREE_PERCENT_MIN;
+    return !update->options.is_move && needs_admission(update, delta) ? ADMISSION_FREE_PERCENT_MIN
+                                                                      : VOLUME_FREE_PERCENT_MIN;
+}
+
 static int spool(const struct replica_update *update, const struct volume_delta *delta,
                  const struct dirtree_source *source, struct error *error)
 {
     const struct locked_replica *replica = &update->replica;
-    const uint64_t filesystem_id = volume_fs_of(replica->fd, DATA);
-    bool needs_room = !update->options.is_move && needs_admission(update, delta);
-    struct error ignored = ERROR_INIT;
+    make_room(update, delta, false);
     const struct dirtree_spool_options spooling = {.source = *source,
                                                    .tree_fd = replica->data_fd,
                                                    .spool_fd = replica_open_spool(replica, true),
                                                    .free_percent_min =
-                                                       filesystem_id != 0 ? FS_FREE_PERCENT_MIN
-                                                       : needs_room ? ADMISSION_FREE_PERCENT_MIN
-                                                                    : VOLUME_FREE_PERCENT_MIN,
+                                                       free_percent_min(update, delta),
                                                    .is_live = delta->is_live,
                                                    .cancelled = replica->cancelled};
-    if (spooling.spool_fd < 0)
-        return error_set_errno(error, errno, "cannot store the received data");
-    int result = dirtree_delta_spool(&spooling, error);
-    (void)close(spooling.spool_fd);
-    /* The next attempt then has more room. */
-    if (result < 0 && error->code == ERROR_NO_SPACE && filesystem_id != 0)
-        (void)volume_fs_maintain(replica->data_dir, filesystem_id,
-                                 (struct volume_fs_request){.growth = VOLUME_FS_FULL},
-                                 &(struct volume_fs_usage){0}, &ignored);
+    int result = spooling.spool_fd < 0
+                     ? error_set_errno(error, errno, "cannot store the received data")
+                     : dirtree_delta_spool(&spooling, error);
+    fd_close(spooling.spool_fd);
     if (result < 0)
-        (void)replica_remove_file(replica, REPLICA_SPOOL, &ignored);
+        (void)replica_remove_file(replica, REPLICA_SPOOL, &ERROR_INIT);
+    if (result < 0 && error->code == ERROR_NO_SPACE)
+        make_room(update, delta, true);
     return result;
 }
 

@@ -14,6 +14,7 @@
 #define CAPTURES    ".captures"
 #define REPLICAS    ".replicas"
 #define ABOUT       "about"
+#define ORIGIN      "origin"
 #define DATA        "data"
 
 /* ---- volume.c */
@@ -69,8 +70,8 @@ bool volume_has_data(int dir_fd, const char *name);
 uint64_t volume_identify_directory(int dir_fd, const char *path);
 /* Like `volume_identify_directory`, but a conversion does not change the number. */
 uint64_t volume_origin(int dir_fd, const char *path);
-/* Gives the data of a dedicated file system the origin of the directory that it is a copy of. */
-int volume_inherit_origin(int copy_fd, int original_fd);
+/* Sets it for the data of the dedicated file system whose top directory is `root_fd`. */
+int volume_set_origin(int root_fd, uint64_t origin);
 
 /* ---- state.c: the two conditions for a deletion */
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts);

@@ -49,7 +49,6 @@ static const struct {
     {VOLUME_FS_UNLIMITED, 1024, 40000, 5000, 50000, 40000},
     {VOLUME_FS_COPY, 0, 400, 150, 90000, 400},
     {VOLUME_FS_COPY, 0, 400, 50, 90000, 550},
-    {VOLUME_FS_FULL, 0, 400, 150, 90000, 600},
     {VOLUME_FS_FIXED, 0, 400, 0, 90000, 400},
 };
 
@@ -76,7 +75,7 @@ static void shell(const char *command)
 static void setup(void)
 {
     ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
-    ck_assert(mount("tmpfs", place, "tmpfs", 0, "size=2g") == 0 && chdir(place) == 0);
+    ck_assert(mount("tmpfs", place, "tmpfs", 0, "size=3g") == 0 && chdir(place) == 0);
     shell("mkdir a b");
 }
 
@@ -187,6 +186,11 @@ START_TEST(a_retired_file_system_keeps_only_its_data)
     shell("! test -e " VOLUME);
     ck_assert_uint_ge(volume_measure("a", "v", 0, 1000).bytes, 8 * MIB);
     ck_assert_uint_lt(volume_measure("a", "v", 0, 1000).bytes, 32 * MIB);
+    shell("mount -o remount,size=200m .");
+    ck_assert_int_eq(volume_fs_maintain("a", id, (struct volume_fs_request){0},
+                                        &(struct volume_fs_usage){0}, &error),
+                     -1);
+    shell("test $(df -m --output=avail . | tail -1) -gt 150 && mount -o remount,size=2g .");
     (void)maintain(id, MIB);
     ck_assert_uint_eq(digest_of(VOLUME), digest);
     shell("test $(du -m " IMAGES "/*/btrfs.img | cut -f1) = 257");
@@ -208,6 +212,7 @@ START_TEST(only_the_last_link_takes_the_file_system_with_it)
 {
     (void)create_volume(MIB);
     shell("cp -a a/volumes/v a/volumes/copy");
+    volume_fs_retire("a", volume_fs_of(AT_FDCWD, VOLUME));
     trash("copy");
     shell("test -s " VOLUME "/big");
     trash("v");
@@ -223,6 +228,8 @@ START_TEST(a_snapshot_refuses_to_omit_a_subvolume)
     shell("btrfs -q subvolume create " VOLUME "/d/nested");
     ck_assert_int_eq(volume_fs_snapshot("a", id, 2, &error), -1);
     ck_assert_int_eq(error.code, ERROR_UNSUPPORTED);
+    fd_auto_t live_fd = open(VOLUME, O_RDONLY | O_CLOEXEC);
+    ck_assert_int_eq(dirtree_digest(live_fd, NULL, &(uint64_t){0}, &error), -1);
     error = ERROR_INIT;
     OK(volume_fs_open_all("a", &error));
     shell("rmdir " VOLUME "/../captures");
@@ -365,7 +372,9 @@ START_TEST(a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system)
     uint64_t scanned_bytes = 0;
     int failures_count = 0;
     (void)create_volume(0);
-    shell("yes | head -c 260M >" VOLUME "/big");
+    shell("yes a | head -c 300M >" VOLUME "/big");
+    OK(refresh(&scanned_bytes));
+    shell("yes b | head -c 300M >" VOLUME "/big");
     for (; refresh(&scanned_bytes) < 0; error = ERROR_INIT)
         ck_assert_msg(error.code == ERROR_NO_SPACE && ++failures_count < 3, "%s", error.message);
     ck_assert_int_gt(failures_count, 0);

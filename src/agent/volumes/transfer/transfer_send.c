@@ -18,6 +18,7 @@
 #include "volume_send.h"
 #include "volume_stream.h"
 #include "volumes/capture.h"
+#include "volumes/pvc.h"
 
 struct sending {
     struct agent *agent;
@@ -26,6 +27,7 @@ struct sending {
     struct volume_delta header;
     const atomic_bool *cancelled;
     bool is_base_unknown;
+    void *stream;
 
     /* The event loop fills these in while the job waits. */
     struct capture_hold *hold;
@@ -60,6 +62,15 @@ static void on_captured(void *user, const struct capture *capture, const struct 
     end_wait(sending, error);
 }
 
+static void on_revoked(void *user)
+{
+    struct sending *sending = user;
+    struct error error = ERROR_INIT;
+    (void)capture_check(sending->capture, &error);
+    pvc_warn(sending->agent, sending->header.pvc, "SnapshotFailed", error.message);
+    volume_stream_abort(sending->stream, &error);
+}
+
 static void cancel(void *context)
 {
     struct sending *sending = context;
@@ -75,7 +86,8 @@ static void request_capture(void *owner, void *context)
     struct sending *sending = context;
     const struct capture_request request = {.claim_key = sending->header.pvc,
                                             .age_ms_max = sending->wanted.age_ms_max,
-                                            .keep_ms = sending->wanted.keep_ms};
+                                            .keep_ms = sending->wanted.keep_ms,
+                                            .on_revoked = on_revoked};
     sending->awaits_capture = true;
     if (atomic_load(sending->cancelled) || sending->agent->closing)
         cancel(sending);
@@ -239,7 +251,10 @@ int transfer_send_delta(void *context, const struct api_volume_delta *wanted,
     (void)model_uid_format(binding.claim_uid, sending->header.uid);
     sending->wanted.pvc = sending->header.pvc;
     ASSERT(uv_sem_init(&sending->captured, 0) == 0);
-    return volume_stream_open(agent, &producer, sending, on_more, user, ret_stream, error);
+    if (volume_stream_open(agent, &producer, sending, on_more, user, ret_stream, error) < 0)
+        return -1;
+    sending->stream = *ret_stream;
+    return 0;
 }
 
 /* ---- The index of a replica */

@@ -16,6 +16,7 @@ struct volume_stream {
     int out_fd; /* The job's end of the pipe. */
     int in_fd;
     struct error error; /* Only the job may access this until it ends. */
+    struct error abort_error;
     atomic_bool closed;
     bool produced;
     bool owes_newline;
@@ -109,12 +110,24 @@ int volume_stream_open(struct agent *agent, const struct volume_producer *produc
     return 0;
 }
 
+void volume_stream_abort(void *handle, const struct error *error)
+{
+    struct volume_stream *stream = handle;
+    stream->abort_error = *error;
+    if (!atomic_load(&stream->closed))
+        stream->on_more(stream->user);
+}
+
 int volume_stream_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,
                        enum api_log_state *ret_state, struct error *error)
 {
     struct volume_stream *stream = handle;
     uint8_t data[64 << 10];
     (void)context;
+    if (stream->abort_error.code != ERROR_NONE) {
+        *error = stream->abort_error;
+        return -1;
+    }
     if (stream->owes_newline)
         buf_append_byte(out, '\n');
     stream->owes_newline = false;

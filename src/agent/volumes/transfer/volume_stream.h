@@ -25,6 +25,8 @@ struct volume_producer {
 int volume_stream_open(struct agent *agent, const struct volume_producer *producer, void *context,
                        void (*on_more)(void *user), void *user, void **ret_stream,
                        struct error *error);
+/* Ends the response with `error`, unless the client has gone. Call it before `free`. */
+void volume_stream_abort(void *stream, const struct error *error);
 /* These implement `struct api_host_volumes`. `context` is the agent. */
 int volume_stream_read(void *context, void *stream, struct buf *out, size_t size_bytes_max,
                        enum api_log_state *ret_state, struct error *error);

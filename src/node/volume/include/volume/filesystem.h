@@ -20,8 +20,7 @@
 
 /* Returns the ID of the file system that the `data` at `path` links to, or 0. Fast. */
 uint64_t volume_fs_of(int dir_fd, const char *path);
-/* Fails with the reason if this host cannot create a file system. Cannot tell whether the kernel
- * would mount it. */
+/* Fails with the reason if this host cannot create a file system. */
 int volume_fs_check_host(const char *data_dir, struct error *error);
 
 /* Call this when the agent starts, before anything else in this module. Mounts every file system,
@@ -49,11 +48,10 @@ void volume_fs_retire(const char *data_dir, uint64_t id);
 /* ---- Sizes */
 
 enum volume_fs_growth {
-    VOLUME_FS_FIXED,     /* Nothing writes to it. */
+    VOLUME_FS_FIXED,     /* It does not grow, or only when its writer asks. */
     VOLUME_FS_LIMITED,   /* It enforces the PVC's size. */
     VOLUME_FS_UNLIMITED, /* It grows well ahead of what pods write. */
-    VOLUME_FS_COPY,      /* It grows just ahead of what this node receives. */
-    VOLUME_FS_FULL,      /* It is a copy for which the free space was not enough. */
+    VOLUME_FS_COPY,      /* It grows just ahead of a copy that is being made. */
 };
 
 struct volume_fs_request {
@@ -70,6 +68,8 @@ struct volume_fs_usage {
  * ample space. Otherwise the file system grows ahead of its data. Pure. */
 uint64_t volume_fs_plan(struct volume_fs_request request, struct volume_fs_usage usage,
                         const struct space *host);
+/* Returns true if the file system is mounted. Fast. */
+bool volume_fs_is_mounted(const char *data_dir, uint64_t id);
 /* Mounts the file system if necessary, and gives it the size that `volume_fs_plan` returns. */
 int volume_fs_maintain(const char *data_dir, uint64_t id, struct volume_fs_request request,
                        struct volume_fs_usage *ret_usage, struct error *error);
