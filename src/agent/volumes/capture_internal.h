@@ -69,7 +69,7 @@ struct capture_round {
     /* The result. */
     struct instant instant;
     struct error error;
-    bool is_too_large; /* The error is that no freeze would be long enough. */
+    bool is_too_large; /* The error is that the volumes are too large for a freeze. */
 };
 
 enum capture_state { CAPTURE_WAITING, CAPTURE_DECIDED, CAPTURE_ANSWERED };

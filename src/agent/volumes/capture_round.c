@@ -16,6 +16,7 @@
 
 /* A pass that writes less than this is so short that the next one will find little to write. */
 #define QUIET_BYTES     ((uint64_t)32 << 20)
+#define LARGE_BYTES     ((uint64_t)1 << 30)
 #define PRECOPIES_MAX   8
 #define ATTEMPTS_MAX    5
 #define RETRY_MS        1000
@@ -192,6 +193,10 @@ static int freeze_and_copy(struct capture_round *round, struct dirtree_pass_cost
         }
         if (copy_frozen(round) == 0)
             return 0;
+        /* A small volume runs out of time only while the node is overloaded. */
+        round->is_too_large =
+            round->error.code == ERROR_TIMEOUT && attempt == ATTEMPTS_MAX &&
+            (cost.compared_bytes > LARGE_BYTES || cost.cpu_ms > round->freeze_ms_max / 2);
         if (attempt == ATTEMPTS_MAX ||
             (round->error.code != ERROR_TIMEOUT && round->error.code != ERROR_UNAVAILABLE))
             return -1;
