@@ -546,6 +546,23 @@ START_TEST(a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off)
 }
 END_TEST
 
+START_TEST(a_lease_that_was_seen_to_expire_long_ago_is_read_again)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    volume->claim.binding.node = 2;
+    ck_assert(model_binding_key(volume->claim.key, volume->claim.binding.claim_uid, key));
+    (void)put(key, model_binding_encode(&volume->claim.binding));
+    volume->replica = (struct local_replica){.exists = true, .is_verified = true};
+    volume->requested_until_boot_ms = BOOT_MS_NEVER;
+    view.now.boot_ms = volume->age_ms = 2 * LEASE_MS;
+    view.now.boot_ms += _i == 0 ? 0 : LEASE_MS;
+    ck_assert(failover_reconcile(&ctx, volume));
+    ck_assert_uint_eq(requests_count, 1);
+    ck_assert(volume->request.is_write == (_i == 0));
+}
+END_TEST
+
 /* Lets the change's register request find `stored`. */
 static void respond_to_change(struct binding_change *change, const struct model_binding *stored)
 {
@@ -612,6 +629,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,
                         2);
     tcase_add_loop_test(tcase, a_cancellation_that_loses_its_write_spares_a_newer_move, 0, 2);
+    tcase_add_loop_test(tcase, a_lease_that_was_seen_to_expire_long_ago_is_read_again, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -10,6 +10,8 @@
  * while the lease runs out. */
 #define DOWN_MS 3000
 #define POLL_MS 500
+/* How old the response that shows an expired lease may be when the volume is taken. */
+#define RESPONSE_AGE_MS_MAX 2000
 /* How long the rest of a group is taken over after its first volume, even if its node returns. */
 #define COMMITTED_MS 60000
 
@@ -139,6 +141,18 @@ static void take(const struct reconcile_context *ctx, struct tracked_volume *vol
     binding_request_write(ctx, volume, &binding);
 }
 
+/* An extension leaves the register's sequence as it is. An old response may therefore miss a period
+ * in which the lease was held again, and understate the loss. */
+static void take_if_current(const struct reconcile_context *ctx, struct tracked_volume *volume)
+{
+    const int64_t responded_boot_ms = volume->written_boot_ms + (int64_t)volume->age_ms;
+    if (volume->claim.binding.leased &&
+        (int64_t)ctx->view->now.boot_ms > responded_boot_ms + RESPONSE_AGE_MS_MAX)
+        binding_request_read(ctx, volume);
+    else
+        take(ctx, volume);
+}
+
 /* Takes the first volume that is not on this node yet, once all of them are ready. */
 static void take_group(const struct reconcile_context *ctx, const struct volume_group *group,
                        bool is_automatic)
@@ -164,7 +178,7 @@ static void take_group(const struct reconcile_context *ctx, const struct volume_
     }
     if (is_ready && first != NULL && !(is_automatic && failover_withhold(ctx, group)) &&
         !lacks_lease)
-        take(ctx, first);
+        take_if_current(ctx, first);
 }
 
 /* ---- Promoting */
