@@ -232,6 +232,16 @@ START_TEST(a_class_provisions_only_in_its_topology)
 }
 END_TEST
 
+START_TEST(a_claim_that_no_node_could_have_stays_pending)
+{
+    put_class("cloud", "'provisioner':'a','allowedTopologies':[{'matchLabelExpressions':[{'key':"
+                       "'topology.kubernetes.io/zone','values':['far']}]}]");
+    put_claim("a", "1Gi", ONCE "'storageClassName':'cloud',");
+    cluster_run(&c, 2000);
+    ck_assert_str_eq(reserved("a"), "");
+}
+END_TEST
+
 START_TEST(an_unused_volume_grows_and_is_deleted_with_its_claim)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -308,6 +318,7 @@ int main(void)
     tcase_add_test(tcase, a_volume_that_names_its_claim_beats_a_smaller_one);
     tcase_add_loop_test(tcase, the_first_pod_chooses_the_node_of_its_reserved_volumes, 0, PEERS);
     tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
+    tcase_add_test(tcase, a_claim_that_no_node_could_have_stays_pending);
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);
     tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
     tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);

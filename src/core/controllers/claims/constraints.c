@@ -191,6 +191,18 @@ bool volumes_allow(const struct volume_constraints *place, const struct wire_mem
     return false;
 }
 
+bool volumes_can_provision(const struct control_view *view, const struct store_object *pvc,
+                           uint64_t size_bytes)
+{
+    struct volume_constraints place = {.size_bytes = size_bytes};
+    char reason[PLACE_REASON_BYTES];
+    note_topology(control_class_of(view->store, pvc), &place);
+    for (size_t i = 0; i < view->members_count; i++)
+        if (volumes_allow(&place, view->members[i].record, reason))
+            return true;
+    return false;
+}
+
 bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
                      uint32_t ordinal)
 {

@@ -43,6 +43,9 @@ void volume_constraints(const struct control_view *view, const struct model_work
 /* Returns false, with a reason, if the pod cannot run on `member`. */
 bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,
                    char reason[static PLACE_REASON_BYTES]);
+/* Returns true if a live node that the PVC's class allows has a disk of this size. */
+bool volumes_can_provision(const struct control_view *view, const struct store_object *pvc,
+                           uint64_t size_bytes);
 /* Returns true if a PVC pins the pod to one node or is not bound yet. */
 bool volumes_pin_pod(const struct control_view *view, const struct model_workload *spec,
                      uint32_t ordinal);

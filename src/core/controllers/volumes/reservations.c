@@ -42,6 +42,8 @@ static boot_ms_t reserve_volume(const struct object_view *view, const struct obj
     object_writer_charge(writer, choice.read_bytes);
     if (!is_reserved_at_once(control_class_of(view->store, pvc), &choice))
         return choice.kind == PV_NONE ? view->now.boot_ms + MATCH_AGAIN_MS : BOOT_MS_NEVER;
+    if (choice.kind == PV_NEW && !volumes_can_provision(view->cluster, pvc, choice.size_bytes))
+        return view->now.boot_ms + MATCH_AGAIN_MS;
     /* One node decides, because nodes that have seen different volumes choose differently. */
     if (object_coordinator(view->cluster, pvc) != ctx->control->config.node ||
         !view->cluster->all_know_classes(view->cluster->context) ||
