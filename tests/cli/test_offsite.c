@@ -455,6 +455,24 @@ START_TEST(a_bound_pvc_is_skipped_unless_this_backup_filled_it)
 }
 END_TEST
 
+/* Version 0.2.0 describes a volume for a StatefulSet too. */
+START_TEST(a_stateful_set_is_not_taken_for_a_pvc)
+{
+    static const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("statefulsets.apps/default/db",
+                                    "\"volume\":{\"subject\":\"0a\",\"unbound\":true},"
+                                    "\"object\":{\"spec\":{}}") DONE),
+        OK("GET /version", "{}"),
+        MISSING("GET " SETS "/db"),
+        SENDS("POST " SETS CREATE, "\"spec\":{}", 201),
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "statefulsets");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* ---- Entries */
 
 /* clang-format off */
@@ -561,6 +579,7 @@ int main(void)
     tcase_add_test(tcase, an_invalid_pending_owner_does_not_stop_its_namespace);
     tcase_add_test(tcase, a_certificate_request_is_not_made_in_the_name_of_the_restoring_user);
     tcase_add_loop_test(tcase, a_bound_pvc_is_skipped_unless_this_backup_filled_it, 0, 2);
+    tcase_add_test(tcase, a_stateful_set_is_not_taken_for_a_pvc);
     tcase_add_test(tcase, nodes_get_the_labels_that_they_lack_now_or_when_they_join);
     tcase_add_loop_test(tcase, an_old_backup_brings_back_no_revoked_token, 0, 2);
     tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);

@@ -90,7 +90,7 @@ static void add_object(struct slice *slice, const struct model_kind_info *kind,
                        const struct core_object *object)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    bool is_claim = kind->owns_volume_data && kind->namespaced;
+    bool is_claim = model_backup_is_claim(kind);
     if (model_uid_is_generated(object->uid) && !is_claim)
         return;
     json_auto_t *line = json_pack("{s:s, s:s, s:I, s:I, s:o*}", "key", object->key, "uid",

@@ -7,6 +7,7 @@
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/backup.h"
 #include "model/object/volume.h"
 #include "offsite.h"
 #include "output/output.h"
@@ -196,8 +197,7 @@ void volume_restore_plan(struct volume_restore *restore, struct backup_objects *
         const struct model_key key = object->key;
         const struct model_kind_info *kind = model_kind_info(key.kind);
         struct error error = ERROR_INIT;
-        if (!kind->owns_volume_data || !kind->namespaced ||
-            plan_claim(restore, object, &error) == 0)
+        if (!model_backup_is_claim(kind) || plan_claim(restore, object, &error) == 0)
             continue;
         (void)error_prefix(&error, "pvc/%s in %s", key.name, key.namespace_name);
         (void)cli_fail(restore->offsite->cli, &error);

@@ -6,6 +6,7 @@
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/object/backup.h"
 #include "model/object/storage_class.h"
 #include "output/output.h"
 #include "restore_owners.h"
@@ -123,8 +124,7 @@ int restore_write(const struct restore *restore, const struct backup_object *obj
     const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
     json_t *metadata = json_object_get(json, "metadata");
     /* A PVC keeps the built-in class, even if another one has become the default. */
-    if (current == NULL && kind->owns_volume_data && kind->namespaced &&
-        model_claim_lacks_class(json))
+    if (current == NULL && model_backup_is_claim(kind) && model_claim_lacks_class(json))
         (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
                                   json_string(MODEL_CLASS_BUILTIN));
     if (current == NULL)

@@ -28,6 +28,11 @@
 #define WORKING_BATCHES_MAX 4
 #define HEAD_START_MS       5000
 
+bool model_backup_is_claim(const struct model_kind_info *kind)
+{
+    return kind->owns_volume_data && kind->writable && kind->pod_keys == NULL;
+}
+
 const char *model_backup_request_key(enum model_backup_task task)
 {
     return task == MODEL_BACKUP_RUN ? MODEL_BACKUP_PREFIX "run" : MODEL_BACKUP_PREFIX "verify";

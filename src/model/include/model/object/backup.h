@@ -38,6 +38,10 @@ enum model_backup_task {
     MODEL_BACKUP_IDLE = MODEL_BACKUP_TASKS_COUNT,
 };
 
+/* Returns true for PVCs, whose data is backed up. A StatefulSet owns volume data too, but only
+ * through its PVCs. */
+bool model_backup_is_claim(const struct model_kind_info *kind);
+
 /* Returns the key of the object that an administrator writes to request the task now. */
 const char *model_backup_request_key(enum model_backup_task task);
 
