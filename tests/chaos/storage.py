@@ -80,7 +80,7 @@ def _promote(cluster, holder):
 
 
 def full_replica_disk(cluster, random):
-    """The database goes on, status says why the replica is behind, and a replica catches up afterward."""
+    """The database keeps running, status says why the replica is behind, and a replica catches up afterward."""
     holder = _replicate(cluster)
     with _during(faults.full_disk(cluster, random, holder)):
         filled_at = time.monotonic()

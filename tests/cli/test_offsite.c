@@ -473,6 +473,24 @@ START_TEST(a_stateful_set_is_not_taken_for_a_pvc)
 }
 END_TEST
 
+START_TEST(the_pod_of_a_workload_is_left_to_it)
+{
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects",
+           "{\"id\":\"01\"}\n" LINE("pods/a/db-0", "\"object\":{\"shoal\":{\"workload\":{}}}")
+               DONE),
+        OK("GET /version", "{}"),
+        {.request = "GET /api/v1/namespaces/a/pods/db-0",
+         .status = _i == 0 ? 404 : 200,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "--backup", "latest", "-n", "a");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "pod/db-0 in a omitted");
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* ---- Entries */
 
 /* clang-format off */
@@ -580,6 +598,7 @@ int main(void)
     tcase_add_test(tcase, a_certificate_request_is_not_made_in_the_name_of_the_restoring_user);
     tcase_add_loop_test(tcase, a_bound_pvc_is_skipped_unless_this_backup_filled_it, 0, 2);
     tcase_add_test(tcase, a_stateful_set_is_not_taken_for_a_pvc);
+    tcase_add_loop_test(tcase, the_pod_of_a_workload_is_left_to_it, 0, 2);
     tcase_add_test(tcase, nodes_get_the_labels_that_they_lack_now_or_when_they_join);
     tcase_add_loop_test(tcase, an_old_backup_brings_back_no_revoked_token, 0, 2);
     tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);

@@ -152,12 +152,8 @@ static int create(const struct restore *restore, struct backup_object *object, j
                   struct error *error)
 {
     bool changed = false;
-    const char *reason = why_omit(object);
-    if (reason != NULL) {
-        print(restore, object, "omitted", reason);
-        return 0;
-    }
-    if ((reason = why_skip(restore, object)) != NULL)
+    const char *reason = why_skip(restore, object);
+    if (reason != NULL)
         return skip(restore, object, reason);
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
     if (restore_write(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
@@ -247,8 +243,11 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
         error->code != ERROR_NOT_FOUND)
         /* A user may be allowed to restore custom objects, but not to read their definition. */
         return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
-    int result = restore_prepare(restore, object, &json, error);
-    if (result == 0)
+    const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object);
+    int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
+    if (reason != NULL)
+        print(restore, object, "omitted", reason);
+    else if (result == 0)
         result = current == NULL ? create(restore, object, json, error)
                                  : replace(restore, object, json, current, error);
     json_decref(json);
