@@ -5,6 +5,10 @@
 
 #include "shoal/core.h"
 
+/* The reason of an EVENT_POD_STATUS before EVENT_ADOPTION_DONE, for a pod whose processes were gone
+ * although the host had not rebooted. If it had a lease, the shim has killed it at its deadline. */
+#define CORE_POD_KILLED "Killed"
+
 /* Returns true if the namespace is deleted, or was deleted after `written_wall_ms` and then created
  * again. */
 bool core_outlived_namespace(const struct core *core, struct bytes namespace_name,

@@ -17,7 +17,7 @@ def problems(output):
 
 def explains(output, data_node):
     """Returns true if the output has a problem that names the database, its claim or the node with its data."""
-    current = re.sub(r'.*the volume failed over.*', '', problems(output))  # That note outlasts the outage.
+    current = re.sub(r'.*(the volume failed over|lease could not be renewed).*', '', problems(output))  # They outlast the outage.
     return 'All is well' not in output and re.search(rf'\b(db|data|{data_node})\b', current) is not None
 
 

@@ -18,6 +18,8 @@
 #include "podspec/pod_status.h"
 #include "podspec/pod_table.h"
 #include "podspec/podspec.h"
+#include "runtime/reboot.h"
+#include "shoal/leases.h"
 #include "state/crash_quarantine.h"
 #include "state/step.h"
 #include "volumes/capture.h"
@@ -402,6 +404,15 @@ void pods_report_saved(struct agent *agent)
     }
 }
 
+static void report_killed(struct agent *agent, const struct agent_pod *pod)
+{
+    struct event event = {
+        .kind = EVENT_POD_STATUS,
+        .pod = {.state = WIRE_ASSIGNMENT_STATE_RELEASED, .reason = CORE_POD_KILLED}};
+    memcpy(event.pod.pod_uid, pod->uid, sizeof(pod->uid));
+    agent_step(agent, &event);
+}
+
 void pods_on_adopted(void *user, const struct runtime_status *status, bool lost)
 {
     struct agent *agent = user;
@@ -420,9 +431,11 @@ void pods_on_adopted(void *user, const struct runtime_status *status, bool lost)
     pod->state = status->terminating ? AGENT_POD_STOPPING : AGENT_POD_STARTED;
     bool finished = event.pod.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                     event.pod.state == WIRE_ASSIGNMENT_STATE_FAILED;
+    if (lost && !runtime_follows_reboot(agent->runtime))
+        report_killed(agent, pod);
     if (lost && !finished) {
-        /* The host rebooted. Remove the leftovers; the core decides whether this node still has the
-         * slot. */
+        /* The host rebooted, or the shim has killed the pod. Remove the leftovers; the core decides
+         * whether this node still has the slot. */
         pod->state = AGENT_POD_LEFTOVER;
         (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
         agent_warn("pod %s is no longer running", status->id);

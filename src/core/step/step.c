@@ -11,10 +11,12 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "controllers/canaries.h"
+#include "controllers/lease_stops.h"
 #include "controllers/volume_moves.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
 #include "records/pod_objects.h"
+#include "shoal/leases.h"
 #include "store/archive.h"
 #include "writes/commits.h"
 
@@ -218,21 +220,34 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
     return assignment;
 }
 
-/* Finds the pod's persisted assignment and marks it as adopted. Returns false if there is none. */
-static bool take_resumable(struct core *core, const uint8_t pod_uid[static 16],
-                           struct wire_assignment *ret_assignment)
+/* Finds the pod's persisted assignment. Returns NULL if there is none. */
+static struct resumable *find_resumable(struct core *core, const uint8_t pod_uid[static 16],
+                                        struct wire_assignment *ret_assignment)
 {
     for (size_t i = 0; i < core->resumables_count; i++) {
         struct resumable *resumable = &core->resumables[i];
         struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
         if (wire_assignment_decode(encoded, &core->arena, ret_assignment) == WIRE_OK &&
             ret_assignment->state != WIRE_ASSIGNMENT_STATE_RELEASED &&
-            memcmp(ret_assignment->pod_uid, pod_uid, sizeof(ret_assignment->pod_uid)) == 0) {
-            resumable->adopted = true;
-            return true;
-        }
+            memcmp(ret_assignment->pod_uid, pod_uid, sizeof(ret_assignment->pod_uid)) == 0)
+            return resumable;
     }
-    return false;
+    return NULL;
+}
+
+static void note_killed(struct core *core, const uint8_t pod_uid[static 16])
+{
+    struct wire_assignment assignment;
+    struct buf counted = BUF_INIT;
+    wire_arena_reset(&core->arena);
+    struct resumable *resumable = find_resumable(core, pod_uid, &assignment);
+    if (resumable == NULL)
+        return;
+    const struct control_view view = control_view_of(core);
+    control_pod_killed(core->control, &view, &assignment, &core->control_output);
+    wire_assignment_encode(&assignment, &counted);
+    buf_fini(&resumable->encoded);
+    resumable->encoded = counted;
 }
 
 static void adopt(struct core *core, const struct event *event)
@@ -243,12 +258,14 @@ static void adopt(struct core *core, const struct event *event)
         effects_pod_stop(core->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
         return;
     }
-    bool known = take_resumable(core, assignment.pod_uid, &last);
-    if (known)
+    struct resumable *resumable = find_resumable(core, assignment.pod_uid, &last);
+    if (resumable != NULL) {
+        resumable->adopted = true;
         pods_update_tag(&assignment, &last);
+    }
     struct wire_assignment status = assignment_of_pod(&event->pod);
     struct control_view view = control_view_of(core);
-    control_adopt(core->control, &view, &assignment, known ? &last : NULL, &status,
+    control_adopt(core->control, &view, &assignment, resumable != NULL ? &last : NULL, &status,
                   &core->control_output);
 }
 
@@ -278,7 +295,11 @@ static void pod_status(struct core *core, const struct event *event)
 {
     struct wire_assignment status = assignment_of_pod(&event->pod);
     struct control_view view = control_view_of(core);
-    control_pod_status(core->control, &view, &status, event->pod.refused, &core->control_output);
+    if (!core->adoption_done && bytes_equal_string(status.reason, CORE_POD_KILLED))
+        note_killed(core, status.pod_uid);
+    else
+        control_pod_status(core->control, &view, &status, event->pod.refused,
+                           &core->control_output);
 }
 
 /* Passes an event to the controller that it concerns. */

@@ -196,6 +196,7 @@ struct runtime {
     struct runtime_cipher cipher;
     char data_dir[RUNTIME_PATH_BYTES_MAX / 4];
     char run_dir[RUNTIME_PATH_BYTES_MAX / 4];
+    bool follows_reboot;
     char node_name[RUNTIME_NAME_CHARS_MAX + 1];
     char *shim_exe; /* NULL to use this executable. */
     void (*keep_layer)(void *user, const char *pod_id, const char *directory);

@@ -27,17 +27,17 @@ static size_t find_stopped_slot(const struct lease_stops *stops,
 void lease_stops_observe(struct control *control, const struct wire_assignment *assignment)
 {
     struct lease_stops *stops = &control->lease_stops;
-    if (assignment->lease_stops == 0)
+    const bool is_stopped = bytes_equal_string(assignment->disruption, CAUSE_LEASE);
+    if (!is_stopped && stops->noted_count == 0)
         return;
     size_t at = find_stopped_slot(stops, assignment);
-    if (bytes_equal_string(assignment->disruption, CAUSE_LEASE)) {
+    if (is_stopped) {
         if (at == LEASE_STOPS_MAX)
             at = stops->noted_count++ % LEASE_STOPS_MAX;
         stops->slots[at] = (struct stopped_slot){.ordinal = assignment->slot.ordinal,
                                                  .count = assignment->lease_stops};
         memcpy(stops->slots[at].workload_uid, assignment->slot.workload_uid, 16);
-    } else if (at < LEASE_STOPS_MAX && assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING &&
-               assignment->lease_stops >= stops->slots[at].count) {
+    } else if (at < LEASE_STOPS_MAX && assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING) {
         stops->slots[at].count = 0; /* The replacement runs. A later pod starts from 0. */
     }
 }
@@ -59,7 +59,7 @@ void lease_stops_record(const struct reconcile_context *ctx, struct wire_assignm
     assignment->lease_stops += assignment->lease_stops < UINT32_MAX;
     assignment->disruption = bytes_of_string(CAUSE_LEASE);
     lease_stops_observe(ctx->control, assignment);
-    effects_warn(ctx->output->effects, "pod %s is stopped for its lease: %s", name, reason);
+    effects_warn(ctx->output->effects, "stopped pod %s for its lease: %s", name, reason);
     if (ctx->view->now.boot_ms >= stops->reported_until_boot_ms)
         stops->reported_count = 0;
     stops->reported_count++;

@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "controllers/lease_stops.h"
+#include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "volumes/replication.h"
 
@@ -100,6 +102,24 @@ static void stop_again(const struct reconcile_context *ctx, struct control_pod *
         pod_disrupt(ctx, pod, buf_text(&reason));
     else
         pod_stop(ctx, pod, buf_text(&reason), false);
+}
+
+void control_pod_killed(struct control *control, const struct control_view *view,
+                        struct wire_assignment *assignment, const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    const struct control_workload *workload = ensure_workload_of(&ctx, assignment);
+    struct volume_constraints volumes = {.fails_over = false};
+    struct wire_assignment stopped = *assignment;
+    struct version version;
+    if (version_of(view, workload, assignment, &version) && version.spec != NULL)
+        volume_constraints(view, version.spec, assignment->slot.ordinal, &volumes);
+    version_fini(&version);
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING || is_finished(assignment) ||
+        !(workload->leased || volumes.fails_over))
+        return;
+    lease_stops_record(&ctx, &stopped, "no agent ran to renew it");
+    assignment->lease_stops = stopped.lease_stops;
 }
 
 void control_adopt(struct control *control, const struct control_view *view,

@@ -9,6 +9,7 @@
 #include "codecs.h"
 #include "os/clock.h"
 #include "pod/pod_store.h"
+#include "runtime/reboot.h"
 #include "runtime_internal.h"
 #include "shim_client/connect.h"
 
@@ -304,6 +305,11 @@ static void reconcile_list(struct runtime *runtime, const struct buf *encoded)
         runtime_problem(runtime, NULL, &error);
     }
     arena_fini(&arena);
+}
+
+bool runtime_follows_reboot(const struct runtime *runtime)
+{
+    return runtime->follows_reboot;
 }
 
 void adopt_first(struct runtime *runtime)

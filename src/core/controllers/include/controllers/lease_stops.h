@@ -8,4 +8,9 @@
  * The result is valid until the next call into the module. */
 const char *control_lease_stops(const struct control *control, boot_ms_t now_boot_ms);
 
+/* Reports that the pod's processes were gone when the agent started, without a reboot. If it had a
+ * lease, counts the stop in `assignment`. Call it before the pod is adopted or resumed. */
+void control_pod_killed(struct control *control, const struct control_view *view,
+                        struct wire_assignment *assignment, const struct control_output *output);
+
 #endif
