@@ -2,7 +2,6 @@
  * copies what is left, and thaws them. This code runs on a job's thread, except for the functions
  * that it passes to jobs_call(). */
 #include <inttypes.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
@@ -12,6 +11,7 @@
 #include "jobs.h"
 #include "model/object/volume_policy.h"
 #include "os/clock.h"
+#include "pool/pool.h"
 #include "runtime/freeze.h"
 
 /* A pass that writes less than this is so short that the next one will find little to write. */
@@ -133,20 +133,19 @@ static int copy_frozen(struct capture_round *round)
 {
     struct dirtree_pass_cost cost;
     /* The pods wait for this thread now, so suspend the low priority of jobs. */
-    int nice = getpriority(PRIO_PROCESS, 0);
-    (void)setpriority(PRIO_PROCESS, 0, 0);
+    pool_set_low_priority(false);
     run_step(round, begin_freeze);
     if (round->freeze != NULL) {
         const struct dirtree_pass pass = {
             .is_final = true, .deadline_boot_ms = runtime_freeze_deadline(round->freeze)};
         if (pass.deadline_boot_ms == 0)
-            (void)setpriority(PRIO_PROCESS, 0, nice);
+            pool_set_low_priority(true);
         if (runtime_freeze_wait(round->freeze, &round->error) == 0)
             (void)update_trees(round, pass, &cost);
         round->freeze_ms = runtime_freeze_thaw(round->freeze);
         jobs_call(round->agent->jobs, end_freeze, round);
     }
-    (void)setpriority(PRIO_PROCESS, 0, nice);
+    pool_set_low_priority(true);
     if (round->error.code == ERROR_TIMEOUT)
         (void)error_prefix(&round->error, "the pods may be frozen for only %" PRIu32 " ms",
                            round->freeze_ms_max);

@@ -1,7 +1,10 @@
 #include "pool/pool.h"
 
+#include <linux/ioprio.h>
+#include <sched.h>
 #include <string.h>
-#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <bsd/sys/queue.h>
 
@@ -9,7 +12,8 @@
 #include "base/memory.h"
 #include "os/thread.h"
 
-#define LOW_PRIORITY_NICENESS 10
+/* From 0 to 7. The default is 4. */
+#define LOW_DISK_PRIORITY 6
 
 /* POOL_NETWORK and POOL_DISK have a thread for each of their submitters, which have one task each.
  */
@@ -67,10 +71,13 @@ static void unlock(void)
 
 /* ---- Threads */
 
-/* On Linux, this affects the CPU and disk priority of the calling thread only (setpriority(2)). */
-static void lower_priority(void)
+/* Both calls affect only the calling thread. Its CPU weight must stay that of the event loop, which
+ * waits whenever this thread holds the lock of the address space or of the heap (docs/adr/0189). */
+void pool_set_low_priority(bool is_low)
 {
-    (void)setpriority(PRIO_PROCESS, 0, LOW_PRIORITY_NICENESS);
+    (void)sched_setscheduler(0, is_low ? SCHED_BATCH : SCHED_OTHER, &(struct sched_param){0});
+    (void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0,
+                  is_low ? IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, LOW_DISK_PRIORITY) : 0);
 }
 
 static void hand_back(struct pool_task *task)
@@ -87,7 +94,7 @@ static void *serve_queue(void *context)
 {
     struct queue *queue = context;
     if (queue == &pool.queues[POOL_BACKGROUND])
-        lower_priority();
+        pool_set_low_priority(true);
     lock();
     for (;;) {
         while (TAILQ_EMPTY(&queue->waiting))
@@ -106,7 +113,7 @@ static void *serve_queue(void *context)
 static void *serve_task(void *context)
 {
     struct pool_task *task = context;
-    lower_priority();
+    pool_set_low_priority(true);
     task->run(task->context);
     lock();
     hand_back(task);

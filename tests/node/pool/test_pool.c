@@ -1,8 +1,11 @@
 /* Tests that the queues of the thread pool are independent and ordered. */
 #include <check.h>
+#include <linux/ioprio.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -114,7 +117,8 @@ START_TEST(a_flush_completes_only_its_queue)
 END_TEST
 
 struct traits {
-    int niceness;
+    int niceness, policy;
+    long disk_priority;
     sigset_t blocked;
 };
 
@@ -122,6 +126,8 @@ static void read_traits(void *context)
 {
     struct traits *traits = context;
     traits->niceness = getpriority(PRIO_PROCESS, 0);
+    traits->policy = sched_getscheduler(0);
+    traits->disk_priority = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, 0);
     (void)pthread_sigmask(SIG_BLOCK, NULL, &traits->blocked);
 }
 
@@ -134,7 +140,12 @@ START_TEST(threads_have_their_priority_and_receive_only_faults)
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     read_traits(&own);
     ck_assert_int_eq(store.niceness, own.niceness);
-    ck_assert(background.niceness >= 10 && spawned.niceness >= 10);
+    ck_assert_int_eq(store.policy, own.policy);
+    /* A thread with a lower weight could keep the event loop waiting for a lock. */
+    ck_assert(background.niceness == own.niceness && spawned.niceness == own.niceness);
+    ck_assert(background.policy == SCHED_BATCH && spawned.policy == SCHED_BATCH);
+    ck_assert_int_eq(spawned.disk_priority, IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, 6));
+    ck_assert_int_eq(background.disk_priority, spawned.disk_priority);
     ck_assert(sigismember(&store.blocked, SIGTERM) && !sigismember(&store.blocked, SIGSEGV));
     ck_assert(!sigismember(&own.blocked, SIGTERM));
 }

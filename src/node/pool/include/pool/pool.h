@@ -32,6 +32,9 @@ void pool_submit(uv_loop_t *loop, enum pool_queue queue, pool_function run, pool
 /* Like `pool_submit`, for work that may take hours or wait for other such work. `run` gets a new
  * low-priority thread, which ends with it. Returns false if the thread cannot be created. */
 bool pool_spawn(uv_loop_t *loop, pool_function run, pool_function done, void *context);
+/* Changes the priority of the calling thread, for a task of `pool_spawn` that others wait for. A
+ * low-priority thread yields the disk and preempts no other, but gets its full share of the CPU. */
+void pool_set_low_priority(bool is_low);
 /* Blocks until the queue is idle, and calls the outstanding `done` functions of its tasks. */
 void pool_flush(uv_loop_t *loop, enum pool_queue queue);
 
