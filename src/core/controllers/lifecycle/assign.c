@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "candidates/candidates.h"
 #include "control_internal.h"
-#include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "store/limits.h"
 
@@ -190,7 +189,6 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
     };
     char reason[PLACE_REASON_BYTES];
     memcpy(assignment.slot.workload_uid, workload->uid, sizeof(assignment.slot.workload_uid));
-    assignment.lease_stops = lease_stops_inherit(control, &assignment);
     choose_uid(ctx, workload, record, &assignment);
     control->run_bytes += workload->attempt_bytes;
     if (mirrors_block_slot(ctx, workload, ordinal))

@@ -27,7 +27,10 @@ static size_t find_stopped_slot(const struct lease_stops *stops,
 void lease_stops_observe(struct control *control, const struct wire_assignment *assignment)
 {
     struct lease_stops *stops = &control->lease_stops;
-    const bool is_stopped = bytes_equal_string(assignment->disruption, CAUSE_LEASE);
+    /* A pod that the shim has killed waits to start again, and may lose its slot to another. */
+    const bool is_stopped =
+        bytes_equal_string(assignment->disruption, CAUSE_LEASE) ||
+        (assignment->state == WIRE_ASSIGNMENT_STATE_INTENT && assignment->lease_stops > 0);
     if (!is_stopped && stops->noted_count == 0)
         return;
     size_t at = find_stopped_slot(stops, assignment);
@@ -46,7 +49,7 @@ uint32_t lease_stops_inherit(const struct control *control,
                              const struct wire_assignment *assignment)
 {
     size_t at = find_stopped_slot(&control->lease_stops, assignment);
-    return at < LEASE_STOPS_MAX ? control->lease_stops.slots[at].count : 0;
+    return at < LEASE_STOPS_MAX ? control->lease_stops.slots[at].count : assignment->lease_stops;
 }
 
 void lease_stops_record(const struct reconcile_context *ctx, struct wire_assignment *assignment,

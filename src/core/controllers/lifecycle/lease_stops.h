@@ -10,7 +10,7 @@ void lease_stops_record(const struct reconcile_context *ctx, struct wire_assignm
                         const char *reason);
 /* Notes any node's assignment, so that the next pod of its slot can continue the count. */
 void lease_stops_observe(struct control *control, const struct wire_assignment *assignment);
-/* Returns the count for a new pod of the slot. */
+/* Returns the count for a pod of the slot that is about to start. */
 uint32_t lease_stops_inherit(const struct control *control,
                              const struct wire_assignment *assignment);
 

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "model/object/finalizers.h"
 #include "model/pod/admitted.h"
@@ -54,6 +55,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
+    assignment.lease_stops = lease_stops_inherit(ctx->control, &assignment);
     if (workload->controller->standalone)
         phase_inherit(ctx->view->store, &assignment);
     buf_auto_t edited = BUF_INIT;
