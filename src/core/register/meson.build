@@ -2,7 +2,7 @@ register_inc = include_directories('include')
 register_lib = static_library('register',
   files(
     'acceptor.c',
-    'change.c',
+    'attempt.c', 'change.c',
     'collector.c',
     'listing.c',
     'proposer.c',

@@ -26,6 +26,7 @@ struct operation *operation_new(struct registers *registers, int verb, struct by
     operation->id = new_id(registers);
     operation->verb = verb;
     operation->key = bytes_copy(key);
+    operation->is_extensible = register_pool_of(key) == REGISTER_POOL_SYSTEM;
     operation->body = bytes_copy(body);
     operation->start_boot_ms = registers->now.boot_ms;
     operation->timeout_ms = timeout_ms == 0 ? REGISTER_TIMEOUT_MS_DEFAULT : timeout_ms;
@@ -73,23 +74,6 @@ void operation_finish(struct registers *registers, struct operation *operation,
 
 /* ---- Sending requests */
 
-/* Returns true if the operation begins with a read, and takes a ballot only if it has to. A failed
- * condition then costs no disk write, and does not disturb the holder of a lease (5.5). */
-static bool reads_first(const struct operation *operation)
-{
-    bool has_condition = operation->verb == REGISTER_ACQUIRE || operation->verb == VERB_EXPIRE ||
-                         (operation->verb == REGISTER_WRITE && operation->check_sequence);
-    return operation->verb == REGISTER_READ ||
-           (has_condition && !operation->preserves_lease &&
-            register_pool_of(operation->key) == REGISTER_POOL_SYSTEM);
-}
-
-static enum wire_register_intent intent_of(const struct operation *operation)
-{
-    bool preserves = operation->preserves_lease || (reads_first(operation) && !operation->contends);
-    return preserves ? WIRE_REGISTER_INTENT_PRESERVES : WIRE_REGISTER_INTENT_CONTENDS;
-}
-
 void operation_send(struct registers *registers, struct operation *operation, uint64_t target,
                     bool with_roster)
 {
@@ -117,7 +101,7 @@ void operation_send(struct registers *registers, struct operation *operation, ui
                                                 .epoch = operation->epoch,
                                                 .key = operation->key,
                                                 .collecting = operation->verb == VERB_COLLECT,
-                                                .intent = intent_of(operation),
+                                                .intent = attempt_intent(operation),
                                                 .has_ballot = operation->phase == PHASE_PREPARING,
                                                 .ballot = ballot_to_wire(&operation->ballot)};
         if (!prepare.has_ballot)
@@ -187,7 +171,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
     } else if (operation->verb == REGISTER_EXTEND) {
         operation->phase = PHASE_EXTENDING;
         operation->ballot = ballot_of_known(&operation->known);
-    } else if (reads_first(operation) && !operation->needs_ballot) {
+    } else if (attempt_reads_first(operation) && !operation->needs_ballot) {
         operation->phase = PHASE_READING;
     } else {
         operation->phase = PHASE_PREPARING;
@@ -280,59 +264,25 @@ static void report_value(struct registers *registers, struct operation *operatio
         accept_value(registers, operation, outcome);
 }
 
-/* Decodes the newest value that an acceptor has reported. Returns NULL if there is none. */
-static const struct wire_register_value *best_value(struct registers *registers,
-                                                    const struct operation *operation,
-                                                    struct wire_register_value *storage)
-{
-    struct bytes encoded = {.data = operation->value, .size_bytes = operation->value_bytes};
-    if (encoded.size_bytes == 0)
-        return NULL;
-    ASSERT(wire_register_value_decode(encoded, &registers->arena, storage) == WIRE_OK);
-    return storage;
-}
-
-static bool is_own(const struct registers *registers, const struct operation *operation,
-                   const struct wire_register_value *seen)
-{
-    return seen != NULL && seen->writer == registers->config.node &&
-           seen->operation == operation->id;
-}
-
-/* Returns true if the outcome is unknown: an earlier attempt may have succeeded, and its value may
- * since have been replaced or deleted (3.4). */
-static bool is_overtaken(const struct operation *operation, const struct wire_register_value *seen)
-{
-    return operation->uncertain &&
-           (seen != NULL ? operation->base_sequence != seen->sequence
-                         : operation->base_sequence != 0 || operation->has_floor);
-}
-
-/* Returns true if the operation's write may take a lease from its holder. */
-static bool must_contend(const struct operation *operation, const struct wire_register_value *seen)
-{
-    return reads_first(operation) && !change_joins_holder(operation, seen);
-}
-
 /* Applies the operation once a quorum has reported the newest value. */
 static void decide(struct registers *registers, struct operation *operation)
 {
     struct wire_register_value decoded, value;
-    const struct wire_register_value *seen = best_value(registers, operation, &decoded);
+    const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     if (seen != NULL && is_tombstone(seen))
         note_counter(registers, seen->sequence);
-    if (is_own(registers, operation, seen)) { /* An earlier attempt has succeeded. */
+    if (attempt_finds_own(registers, operation, seen)) { /* An earlier attempt has succeeded. */
         report_value(registers, operation, REGISTER_DONE);
         return;
     }
-    if (is_overtaken(operation, seen)) {
+    if (attempt_is_overtaken(operation, seen)) {
         operation_finish(registers, operation, REGISTER_UNKNOWN);
         return;
     }
     switch (change_decide(operation, seen, operation->age_ms, registers->config.node,
                           registers->now.wall_ms, &value)) {
     case CHANGE_WRITE:
-        if (must_contend(operation, seen) && !operation->contends)
+        if (attempt_must_contend(operation, seen) && !operation->contends)
             begin_with_ballot(registers, operation, true);
         else
             write_value(registers, operation, &value, seen != NULL ? seen->sequence : 0);
@@ -361,17 +311,17 @@ static void decide(struct registers *registers, struct operation *operation)
 static void read_quorum(struct registers *registers, struct operation *operation)
 {
     struct wire_register_value decoded, value;
-    const struct wire_register_value *seen = best_value(registers, operation, &decoded);
+    const struct wire_register_value *seen = attempt_best_value(registers, operation, &decoded);
     enum change change =
-        is_own(registers, operation, seen)
+        attempt_finds_own(registers, operation, seen)
             ? CHANGE_NOTHING
             : change_decide(operation, seen, operation->age_ms, registers->config.node,
                             registers->now.wall_ms, &value);
     bool is_chosen = register_quorum_is_met(&operation->quorum, operation->uniform);
-    if (!is_own(registers, operation, seen) && is_overtaken(operation, seen))
+    if (!attempt_finds_own(registers, operation, seen) && attempt_is_overtaken(operation, seen))
         operation_finish(registers, operation, REGISTER_UNKNOWN);
     else if (change == CHANGE_WRITE || change == CHANGE_BALLOT)
-        begin_with_ballot(registers, operation, must_contend(operation, seen));
+        begin_with_ballot(registers, operation, attempt_must_contend(operation, seen));
     /* A node that only waits for a lease loses nothing if the holder's value was never chosen. */
     else if (!is_chosen && !(operation->joins && change == CHANGE_CONFLICT))
         begin_with_ballot(registers, operation, false);
@@ -387,28 +337,6 @@ static void count_response(struct operation *operation, uint32_t bit)
     operation->responded |= bit;
     uint32_t count = register_quorum_count(operation->responded);
     operation->responses_max = count > operation->responses_max ? count : operation->responses_max;
-}
-
-static void note_value(struct operation *operation, uint32_t bit,
-                       const struct wire_register_promise *promise)
-{
-    struct ballot accepted = ballot_of(&promise->accepted);
-    int order = ballot_compare(&accepted, &operation->best);
-    if (order > 0) {
-        buf_auto_t encoded = BUF_INIT;
-        wire_register_value_encode(&promise->value, &encoded);
-        ASSERT(encoded.size_bytes <= VALUE_BYTES_MAX);
-        memcpy(operation->value, encoded.data, encoded.size_bytes);
-        operation->value_bytes = encoded.size_bytes;
-        operation->best = accepted;
-        operation->uniform = 0;
-        operation->age_ms = 0;
-    }
-    if (order >= 0) {
-        operation->uniform |= bit;
-        operation->age_ms =
-            promise->age_ms > operation->age_ms ? promise->age_ms : operation->age_ms;
-    }
 }
 
 /* Returns the operation if its current attempt awaits this response, otherwise NULL. */
@@ -428,14 +356,6 @@ static bool is_ballot(const struct operation *operation, const struct wire_ballo
     return ballot_compare(&ballot, &operation->ballot) == 0;
 }
 
-/* Returns true if further responses may spare a holder the disk writes that repair a register. */
-static bool may_become_uniform(const struct operation *operation)
-{
-    return register_pool_of(operation->key) == REGISTER_POOL_SYSTEM &&
-           !register_quorum_is_met(&operation->quorum, operation->uniform) &&
-           !register_quorum_is_lost(&operation->quorum, operation->responded & ~operation->uniform);
-}
-
 void proposer_promise(struct registers *registers, uint64_t from,
                       const struct wire_register_promise *promise)
 {
@@ -452,7 +372,7 @@ void proposer_promise(struct registers *registers, uint64_t from,
         return;
     count_response(operation, bit);
     note_counter(registers, promise->accepted.counter);
-    note_value(operation, bit, promise);
+    attempt_note_value(operation, bit, promise);
     operation->has_floor = operation->has_floor || promise->has_floor;
     if (promise->is_extensible)
         operation->extended_age_ms = min_u64(operation->extended_age_ms, promise->extended_age_ms);
@@ -462,7 +382,7 @@ void proposer_promise(struct registers *registers, uint64_t from,
     operation->age_ms = min_u64(operation->age_ms, operation->extended_age_ms);
     if (operation->phase != PHASE_READING)
         decide(registers, operation);
-    else if (!may_become_uniform(operation))
+    else if (!attempt_may_become_uniform(operation))
         read_quorum(registers, operation);
 }
 

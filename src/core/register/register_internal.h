@@ -134,6 +134,7 @@ struct operation {
     uint64_t sequence;
     uint64_t age_ms_min;
     bool preserves_lease, joins;
+    bool is_extensible;              /* A lease on the key may be extended. */
     struct wire_chosen_ballot known; /* The request's `ballot`. */
 
     uint32_t timeout_ms;
@@ -295,6 +296,29 @@ bool change_joins_holder(const struct operation *operation, const struct wire_re
 enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                           struct wire_register_value *ret_value);
+
+/* ---- attempt.c */
+/* Returns true if the operation begins with a read, and takes a ballot only if it has to. A failed
+ * condition then costs no disk write, and does not disturb the holder of a lease (5.5). */
+bool attempt_reads_first(const struct operation *operation);
+enum wire_register_intent attempt_intent(const struct operation *operation);
+/* Returns true if the operation's write may take a lease from its holder. */
+bool attempt_must_contend(const struct operation *operation,
+                          const struct wire_register_value *seen);
+/* Decodes the newest value that an acceptor has reported. Returns NULL if there is none. */
+const struct wire_register_value *attempt_best_value(struct registers *registers,
+                                                     const struct operation *operation,
+                                                     struct wire_register_value *storage);
+bool attempt_finds_own(const struct registers *registers, const struct operation *operation,
+                       const struct wire_register_value *seen);
+/* Returns true if the outcome is unknown: an earlier attempt may have succeeded, and its value may
+ * since have been replaced or deleted (3.4). */
+bool attempt_is_overtaken(const struct operation *operation,
+                          const struct wire_register_value *seen);
+void attempt_note_value(struct operation *operation, uint32_t bit,
+                        const struct wire_register_promise *promise);
+/* Returns true if further responses may spare a holder the disk writes that repair a register. */
+bool attempt_may_become_uniform(const struct operation *operation);
 
 /* ---- proposer.c */
 /* Creates an operation with copies of `key` and `body`. Returns NULL if there are too many. */
