@@ -42,9 +42,9 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
 
     machine_power_on m1
     cluster_agent_start m1
-    # It was its own majority and was declared off for good, so only the cordon protects its copy until it has caught up.
-    expect_soon 60 "the old copy is kept" status_says m2 "1 orphaned volume"
+    # It was its own majority, so it must catch up before it trusts its binding.
     expect_soon 60 "the uncordon" machine_exec m1 shoal uncordon m1
+    expect_soon 60 "the old copy is kept" status_says m2 "1 orphaned volume"
     expect_soon 90 "the old node gets a replica" has_replica_since m1 0
     expect_equal "the old copy is unchanged" start "$(<"$(data_of m1)/volumes/$(diary_volume)/data/diary")"
     discard_cluster

@@ -45,6 +45,7 @@ static void setup(void)
                                  .members = members,
                                  .members_count = 2,
                                  .may_heal = true,
+                                 .is_synced = true,
                                  .now = {.boot_ms = 1000, .wall_ms = UINT64_C(1748736000000)}};
     output.effects = &world.nodes[0].effects;
     ctx = (struct reconcile_context){
@@ -180,6 +181,18 @@ START_TEST(a_node_yields_the_rest_of_a_group_that_is_failing_over)
     ck_assert(renews(log) == has_moved && renews(other));
     view.now.boot_ms += LEASE_MS; /* The other node has not taken it. */
     ck_assert(!renews(data) && renews(log));
+}
+END_TEST
+
+START_TEST(a_binding_is_not_confirmed_before_the_node_has_caught_up)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    volume->claim.binding.leased = false;
+    volume->tenure = TENURE_NONE;
+    view.is_synced = false;
+    ck_assert(!renews(volume));
+    view.is_synced = true;
+    ck_assert(renews(volume));
 }
 END_TEST
 
@@ -606,6 +619,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_node_that_is_down_stays_listed_until_it_is_removed, 0, 2);
     tcase_add_loop_test(tcase, a_surplus_replica_from_before_an_adoption_is_kept, 0, 2);
     tcase_add_loop_test(tcase, a_node_yields_the_rest_of_a_group_that_is_failing_over, 0, 2);
+    tcase_add_test(tcase, a_binding_is_not_confirmed_before_the_node_has_caught_up);
     tcase_add_loop_test(tcase, no_pod_starts_while_the_register_may_call_the_volume_idle, 0, 2);
     tcase_add_test(tcase, a_volume_that_returns_is_confirmed_again);
     tcase_add_test_raise_signal(tcase, a_lost_volume_cannot_be_held_without_a_confirmation,

@@ -243,7 +243,9 @@ static void renew(const struct reconcile_context *ctx, struct tracked_volume *vo
                                                                   : RETRY_MS);
     if (last->number != 0 || (volume->tenure == TENURE_HELD && !wants && !volume->may_store_idle))
         return;
-    if (is_yielding(ctx, volume))
+    /* A voter that returns after a reset would confirm its old binding by its own vote. Its peers
+     * know better, if it can reach any (docs/adr/0190). */
+    if (is_yielding(ctx, volume) || (volume->tenure == TENURE_UNCONFIRMED && !ctx->view->is_synced))
         return;
     if (is_renewed && !is_outdated && binding.leased && volume->extension.ballot.counter != 0)
         return; /* There is nothing to write, and extensions keep the lease. */
