@@ -3,18 +3,19 @@
 #include "roster_reset.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/bytes.h"
 #include "core_internal.h"
 
 static bool names_voter(struct bytes list, const char *name)
 {
-    buf_auto_t all = BUF_INIT, one = BUF_INIT;
-    buf_printf(&all, ",%.*s,", (int)list.size_bytes,
-               list.size_bytes > 0 ? (const char *)list.data : "");
-    buf_printf(&one, ",%s,", name);
-    return strstr(buf_text(&all), buf_text(&one)) != NULL;
+    for (size_t begin = 0, end = 0; begin < list.size_bytes; begin = ++end) {
+        while (end < list.size_bytes && list.data[end] != ',')
+            end++;
+        if (bytes_equal_string((struct bytes){list.data + begin, end - begin}, name))
+            return true;
+    }
+    return false;
 }
 
 /* Appends the voter's name if it may miss the reset and return. One that is up hears of it, and one
