@@ -559,6 +559,154 @@ START_TEST(a_surviving_mark_of_a_version_that_lost_deletes_nothing)
 }
 END_TEST
 
+/* ---- whenDeleted */
+
+static void submit_policy(size_t peer, const char *when_deleted)
+{
+    json_t *set = set_json(0, 3, "Retain");
+    (void)json_object_set_new(field_at(set, "spec.persistentVolumeClaimRetentionPolicy"),
+                              "whenDeleted", json_string(when_deleted));
+    put_json(peer, SET, set);
+}
+
+static void delete_set(size_t peer, bool foreground)
+{
+    const struct core_request request = {.id = ++c.requests,
+                                         .verb = CORE_DELETE,
+                                         .key = SET,
+                                         .foreground = foreground,
+                                         .commit = CORE_COMMIT_COORDINATED};
+    cluster_step(&c, peer, &(struct event){.kind = EVENT_REQUEST, .request = request});
+}
+
+static bool has_owner(size_t peer, const char *key)
+{
+    struct core_object object;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    ck_assert_msg(core_object(c.peers[peer].core, key, &object), "%s is missing", key);
+    return model_owners_of(object.body, owners) > 0;
+}
+
+static void expect_retained_claims(void)
+{
+    cluster_run(&c, 20000);
+    expect_claims("db-0 db-1 db-2 ");
+    for (size_t i = 0; i < 3; i++)
+        ck_assert(!cluster_has(&c, i, SET) && !has_owner(i, CLAIM("db-0")));
+}
+
+START_TEST(a_reference_of_a_version_that_lost_deletes_nothing)
+{
+    const size_t absent = (size_t)_i % 3, other = (absent + 1) % 3;
+    submit_policy(0, "Retain");
+    expect_claims("db-0 db-1 db-2 ");
+    isolate(absent, true);
+    json_auto_t *set = get_json(SET);
+    (void)json_object_set_new(field_at(set, "spec"), "persistentVolumeClaimRetentionPolicy",
+                              json_pack("{s:s}", "whenDeleted", "Delete"));
+    MEM_AUTO char *body = model_dump_generated(set, &(size_t){0});
+    put(absent, SET, body);
+    cluster_run(&c, 30000);
+    ck_assert(has_owner(absent, CLAIM("db-0")));
+    delete_set(other, _i >= 3);
+    cluster_run(&c, 30000);
+    isolate(absent, false);
+    (void)cluster_agree(&c, 120000);
+    expect_retained_claims();
+}
+END_TEST
+
+/* The absent node's copy of the PVC is the newer one, so its reference survives the merge. */
+START_TEST(a_reference_that_the_majority_removed_deletes_nothing)
+{
+    const size_t absent = (size_t)_i, other = (absent + 1) % 3;
+    submit_policy(0, "Delete");
+    expect_claims("db-0 db-1 db-2 ");
+    json_auto_t *pvc = get_json(CLAIM("db-0"));
+    isolate(absent, true);
+    cluster_run(&c, 30000);
+    submit_policy(other, "Retain");
+    cluster_run(&c, 10000);
+    ck_assert(!has_owner(other, CLAIM("db-0")));
+    delete_set(other, false);
+    cluster_run(&c, 10000);
+    (void)json_object_set_new(field_at(pvc, "metadata.labels"), "tier", json_string("gold"));
+    MEM_AUTO char *body = model_dump_generated(pvc, &(size_t){0});
+    put(absent, CLAIM("db-0"), body);
+    isolate(absent, false);
+    (void)cluster_agree(&c, 120000);
+    expect_retained_claims();
+}
+END_TEST
+
+START_TEST(retain_takes_effect_at_once)
+{
+    const size_t peer = (size_t)_i % 3;
+    submit_policy(0, "Delete");
+    expect_claims("db-0 db-1 db-2 ");
+    submit_policy(peer, "Retain");
+    delete_set(peer, _i >= 3);
+    expect_retained_claims();
+}
+END_TEST
+
+/* Takes ownership of `document`. */
+static void put_dependent(const char *key, json_t *document)
+{
+    struct model_key set;
+    uint8_t uid[16];
+    uid_of(SET, uid);
+    ck_assert(model_key_parse(SET, &set));
+    (void)json_object_set_new(field_at(document, "metadata"), "ownerReferences",
+                              json_pack("[o]", model_owner_reference(&set, uid)));
+    put_json(0, key, document);
+}
+
+/* The finalizer of a dependent holds up the deletion, so the reference arrives in time for it. */
+START_TEST(a_foreground_deletion_ignores_a_late_reference)
+{
+    submit_policy(0, "Retain");
+    expect_claims("db-0 db-1 db-2 ");
+    put_dependent("configmaps/default/hold",
+                  json_pack("{s:s, s:s, s:{s:s, s:[s]}}", "apiVersion", "v1", "kind", "ConfigMap",
+                            "metadata", "name", "hold", "finalizers", "example.com/hold"));
+    cluster_run(&c, 1000);
+    delete_set(0, true);
+    cluster_run(&c, 10000);
+    put_dependent(CLAIM("db-0"), get_json(CLAIM("db-0")));
+    expect_claims("db-0 db-1 db-2 ");
+    ck_assert(cluster_has(&c, 0, SET) && !has_owner(0, CLAIM("db-0")));
+}
+END_TEST
+
+START_TEST(a_set_that_is_deleted_right_away_deletes_its_claims)
+{
+    submit_policy(0, "Delete");
+    for (int i = 0; i < 500 && !cluster_has(&c, 0, CLAIM("db-2")); i++)
+        cluster_run(&c, 10);
+    ck_assert(cluster_has(&c, 0, CLAIM("db-2")));
+    delete_set(0, _i == 1);
+    cluster_run(&c, 20000);
+    expect_claims("");
+}
+END_TEST
+
+START_TEST(retain_does_not_protect_other_dependents)
+{
+    static const char *const names[] = {"data-logs", "data-other-0", "data-db-x", "data-xdb-0"};
+    submit_policy(0, "Retain");
+    expect_claims("db-0 db-1 db-2 ");
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        char key[128];
+        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s", names[i]);
+        put_dependent(key, claim(names[i]));
+    }
+    expect_claims("db-0 db-1 db-2 db-x logs other-0 xdb-0 ");
+    delete_set(0, _i == 1);
+    expect_retained_claims();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/claim_templates");
@@ -592,6 +740,15 @@ int main(void)
     tcase_add_loop_test(tcase, a_scale_down_that_loses_to_the_majority_deletes_nothing, 0, 3);
     tcase_add_loop_test(tcase, a_mark_of_a_version_that_lost_deletes_nothing, 0, 3);
     tcase_add_loop_test(tcase, a_surviving_mark_of_a_version_that_lost_deletes_nothing, 0, 3);
+    suite_add_tcase(suite, tcase);
+    tcase = tcase_create("whenDeleted");
+    tcase_add_checked_fixture(tcase, setup_with_pods, teardown);
+    tcase_add_loop_test(tcase, a_reference_of_a_version_that_lost_deletes_nothing, 0, 6);
+    tcase_add_loop_test(tcase, a_reference_that_the_majority_removed_deletes_nothing, 0, 3);
+    tcase_add_loop_test(tcase, retain_takes_effect_at_once, 0, 6);
+    tcase_add_test(tcase, a_foreground_deletion_ignores_a_late_reference);
+    tcase_add_loop_test(tcase, a_set_that_is_deleted_right_away_deletes_its_claims, 0, 2);
+    tcase_add_loop_test(tcase, retain_does_not_protect_other_dependents, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -11,6 +11,7 @@
 #include "custom_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
+#include "model/object/statefulset_retention.h"
 #include "namespaces.h"
 #include "object_controller.h"
 
@@ -50,6 +51,19 @@ static bool is_orphaned_by(const struct object_view *view, const struct model_ow
            store_is_orphaning(view->store, owner->key, owner->uid);
 }
 
+/* Returns true if `key` is a PVC that must outlive its owner, a StatefulSet. The reference does not
+ * tell: it may come from a version of the set that has lost, or its removal may have lost. */
+static bool is_retained_by(const struct store *store, const char *key,
+                           const struct model_owner *owner)
+{
+    if (!model_is_named_after_set(key, owner->key))
+        return false;
+    const struct store_object *set = store_object(store, owner->key);
+    if (set != NULL && memcmp(set->uid, owner->uid, sizeof(owner->uid)) == 0)
+        return model_retains_pvcs(set->key, set->body);
+    return store_retains_pvcs(store, owner->key, owner->uid);
+}
+
 /* Returns true if the owner was discarded as a duplicate, and the object is one that a controller
  * generated for it. Whatever holds or creates volumes is kept. */
 static bool is_discarded_with(const struct object_view *view, const struct model_owner *owner)
@@ -75,7 +89,8 @@ static enum owners owners_of(const struct object_view *view)
         const struct store_object *owner = store_object(view->store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
             return OWNERS_LIVE;
-        if (is_orphaned_by(view, &owners[i]))
+        if (is_orphaned_by(view, &owners[i]) ||
+            is_retained_by(view->store, view->object->key, &owners[i]))
             continue;
         deleted_count += is_owner_deleted(view->store, owners, count, i) ||
                          binds_deleted_pvc(view, &owners[i]) || is_discarded_with(view, &owners[i]);
@@ -216,8 +231,8 @@ static bool is_ending(const struct store *store, const struct model_owner *owner
            !store_is_orphaning(store, owner->key, owner->uid);
 }
 
-/* Like `has_lasting_owner`, but an unknown owner counts too. Of an owner that was created twice,
- * the later entry decides, as in `is_owner_deleted`. */
+/* Like `has_lasting_owner`, but an unknown owner counts too, and so does one that retains the
+ * object. Of an owner that was created twice, the later entry decides, as in `is_owner_deleted`. */
 static bool may_have_lasting_owner(const struct store *store, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -225,7 +240,8 @@ static bool may_have_lasting_owner(const struct store *store, const struct store
     for (size_t i = 0; i < count; i++) {
         bool ends = false;
         for (size_t j = i; j < count && !ends; j++)
-            ends = strcmp(owners[j].key, owners[i].key) == 0 && is_ending(store, &owners[j]);
+            ends = strcmp(owners[j].key, owners[i].key) == 0 && is_ending(store, &owners[j]) &&
+                   !is_retained_by(store, object->key, &owners[j]);
         if (!ends)
             return true;
     }
@@ -297,6 +313,20 @@ static bool find_dangling(const struct object_view *view, struct model_owner *re
     return false;
 }
 
+/* Finds a PVC's reference to a deleted StatefulSet that has retained it. */
+static bool find_retaining(const struct object_view *view, struct model_owner *ret_owner)
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(view->object->body, owners);
+    for (size_t i = 0; i < count; i++)
+        if (store_retains_pvcs(view->store, owners[i].key, owners[i].uid) &&
+            model_is_named_after_set(view->object->key, owners[i].key)) {
+            *ret_owner = owners[i];
+            return true;
+        }
+    return false;
+}
+
 static bool concerns(const struct object_view *view)
 {
     struct model_owner owner;
@@ -321,7 +351,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
             object_delete(writer, view->object->key);
         return BOOT_MS_NEVER;
     }
-    if (find_dangling(view, &owner)) {
+    if (find_dangling(view, &owner) || find_retaining(view, &owner)) {
         buf_auto_t body = BUF_INIT;
         model_remove_owner(view->object->body, owner.uid, &body);
         object_submit(writer, &(struct control_write){.key = view->object->key,

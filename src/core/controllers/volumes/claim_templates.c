@@ -3,7 +3,7 @@
  * specifies:
  *
  * - whenDeleted: Delete. The set owns the PVCs, which are deleted after it
- * (objects/garbage_collector.c).
+ * (objects/garbage_collector.c), if the version that was deleted still said so.
  * - whenScaled: Delete. The set marks the PVCs, and deletes a marked one once its replica has been
  * removed and its pod is gone.
  *

@@ -4,6 +4,7 @@
 #include "controllers/pvc_protection.h"
 #include "core_internal.h"
 #include "model/object/namespace.h"
+#include "model/object/statefulset_retention.h"
 
 /* Returns true for a Namespace that outlives its contents. */
 static bool is_terminating_namespace(const struct store_object *current,
@@ -41,6 +42,9 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
     if (current == NULL || write->verb == STORE_CREATE)
         return 0;
     struct model_deletion deletion = model_deletion_of(current->body);
+    /* An update becomes a deletion if it removes the last finalizer, and may change the policy. */
+    write->retains_pvcs = model_retains_pvcs(write->key, current->body) ||
+                          model_retains_pvcs(write->key, write->body);
     /* Skip foreground deletion for an object without dependents. A Pod needs none either, because
      * it terminates before it disappears. */
     foreground =

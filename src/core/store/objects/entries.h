@@ -6,6 +6,8 @@
 
 /* The generation of a tombstone that orphans its dependents (proto/state.md 3.10). */
 #define GENERATION_ORPHANING ((uint64_t)INT64_MAX)
+/* The generation of a tombstone that orphans only the PVCs of a StatefulSet. */
+#define GENERATION_RETAINING (GENERATION_ORPHANING - 1)
 
 /* A search key for the entry indexes. */
 struct entry_probe {

@@ -255,6 +255,12 @@ bool store_is_orphaning(const struct store *store, const char *key, const uint8_
     return tombstone != NULL && tombstone->view.generation == GENERATION_ORPHANING;
 }
 
+bool store_retains_pvcs(const struct store *store, const char *key, const uint8_t uid[static 16])
+{
+    const struct version *tombstone = entry_tombstone(store, key, uid);
+    return tombstone != NULL && tombstone->view.generation == GENERATION_RETAINING;
+}
+
 const uint8_t *store_namespace_uid(const struct store *store, const char *key)
 {
     const struct version *current = entry_current(store, key);

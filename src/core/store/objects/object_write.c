@@ -167,6 +167,8 @@ static struct wire_object next_version(struct store *store, struct instant now,
         object.scope = request->scope;
         if (request->orphans || mark == WIRE_DELETION_MARK_ORPHANS)
             object.generation = GENERATION_ORPHANING;
+        else if (request->retains_pvcs)
+            object.generation = GENERATION_RETAINING;
     } else {
         object.mark = mark;
         object.body = request->body;

@@ -43,7 +43,8 @@ struct store_request {
     enum wire_tombstone_scope scope; /* For a deletion. */
     enum wire_deletion_mark mark;    /* For a deletion, even if it only marks the object. */
     const uint8_t *namespace_uid;    /* For a creation: 16 bytes, or NULL (proto/state.md 3.11). */
-    bool orphans; /* For a deletion that leaves the dependents behind (proto/state.md 3.10). */
+    bool orphans;      /* For a deletion that leaves the dependents behind (proto/state.md 3.10). */
+    bool retains_pvcs; /* For a deletion that leaves a StatefulSet's PVCs behind (3.10). */
     /* Nonzero to reinstate `new_uid` after it lost the key to a concurrent creation. Holds its
      * original creation time (proto/state.md 3.7). */
     wall_ms_t reinstated_wall_ms;
@@ -136,5 +137,7 @@ bool store_has_tombstone(const struct store *store, const char *key, const uint8
 bool store_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16]);
 /* Returns true if that deletion has left the object's dependents behind. */
 bool store_is_orphaning(const struct store *store, const char *key, const uint8_t uid[static 16]);
+/* Returns true if that deletion has left only the PVCs of a StatefulSet behind. */
+bool store_retains_pvcs(const struct store *store, const char *key, const uint8_t uid[static 16]);
 
 #endif
