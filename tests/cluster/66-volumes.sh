@@ -228,15 +228,17 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: photos}
 spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {requests: {storage: 3Gi}}}
----
+YAML
+    _photos_pod first photos
+    expect_soon 20 "the pod sees the directory of m3" _photos_says first "of m3"
+    expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
+    # Two PVCs that are created together would compete for the volume at once.
+    machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: more}
 spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {requests: {storage: 3Gi}}}
 YAML
-    _photos_pod first photos
-    expect_soon 20 "the pod sees the directory of m3" _photos_says first "of m3"
-    expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
     _photos_pod second more
     expect_soon 20 "the directory is taken" _photos_waits second 'no PersistentVolume matches claim "more"'
     machine_exec m1 shoal delete pod/first pod/second pvc/photos pvc/more pv/photos

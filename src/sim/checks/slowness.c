@@ -40,7 +40,8 @@ static void run_phase(struct sim *sim, struct prng *prng)
 {
     const uint64_t deaths = sim->stats->deaths;
     const bool restarts = prng_below(prng, 3) == 0;
-    slow_down(sim, prng, prng_below(prng, 4) == 0 ? 4 : COMMIT_MS_MAX >> prng_below(prng, 2));
+    slow_down(sim, prng,
+              prng_below(prng, 4) == 0 ? 4U : (uint32_t)COMMIT_MS_MAX >> prng_below(prng, 2));
     (void)replicas_run_for(sim, prng_below(prng, 1000));
     if (restarts)
         restart_agent(sim, prng);
