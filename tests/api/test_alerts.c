@@ -70,7 +70,16 @@ START_TEST(an_invalid_receiver_is_rejected)
 END_TEST
 
 /* The URL is SECRET. */
-#define SAVED "\"value\":{\"data\":{\"url\":\"aHR0cHM6Ly9jaGF0LmV4YW1wbGUvaG9va3MvczNjcmV0\"}}"
+#define VALUE "\"value\":{\"data\":{\"url\":\"aHR0cHM6Ly9jaGF0LmV4YW1wbGUvaG9va3MvczNjcmV0\"}}"
+#define SAVED "\"cluster\":\"ffffffff\"," VALUE
+
+START_TEST(a_cluster_does_not_restore_a_receiver_that_it_has_removed)
+{
+    again("POST", HOOK "/restore", "{\"cluster\":\"01234567\",\"overwrite\":true," VALUE "}", 200);
+    EXPECT_HAS(response.text, "omitted");
+    again("DELETE", HOOK, NULL, 404);
+}
+END_TEST
 
 START_TEST(a_restore_replaces_a_receiver_only_on_request)
 {
@@ -144,6 +153,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_invalid_receiver_is_rejected, 0,
                         sizeof(invalid) / sizeof(invalid[0]));
     tcase_add_test(tcase, a_restore_replaces_a_receiver_only_on_request);
+    tcase_add_test(tcase, a_cluster_does_not_restore_a_receiver_that_it_has_removed);
     tcase_add_test(tcase, the_url_is_stored_sealed);
     tcase_add_test(tcase, a_failing_receiver_is_a_problem);
     tcase_add_test(tcase, a_pod_has_five_minutes_to_start);

@@ -85,6 +85,54 @@ START_TEST(a_restore_brings_back_no_token_that_this_cluster_has_revoked)
 }
 END_TEST
 
+#define RECORD_PREFIX "backups.shoal.dev//restored."
+
+static bool note_record(void *context, const struct core_object *record)
+{
+    buf_printf(context, "/shoal/v1/backups/records/%s/restore",
+               record->key + strlen(RECORD_PREFIX));
+    return false;
+}
+
+START_TEST(a_revocation_holds_in_a_cluster_that_is_restored_from_this_one)
+{
+    char token[65];
+    buf_auto_t saved = BUF_INIT, url = BUF_INIT;
+    save_and_revoke(token, &saved);
+    expect_restore(&saved, OTHER_CLUSTER, "restored");
+    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    response_free(&response);
+    rig_fini(&rig);
+    rig_init(&rig);
+    again("POST", "/shoal/v1/backups/records/x/restore", "{\"value\":{}}", 422);
+    again("POST", buf_text(&url), "{\"value\":{}}", 200);
+    expect_restore(&saved, OTHER_CLUSTER, "revoked");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+}
+END_TEST
+
+START_TEST(a_restored_credential_is_never_stored_without_its_record)
+{
+    char token[65];
+    struct rig_connection connection;
+    buf_auto_t saved = BUF_INIT, text = BUF_INIT, url = BUF_INIT;
+    save_and_revoke(token, &saved);
+    buf_append_text(&saved, "," OTHER_CLUSTER "}");
+    buf_printf(&text, "POST " ACCESS "/alice/restore HTTP/1.1\r\nContent-Length: %zu\r\n\r\n%s",
+               saved.size_bytes, buf_text(&saved));
+    rig.disk_is_slow = true; /* Only the first write begins. */
+    rig_connect_as(&rig, &connection, RIG_LOCAL);
+    rig_put(&connection, text.data, text.size_bytes);
+    rig_turn(&rig, 10);
+    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    ck_assert_uint_gt(url.size_bytes, 0);
+    ck_assert(!core_object(rig.core, "accesses.shoal.dev//alice", &(struct core_object){0}));
+    rig.disk_is_slow = false;
+    rig_hang_up(&connection);
+    rig_turn(&rig, 10);
+}
+END_TEST
+
 START_TEST(a_restored_token_joins_only_a_credential_with_the_same_role)
 {
     char token[65], newer[65];
@@ -720,6 +768,8 @@ int main(void)
     tcase_add_test(tcase, a_forwarding_peer_identifies_the_user);
     tcase_add_test(tcase, as_editor_of_only_lowers_a_role);
     tcase_add_test(tcase, self_subject_access_review);
+    tcase_add_test(tcase, a_revocation_holds_in_a_cluster_that_is_restored_from_this_one);
+    tcase_add_test(tcase, a_restored_credential_is_never_stored_without_its_record);
     tcase_add_test(tcase, a_restore_brings_back_no_token_that_this_cluster_has_revoked);
     tcase_add_loop_test(tcase, a_restored_token_joins_only_a_credential_with_the_same_role, 0, 2);
     tcase_add_test(tcase, writes_are_logged_with_their_user);

@@ -110,6 +110,7 @@ static const struct {
     {"POST /shoal/v1/backups/nodes/{name}/restore", OWNER},
     {"POST /shoal/v1/backups/operations/{name}", OWNER},
     {"GET /shoal/v1/backups/placement", OWNER},
+    {"POST /shoal/v1/backups/records/{name}/restore", OWNER},
     {"POST /shoal/v1/backups/run", OWNER},
     {"POST /shoal/v1/backups/verify", OWNER},
     {"GET /shoal/v1/bans", CLUSTER},

@@ -44,6 +44,7 @@ START_TEST(a_pvc_waits_for_its_data_before_its_stateful_set_exists)
                  "{\"id\":\"bb\"}\n" DONE},
         OK("GET /version", "{}"),
         MISSING("GET " CLAIMS "/data-db-0"),
+        OK("POST " CLAIMS "?dryRun=All", "{}"),
         {.request = "POST " CLAIMS CREATE,
          .contains = "{\"metadata\":{\"annotations\":{\"shoal.dev/"
                      "adopting\":\"true\",\"restore.shoal.dev/backup\":\"0123456789\"}}",
@@ -272,7 +273,7 @@ START_TEST(a_copy_is_restored_from_its_own_backup_with_its_replicas)
         {.request = "POST " PVCS("a") CREATE "&dryRun=All",
          .contains =
              "{\"shoal.dev/replicas\":\"2\",\"shoal.dev/adopting\":\"true\",\"restore.shoal.dev/"
-             "backup\":\"01\"}},\"spec\":{\"storageClassName\":\"shoal-disk\"}}",
+             "backup\":\"01\"}},\"spec\":{}}",
          .status = 201,
          .body = "{}"},
     };
@@ -548,6 +549,114 @@ START_TEST(no_user_gets_access_to_an_incomplete_cluster)
 }
 END_TEST
 
+/* clang-format off */
+#define HOLDER(name, role, namespace) \
+    ENTRY("credential", name, "{\"role\":\"" role "\",\"namespace\":\"" namespace "\",\"tokens\":[1]}")
+#define HOLDERS HOLDER("of-a", "admin", "a") HOLDER("of-b", "edit", "b") HOLDER("editor", "edit", "") HOLDER("boss", "admin", "")
+#define HOOK(url) "{\"data\":{\"url\":\"" url "\"}}"
+
+static const struct {
+    const char *key, *path;
+    int status; /* Of the GET. If it succeeds, the object differs. */
+    bool limits_all;
+} policies[] = {
+    {"namespaces//a", "/api/v1/namespaces/a", 200, false},
+    {"resourcequotas/a/q", "/api/v1/namespaces/a/resourcequotas/q", 200, false},
+    {"resourcequotas/a/q", "/api/v1/namespaces/a/resourcequotas/q", 422, false},
+    {"limitranges/a/l", "/api/v1/namespaces/a/limitranges/l", 200, false},
+    {"validatingwebhookconfigurations.admissionregistration.k8s.io//w",
+     "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/w", 200, true},
+};
+
+static const struct fake_exchange removed_later[] = {
+    ENTRIES(ENTRY("receiver", "gone", HOOK("1")) ENTRY("receiver", "moved", HOOK("2")) ENTRY("receiver", "kept", HOOK("3"))),
+    ENTRIES(ENTRY("receiver", "moved", HOOK("4")) ENTRY("receiver", "kept", HOOK("3"))),
+    RESTORES("alerts/kept", "c1"),
+}, recorded_later[] = {
+    ENTRIES(""), ENTRIES(ENTRY("record", "0a", "{}")), RESTORES("backups/records/0a", "c1"),
+}, reserved_volume[] = {
+    OK(OPERATION "objects", "{\"id\":\"01\"}\n"
+       LINE("persistentvolumeclaims/a/any", "\"created\":1,\"volume\":{\"unbound\":true},\"object\":{\"spec\":{}}")
+       LINE("persistentvolumeclaims/a/data", "\"created\":2,\"volume\":{\"unbound\":true,\"name\":\"nfs\"},\"object\":{\"spec\":{}}")
+       LINE("persistentvolumes//nfs", "\"created\":3,\"object\":{}") DONE),
+    MISSING("GET " PVCS("a") "/any"), MISSING("GET " PVCS("a") "/data"), OK("GET /version", "{}"),
+    MISSING("GET " PVCS("a") "/data"), SENDS("POST " PVCS("a") CREATE "&dryRun=All", "\"volumeName\":\"nfs\"", 201),
+    WOULD_CREATE("/api/v1/persistentvolumes", "nfs"), WOULD_CREATE(PVCS("a"), "any"),
+};
+/* clang-format on */
+
+START_TEST(no_user_gets_access_without_the_policies_that_limit_it)
+{
+    buf_auto_t lines = BUF_INIT, get = BUF_INIT;
+    buf_printf(&lines, "{\"id\":\"01\"}\n" LINE("%s", "\"object\":{}") "%s", policies[_i].key,
+               ENTRY("node", "plain", "{}") HOLDERS DONE);
+    buf_printf(&get, "GET %s", policies[_i].path);
+    struct fake_exchange script[6] = {
+        OK(OPERATION "objects", buf_text(&lines)),
+        OK("GET /version", "{}"),
+        {.request = buf_text(&get), .status = policies[_i].status, .body = "{}"},
+    };
+    size_t count = 3;
+    if (policies[_i].status == 200)
+        script[count++] = (struct fake_exchange)OK(NULL, "{}");
+    if (!policies[_i].limits_all) {
+        script[count++] = (struct fake_exchange)RESTORES("access/of-b", NULL);
+        script[count++] = (struct fake_exchange)RESTORES("access/boss", NULL);
+    }
+    struct fake_run run = fake_run_list(
+        script, count, (const char *const[]){"restore", "--backup", "latest", "-A", NULL});
+    EXPECT_HAS(run.out, "credential/of-a skipped: the objects that limit");
+    EXPECT_HAS(run.out, "credential/editor skipped: the objects that limit");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_old_backup_brings_back_no_removed_receiver)
+{
+    struct fake_run run = FAKE_RUN(removed_later, "restore", "--backup", "01234567", "-A");
+    EXPECT_HAS(run.out, "receiver/gone omitted");
+    EXPECT_HAS(run.out, "receiver/moved skipped");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(the_records_of_restored_credentials_come_from_the_newest_backup)
+{
+    struct fake_run run = FAKE_RUN(recorded_later, "restore", "--backup", "01234567", "-A");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_pvc_asks_for_its_reserved_volume_before_others_can)
+{
+    struct fake_run run = RESTORE_ALL(reserved_volume);
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_pvc_names_the_builtin_class_only_if_another_is_the_default)
+{
+#define CLASS(name) "\"spec\":{\"storageClassName\":\"" name "\"}"
+    static const char *const responses[] = {"{}", "{" CLASS("shoal-disk") "}",
+                                            "{" CLASS("fast") "}", "{}"};
+    const struct fake_exchange script[] = {
+        OK(OPERATION "objects", "{\"id\":\"01\"}\n" LINE("persistentvolumeclaims/a/data",
+                                                         "\"object\":{\"spec\":{}}") DONE),
+        OK("GET /version", "{}"),
+        MISSING("GET " PVCS("a") "/data"),
+        {.request = "POST " PVCS("a") "?dryRun=All",
+         .status = _i == 3 ? 403 : 201,
+         .body = responses[_i]},
+        SENDS("POST " PVCS("a") CREATE, _i < 2 ? "\"spec\":{}" : CLASS("shoal-disk"), 201),
+    };
+    struct fake_run run = RESTORE_A(script);
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(a_truncated_response_restores_nothing)
 {
     static const struct fake_exchange script[] = {
@@ -602,6 +711,12 @@ int main(void)
     tcase_add_test(tcase, nodes_get_the_labels_that_they_lack_now_or_when_they_join);
     tcase_add_loop_test(tcase, an_old_backup_brings_back_no_revoked_token, 0, 2);
     tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);
+    tcase_add_loop_test(tcase, no_user_gets_access_without_the_policies_that_limit_it, 0,
+                        sizeof(policies) / sizeof(policies[0]));
+    tcase_add_test(tcase, an_old_backup_brings_back_no_removed_receiver);
+    tcase_add_test(tcase, the_records_of_restored_credentials_come_from_the_newest_backup);
+    tcase_add_test(tcase, a_pvc_asks_for_its_reserved_volume_before_others_can);
+    tcase_add_loop_test(tcase, a_pvc_names_the_builtin_class_only_if_another_is_the_default, 0, 4);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);
     tcase_add_test(tcase, a_run_waits_only_for_nodes_that_are_up);
     suite_add_tcase(suite, tcase);

@@ -15,6 +15,8 @@
     "{\"metadata\":{},\"spec\":{\"group\":\"example.com\",\"scope\":\"Namespaced\",\"names\":{"    \
     "\"kind\":\"Gear\",\"plural\":\"gears\",\"shortNames\":[\"gr\"]},\"versions\":[{\"name\":"     \
     "\"v1\",\"served\":true}]}}"
+#define UID             "00000000-0000-4000-0000-000000000000" /* Of every object that is not generated. */
+#define BINDING(prefix) "volumebindings.shoal.dev/" prefix UID
 
 static const struct {
     const char *key, *body;
@@ -58,6 +60,14 @@ static const struct {
     {"validatingwebhookconfigurations.admissionregistration.k8s.io//guard",
      "{\"metadata\":{},\"webhooks\":[{\"clientConfig\":{\"service\":{\"namespace\":\"shop\"}}}]}",
      false, false},
+    {"persistentvolumeclaims/static/local", "{\"spec\":{}}", false, false},
+    {"persistentvolumeclaims/static/shared", "{\"spec\":{}}", false, false},
+    {"persistentvolumeclaims/static/reserved", "{\"spec\":{}}", false, false},
+    {"persistentvolumeclaims/provisioned/reserved", "{\"spec\":{}}", false, false},
+    {BINDING("static/local."), "{\"spec\":{\"volume\":\"disk\"}}", true, false},
+    {BINDING("static/shared."), "{\"spec\":{\"volume\":\"nfs-1\",\"anywhere\":true}}", true, false},
+    {BINDING("static/"), "{\"spec\":{\"volume\":\"nfs-2\"}}", true, false},
+    {BINDING("provisioned/"), "{\"spec\":{\"volume\":\"pvc-" UID "\"}}", true, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
 
@@ -134,6 +144,23 @@ START_TEST(restore_skips_objects_that_would_rerun_or_be_empty)
     EXPECT_HAS(run.out, "persistentvolumeclaim/data in shop skipped: a backup has no volume data");
     EXPECT_HAS(run.out, "deployment.apps/web in shop restored\n");
     EXPECT_HAS(run.out, "job.batch/migrate in shop skipped: it would run again");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_pvc_names_the_existing_volume_that_it_had)
+{
+    static const char *const cases[][3] = {{"static", "pvc/shared", "nfs-1"},
+                                           {"static", "pvc/reserved", "nfs-2"},
+                                           {"static", "pvc/local", NULL},
+                                           {"provisioned", "pvc/reserved", NULL}};
+    struct fake_run run =
+        FAKE_RUN_ALONE("restore", "file", "--list", "-o", "json", "-n", cases[_i][0], cases[_i][1]);
+    ck_assert_int_eq(run.code, 0);
+    if (cases[_i][2] != NULL)
+        EXPECT_HAS(run.out, cases[_i][2]);
+    else
+        EXPECT_HAS_NOT(run.out, "volumeName");
     fake_run_fini(&run);
 }
 END_TEST
@@ -340,6 +367,7 @@ int main(void)
     tcase_add_test(tcase, objects_are_restored_after_their_definitions_changed);
     tcase_add_loop_test(tcase, custom_objects_are_selected_by_the_definitions_in_the_backup, 0, 3);
     tcase_add_test(tcase, a_custom_object_is_restored_with_its_definition_and_status);
+    tcase_add_loop_test(tcase, a_pvc_names_the_existing_volume_that_it_had, 0, 4);
     tcase_add_loop_test(tcase, a_webhook_is_restored_last_and_only_with_its_pods, 0, 2);
     tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0,
                         sizeof(mistakes) / sizeof(mistakes[0]));

@@ -57,13 +57,28 @@ static bool retains(const struct agent *agent, const char *volume)
     return !deletes;
 }
 
+/* Returns the name of the existing volume that the PVC has reserved, or NULL. */
+static const char *find_reserved(const struct agent *agent, const struct core_object *pvc,
+                                 char ret_name[static MODEL_NAME_CHARS_MAX + 1])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], own[MODEL_NAME_CHARS_MAX + 1];
+    struct core_object reservation;
+    model_binding_volume_name(pvc->uid, own);
+    const bool has_reserved = model_reservation_key(pvc->key, pvc->uid, key) &&
+                              core_object(agent->core, key, &reservation) &&
+                              model_binding_read_volume(reservation.body, ret_name);
+    return has_reserved && strcmp(ret_name, own) != 0 ? ret_name : NULL;
+}
+
 static json_t *describe_volume(const struct agent *agent, const struct core_object *object)
 {
     struct bound_pvc bound;
     struct core_backup backup;
+    char reserved[MODEL_NAME_CHARS_MAX + 1];
     if (!pvc_find(agent, object->key, &bound))
-        return json_pack("{s:o, s:b}", "subject",
-                         json_sprintf("%016" PRIx64, core_backup_subject(object)), "unbound", 1);
+        return json_pack("{s:o, s:b, s:s*}", "subject",
+                         json_sprintf("%016" PRIx64, core_backup_subject(object)), "unbound", 1,
+                         "name", find_reserved(agent, object, reserved));
     json_t *json = json_pack("{s:s, s:s, s:b}", "name", bound.binding.volume, "node",
                              bound.binding.node_name, "remote", (int)bound.binding.anywhere);
     if (core_backup_of_volume(agent->core, object, &backup))
@@ -185,6 +200,10 @@ static bool visit(void *context, const struct core_object *object)
         add_credential(slice, object);
     else if (string_has_prefix(object->key, ALERTS_RECEIVER_PREFIX))
         add_receiver(slice, object);
+    else if (string_has_prefix(object->key, MODEL_BACKUP_RESTORED_PREFIX))
+        add_entry(slice, json_object(), MODEL_ENTRY_RECORD,
+                  bytes_of_string(object->key + strlen(MODEL_BACKUP_RESTORED_PREFIX)),
+                  json_object());
     else if (loaded_parse(object, &image))
         add_image(slice, &image);
     (void)snprintf(slice->after, sizeof(slice->after), "%s", object->key);

@@ -8,7 +8,8 @@
  * `object` is the manifest, with the values of a Secret decrypted unless `sealed` is set. A bound
  * PVC has `volume`: {"name", "node", "remote", "subject", "excluded", "retain"}, where only a
  * volume that Shoal provisioned has the last three. Any other PVC has {"subject", "unbound"},
- * because it may get a volume and a backup later. Objects that controllers recreate are omitted.
+ * because it may get a volume and a backup later, and "name" if it has reserved an existing volume.
+ * Objects that controllers recreate are omitted.
  * docs/reference/backup-contents.md accounts for everything that a cluster stores. */
 #ifndef SHOAL_AGENT_BACKUP_EXPORT_H
 #define SHOAL_AGENT_BACKUP_EXPORT_H

@@ -321,22 +321,30 @@ static const char *restored_key(const struct api_request *request, const json_t 
 
 static bool has_had(const struct api_request *request, const json_t *entry)
 {
-    const struct api_host *host = &request->api->host;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
-    return string_has_prefix(host->cluster_id, field_text(entry, "cluster")) ||
-           core_object(host->core, restored_key(request, entry, key), &object);
+    return entry_is_own(request, entry) ||
+           core_object(request->api->host.core, restored_key(request, entry, key), &object);
 }
 
-/* Comes after the credential, so that an interrupted restore can be repeated. */
-static void note_restored(struct api_request *request)
+static void restore_tokens(struct api_request *request, const json_t *entry, bool is_recorded);
+
+static void on_recorded(struct api_request *request)
+{
+    json_auto_t *entry = model_body_parse(bytes_of_buf(&request->body));
+    restore_tokens(request, entry, true);
+}
+
+/* Comes before the credential, so that no token is ever valid here without a record. */
+static void record_restored(struct api_request *request, const json_t *entry)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    json_auto_t *entry = model_body_parse(bytes_of_buf(&request->body));
-    entry_write(request, &(struct core_request){.verb = CORE_APPLY,
-                                                .key = restored_key(request, entry, key),
-                                                .body = bytes_of_string("{}"),
-                                                .ack = CORE_ACK_SHOWN});
+    pending_submit(request,
+                   &(struct core_request){.verb = CORE_APPLY,
+                                          .key = restored_key(request, entry, key),
+                                          .body = bytes_of_string("{}"),
+                                          .ack = CORE_ACK_SHOWN},
+                   on_recorded);
 }
 
 /* Writes the entry's credential with `tokens`. */
@@ -349,18 +357,15 @@ static void write_restored(struct api_request *request, const json_t *entry, boo
     (void)json_object_set(credential, "tokens", tokens);
     model_json_write(credential, &text);
     set_key(request->name, key);
-    if (field_true(entry, "dryRun"))
-        entry_respond(request, "restored");
-    else
-        pending_submit(request,
-                       &(struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
-                                              .key = key,
-                                              .body = bytes_of_buf(&text)},
-                       note_restored);
+    entry_write(request, &(struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
+                                                .key = key,
+                                                .body = bytes_of_buf(&text)});
 }
 
-static void restore_tokens(struct api_request *request, const json_t *entry)
+/* `is_recorded` is true once this request has written the record. */
+static void restore_tokens(struct api_request *request, const json_t *entry, bool is_recorded)
 {
+    const bool is_known = !is_recorded && has_had(request, entry);
     const json_t *saved = field_at(entry, "value");
     const wall_ms_t now_wall_ms = api_now(request->api).wall_ms;
     json_auto_t *current = find(request->api, request->name);
@@ -371,10 +376,11 @@ static void restore_tokens(struct api_request *request, const json_t *entry)
     (void)json_array_extend(tokens, field_at(current, "tokens"));
     if (credentials_expiry(saved) <= now_wall_ms)
         entry_respond(request, "omitted: it has expired");
-    else if (missing_count == 0 && has_had(request, entry))
+    else if (missing_count == 0 && is_known)
         entry_respond(request, "unchanged");
-    else if (has_had(request, entry))
-        entry_respond(request, "omitted: it has been revoked");
+    else if (is_known)
+        entry_respond(request,
+                      "omitted: it has been revoked, or its first restore was interrupted");
     else if (json_array_size(tokens) > missing_count && !model_entry_has_same_role(saved, current))
         entry_respond(request, "skipped: it exists with another role or namespace; revoke it, and "
                                "run this again");
@@ -382,6 +388,8 @@ static void restore_tokens(struct api_request *request, const json_t *entry)
              (current == NULL && sweep(request->api) >= CREDENTIALS_MAX))
         entry_respond(request, "skipped: there are too many tokens or credentials; revoke unused "
                                "ones, and run this again");
+    else if (!is_recorded && !field_true(entry, "dryRun"))
+        record_restored(request, entry);
     else
         write_restored(request, entry, current != NULL, tokens);
 }
@@ -397,7 +405,7 @@ void credentials_restore(struct api_request *request)
     if (problem != NULL)
         respond_failure(request, 400, "BadRequest", NULL, "%s", problem);
     else
-        restore_tokens(request, entry);
+        restore_tokens(request, entry, false);
 }
 
 /* ---- Server addresses and CA certificate for kubeconfig files */

@@ -1,7 +1,9 @@
 #include "entries.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -21,6 +23,11 @@ json_t *entry_read(struct api_request *request)
     return NULL;
 }
 
+bool entry_is_own(const struct api_request *request, const json_t *entry)
+{
+    return string_has_prefix(request->api->host.cluster_id, field_text(entry, "cluster"));
+}
+
 void entry_respond(struct api_request *request, const char *result)
 {
     respond_json(request, 200, json_pack("{s:s}", "result", result));
@@ -33,6 +40,17 @@ void entry_write(struct api_request *request, const struct core_request *write)
         entry_respond(request, "restored");
     else
         pending_submit_json(request, write, json_pack("{s:s}", "result", "restored"));
+}
+
+void entry_restore_record(struct api_request *request)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(key, sizeof(key), MODEL_BACKUP_RESTORED_PREFIX "%.16s", request->name);
+    if (strlen(request->name) != 16 || strspn(request->name, "0123456789abcdef") != 16)
+        respond_error(request, ERROR_INVALID, "the name of a record is 16 hexadecimal digits");
+    else
+        entry_write(request, &(struct core_request){
+                                 .verb = CORE_APPLY, .key = key, .body = bytes_of_string("{}")});
 }
 
 void entry_defer_node(struct api_request *request)

@@ -9,11 +9,15 @@
 
 /* Returns a new reference to the body, or NULL after an error response. */
 json_t *entry_read(struct api_request *request);
+/* Returns true if this cluster made the backup. */
+bool entry_is_own(const struct api_request *request, const json_t *entry);
 void entry_respond(struct api_request *request, const char *result);
 /* Submits the write unless the request is a dry run, and responds with "restored". */
 void entry_write(struct api_request *request, const struct core_request *write);
 
 /* Stores the labels and taints of a node for when it joins. */
 void entry_defer_node(struct api_request *request);
+/* Takes over another cluster's record that it has restored a credential. */
+void entry_restore_record(struct api_request *request);
 
 #endif

@@ -191,11 +191,15 @@ void receivers_restore(struct api_request *request)
     json_auto_t *document =
         json_pack("{s:s, s:s}", "url", buf_text(&url), "format", field_text(entry, "value.format"));
     const bool exists = core_object(host->core, key, &current);
-    if (encode(document, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
+    if (encode(document, &body, &error) < 0 ||
         vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
         respond_error(request, error.code, error.message);
     else if (exists && bytes_equal(current.body, bytes_of_buf(&sealed)))
         entry_respond(request, "unchanged");
+    else if (entry_is_own(request, entry))
+        entry_respond(request, "omitted: this cluster has removed or changed it since");
+    else if (check_room(host->core, key, &error) < 0)
+        respond_error(request, error.code, error.message);
     else if (exists && !field_true(entry, "overwrite"))
         entry_respond(request, "skipped: it exists and differs; --overwrite replaces it");
     else

@@ -97,6 +97,8 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/backups/nodes/{name}/restore", entry_defer_node, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/operations/{name}", offsite_start_operation, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backups/placement", offsite_check_placement, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/backups/records/{name}/restore", entry_restore_record, NULL,
+     RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/run", offsite_request_run, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/backups/verify", offsite_request_verify, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},

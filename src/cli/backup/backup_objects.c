@@ -9,8 +9,10 @@
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/object/backup.h"
 #include "model/object/owner.h"
 #include "model/object/status_register.h"
+#include "model/object/volume.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 
@@ -24,6 +26,7 @@ struct selection {
     struct backup_objects *objects;
     const json_t *line; /* Of the object that is being visited, or NULL. */
     json_t *statuses;   /* The stored statuses by key, each with the time of its write. */
+    json_t *bindings;   /* The specs of a file's VolumeBindings, by key. */
 };
 
 static bool is_in_scope(const struct selection *selection, const struct model_key *key)
@@ -66,7 +69,10 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
                                    .created_wall_ms = created_wall_ms,
                                    .volume = field_at(selection->line, "volume"),
                                    .is_generated = model_uid_is_generated(uid)};
+    char volume_key[MODEL_KEY_TEXT_BYTES_MAX];
     memcpy(object.uid, uid, sizeof(object.uid));
+    if (model_binding_volume_key(key, volume_key))
+        (void)json_object_set(selection->bindings, key, json_object_get(json, "spec"));
     if (model_status_is_key(key) &&
         string_has_prefix(field_text(json, "object"), MODEL_CUSTOM_PREFIX))
         (void)json_object_set_new(selection->statuses, key,
@@ -133,6 +139,27 @@ static void attach_status(const struct selection *selection, struct backup_objec
     if (json_equal(json_object_get(source, "apiVersion"),
                    json_object_get(object->json, "apiVersion")))
         (void)json_object_set(object->json, "status", json_object_get(object->status, "status"));
+}
+
+/* A PVC from a file names the existing volume that it had reserved, or the shared one that it was
+ * bound to, as in an off-site backup. It could otherwise get the volume of another PVC. */
+static void attach_volume_name(const struct selection *selection, struct backup_object *object)
+{
+    char pvc[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
+    char own[MODEL_NAME_CHARS_MAX + 1];
+    if (!model_backup_is_claim(model_kind_info(object->key.kind)))
+        return;
+    (void)model_key_format(&object->key, pvc);
+    const json_t *spec =
+        model_binding_key(pvc, object->uid, key) ? json_object_get(selection->bindings, key) : NULL;
+    if (spec != NULL && !field_true(spec, "anywhere"))
+        return;
+    if (spec == NULL && model_reservation_key(pvc, object->uid, key))
+        spec = json_object_get(selection->bindings, key);
+    model_binding_volume_name(object->uid, own);
+    if (spec != NULL && strcmp(field_text(spec, "volume"), own) != 0)
+        (void)json_object_set(json_object_get(object->json, "spec"), "volumeName",
+                              json_object_get(spec, "volume"));
 }
 
 /* The name of a definition has a dot, and that of a namespace does not. */
@@ -213,7 +240,8 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
                                   .arguments = arguments,
                                   .lines = lines,
                                   .objects = ret_objects,
-                                  .statuses = json_object()};
+                                  .statuses = json_object(),
+                                  .bindings = json_object()};
     *ret_objects = (struct backup_objects){.is_offsite = lines != NULL, .failures = json_object()};
     int result = parse_selection(&selection, error);
     if (result == 0)
@@ -221,8 +249,11 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
     if (result == 0)
         result = check_found(&selection, error);
     drop_unused_implied(ret_objects);
-    for (size_t i = 0; i < ret_objects->count; i++)
+    for (size_t i = 0; i < ret_objects->count; i++) {
         attach_status(&selection, &ret_objects->items[i]);
+        attach_volume_name(&selection, &ret_objects->items[i]);
+    }
+    json_decref(selection.bindings);
     json_decref(selection.statuses);
     resources_fini(&selection.resources);
     catalog_free(cli->catalog); /* The cluster may serve other versions than the backup has. */

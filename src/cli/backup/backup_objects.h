@@ -56,6 +56,10 @@ void backup_objects_fini(struct backup_objects *objects);
 void backup_objects_stop(const struct backup_objects *objects, const char *namespace_name);
 /* Returns true after a failure in the namespace, or of an object that belongs to no namespace. */
 bool backup_objects_is_stopped(const struct backup_objects *objects, const char *namespace_name);
+/* Returns true if an object that limits the users of the namespace was skipped or may have failed.
+ * With "", that is any namespace, unless `is_admin`: an administrator sets those limits. */
+bool backup_objects_lack_policy(const struct backup_objects *objects, const char *namespace_name,
+                                bool is_admin);
 
 /* Both return an exit code. A restore fails if anything was stopped, also before the call. */
 int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,

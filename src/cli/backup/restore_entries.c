@@ -14,7 +14,7 @@ struct entries {
     const struct offsite *offsite;
     const json_t *backup; /* As the agent describes it. */
     struct backup_objects *objects;
-    /* For credentials: the lines of the same cluster's newest backup, or why they are unknown. */
+    /* The lines of the same cluster's newest backup, or why they are unknown. */
     const json_t *newest;
     struct error newest_error;
     size_t restored_credentials_count;
@@ -133,22 +133,48 @@ void entries_restore_nodes(const struct offsite *offsite, const json_t *lines,
 
 /* ---- Receivers and credentials */
 
-static int restore_receiver(struct entries *entries, const json_t *entry, struct buf *result,
-                            struct error *error)
+/* Gets the entry's value in the newest backup, or NULL if that lacks the entry. */
+static int find_newest(const struct entries *entries, const json_t *entry, const json_t **ret_value,
+                       struct error *error)
 {
-    if (field_true(entry, "sealed"))
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "it could not be decrypted when it was backed up; add it yourself");
-    return post_entry(entries, "/shoal/v1/alerts/", entry, result, error);
-}
-
-static const json_t *find_newest_credential(const struct entries *entries, const json_t *entry)
-{
+    *ret_value = NULL;
+    if (entries->newest_error.code != ERROR_NONE)
+        return error_set(error, entries->newest_error.code,
+                         "only the newest backup shows whether it was removed, so create it "
+                         "yourself: %.600s",
+                         entries->newest_error.message);
     JSON_ARRAY_FOREACH (line, entries->newest)
         if (json_equal(field_at(line, "type"), field_at(entry, "type")) &&
             json_equal(field_at(line, "name"), field_at(entry, "name")))
-            return field_at(line, "value");
-    return NULL;
+            *ret_value = field_at(line, "value");
+    return 0;
+}
+
+static int restore_receiver(struct entries *entries, const json_t *entry, struct buf *result,
+                            struct error *error)
+{
+    const json_t *newest = NULL;
+    if (find_newest(entries, entry, &newest, error) < 0)
+        return -1;
+    if (newest == NULL) {
+        buf_append_text(result, "omitted: it was removed before a later backup");
+        return 0;
+    }
+    if (field_true(entry, "sealed"))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "it could not be decrypted when it was backed up; add it yourself");
+    if (strcmp(field_text(newest, "data.url"), field_text(entry, "value.data.url")) != 0)
+        return error_set(error, ERROR_CONFLICT,
+                         "a later backup does not have the same URL; add it yourself");
+    return post_entry(entries, "/shoal/v1/alerts/", entry, result, error);
+}
+
+static int restore_record(struct entries *entries, const json_t *entry, struct buf *result,
+                          struct error *error)
+{
+    (void)result; /* Only a failure is of interest. */
+    buf_auto_t ignored = BUF_INIT;
+    return post_entry(entries, OFFSITE_PATH "/records/", entry, &ignored, error);
 }
 
 /* Restores only the tokens that the newest backup has too, because the others were revoked. */
@@ -156,22 +182,19 @@ static int restore_credential(struct entries *entries, const json_t *entry, stru
                               struct error *error)
 {
     json_t *saved = field_at(entry, "value");
-    if (entries->newest_error.code != ERROR_NONE)
-        return error_set(error, entries->newest_error.code,
-                         "only the newest backup shows whether it was revoked, so create it "
-                         "yourself: %.600s",
-                         entries->newest_error.message);
-    (void)json_object_set_new(
-        saved, "tokens",
-        model_entry_select_tokens(saved, find_newest_credential(entries, entry), true));
+    const json_t *newest = NULL;
+    if (find_newest(entries, entry, &newest, error) < 0)
+        return -1;
+    (void)json_object_set_new(saved, "tokens", model_entry_select_tokens(saved, newest, true));
     if (json_array_size(field_at(saved, "tokens")) == 0) {
         buf_append_text(result, "omitted: it was revoked or expired before a later backup");
         return 0;
     }
-    if (backup_objects_is_stopped(entries->objects, field_text(saved, "namespace")))
+    if (backup_objects_lack_policy(entries->objects, field_text(saved, "namespace"),
+                                   strcmp(field_text(saved, "role"), "admin") == 0))
         return error_set(error, ERROR_CONFLICT,
-                         "the objects that limit its user may be missing; fix the errors, and run "
-                         "this again");
+                         "the objects that limit its user failed or were skipped; fix that, and "
+                         "run this again");
     if (post_entry(entries, "/shoal/v1/access/", entry, result, error) < 0)
         return -1;
     entries->restored_credentials_count += strcmp(buf_text(result), "restored") == 0;
@@ -199,11 +222,13 @@ void entries_restore_access(const struct offsite *offsite, const json_t *lines,
 {
     struct entries entries = {
         .offsite = offsite, .backup = json_array_get(lines, 0), .objects = objects};
-    restore_each_entry(&entries, lines, MODEL_ENTRY_RECEIVER, restore_receiver);
-    const bool needs_newest = field_find(lines, "type", MODEL_ENTRY_CREDENTIAL) != NULL &&
-                              strcmp(cli_value(offsite->arguments, "backup"), "latest") != 0;
+    const bool needs_newest = strcmp(cli_value(offsite->arguments, "backup"), "latest") != 0;
     json_auto_t *newest = needs_newest ? read_newest(&entries) : NULL;
     entries.newest = needs_newest ? newest : lines;
+    /* Records are never deleted, so the newest backup has them all. */
+    restore_each_entry(&entries, entries.newest_error.code == ERROR_NONE ? entries.newest : lines,
+                       MODEL_ENTRY_RECORD, restore_record);
+    restore_each_entry(&entries, lines, MODEL_ENTRY_RECEIVER, restore_receiver);
     restore_each_entry(&entries, lines, MODEL_ENTRY_CREDENTIAL, restore_credential);
     if (entries.restored_credentials_count > 0)
         output_warning(offsite->cli,

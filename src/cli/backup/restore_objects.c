@@ -312,6 +312,29 @@ static const char *scope_of(const struct backup_object *object)
                                                                 : object->key.namespace_name;
 }
 
+/* The labels of a Namespace choose its Pod Security level and its admission policies. */
+static const bool limits_users[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_NAMESPACE] = true,
+    [MODEL_KIND_RESOURCEQUOTA] = true,
+    [MODEL_KIND_LIMITRANGE] = true,
+};
+
+bool backup_objects_lack_policy(const struct backup_objects *objects, const char *namespace_name,
+                                bool is_admin)
+{
+    const bool is_anywhere = namespace_name[0] == '\0' && !is_admin;
+    for (size_t i = 0; i < objects->count; i++) {
+        const struct backup_object *object = &objects->items[i];
+        if (object->is_skipped &&
+            (restore_stage_of(object) == STAGE_ADMISSION ||
+             (limits_users[object->key.kind] &&
+              (is_anywhere || strcmp(scope_of(object), namespace_name) == 0))))
+            return true;
+    }
+    return is_anywhere ? json_object_size(objects->failures) > 0
+                       : backup_objects_is_stopped(objects, namespace_name);
+}
+
 /* Reports the error, and stops the object's namespace after `stage`. */
 static void fail_object(const struct restore *restore, const struct backup_object *object,
                         enum restore_stage stage, struct error *error)

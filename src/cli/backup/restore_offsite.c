@@ -15,7 +15,8 @@
 
 static bool adapt_claim(json_t *object, const json_t *volume)
 {
-    if (field_true(volume, "remote"))
+    if (field_true(volume, "remote") ||
+        (field_true(volume, "unbound") && field_at(volume, "name") != NULL))
         (void)json_object_set(json_object_get(object, "spec"), "volumeName",
                               json_object_get(volume, "name"));
     return true;

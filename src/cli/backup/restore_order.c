@@ -45,8 +45,15 @@ static bool lacks_address(const json_t *service)
            model_service_floating_annotation(service)[0] == '\0';
 }
 
+/* Such a PVC could reserve the PersistentVolume that another one is about to ask for. */
+static bool lacks_volume_name(const json_t *pvc)
+{
+    return field_text(pvc, "spec.volumeName")[0] == '\0';
+}
+
 static bool (*const goes_last[MODEL_KINDS_COUNT])(const json_t *object) = {
     [MODEL_KIND_INGRESS] = uses_secrets,
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = lacks_volume_name,
     [MODEL_KIND_SERVICE] = lacks_address,
 };
 

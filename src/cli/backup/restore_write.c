@@ -118,15 +118,37 @@ static int write_once(const struct restore *restore, const struct backup_object 
     return send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
 }
 
+/* A PVC without a class keeps the built-in one, even if another one has become the default. It
+ * names the class only then, because version 0.2.0 would not match it with a PersistentVolume that
+ * has none. A dry run shows the default that applies, also to a user who may not list classes. */
+static int keep_builtin_class(const struct restore *restore, const struct backup_object *object,
+                              json_t *json, struct error *error)
+{
+    buf_auto_t path = BUF_INIT;
+    json_auto_t *created = NULL;
+    resource_path(&model_kind_persistentvolumeclaim, object->key.namespace_name, NULL, &path);
+    buf_append_text(&path, "?dryRun=All");
+    /* A quota may forbid the default class. Any other denial also stops the real write. */
+    const bool has_failed = client_call_json(restore->client, "POST", buf_text(&path),
+                                             json_incref(json), &created, error) < 0;
+    if (has_failed && error->code != ERROR_DENIED)
+        return -1;
+    *error = ERROR_INIT;
+    const char *name = field_text(created, "spec.storageClassName");
+    if (has_failed || (name[0] != '\0' && strcmp(name, MODEL_CLASS_BUILTIN) != 0))
+        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
+                                  json_string(MODEL_CLASS_BUILTIN));
+    return 0;
+}
+
 int restore_write(const struct restore *restore, const struct backup_object *object, json_t *json,
                   const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
 {
     const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
     json_t *metadata = json_object_get(json, "metadata");
-    /* A PVC keeps the built-in class, even if another one has become the default. */
-    if (current == NULL && model_backup_is_claim(kind) && model_claim_lacks_class(json))
-        (void)json_object_set_new(json_object_get(json, "spec"), "storageClassName",
-                                  json_string(MODEL_CLASS_BUILTIN));
+    if (current == NULL && !dry_run && model_backup_is_claim(kind) &&
+        model_claim_lacks_class(json) && keep_builtin_class(restore, object, json, error) < 0)
+        return -1;
     if (current == NULL)
         return write_once(restore, object, json, false, dry_run, ret_changed, error);
     (void)json_object_set_new(metadata, "uid", json_string(field_text(current, "metadata.uid")));

@@ -5,6 +5,7 @@
  * |------------|--------------------------------------------------------------|
  * | credential | The stored credential, which has the hashes of its tokens    |
  * | receiver   | The stored receiver of alerts, with its URL decrypted        |
+ * | record     | {}. Its name is what follows MODEL_BACKUP_RESTORED_PREFIX    |
  * | node       | {"metadata": {"labels"}, "spec": {"taints"}}, as in the Node |
  *
  * Backups of version 0.2.0 have no entries. Later ones have at least one node. */
@@ -19,12 +20,14 @@
 
 #define MODEL_ENTRY_CREDENTIAL "credential"
 #define MODEL_ENTRY_RECEIVER   "receiver"
+#define MODEL_ENTRY_RECORD     "record"
 #define MODEL_ENTRY_NODE       "node"
 
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
-/* Followed by a hash of a cluster's ID and a name: that credential has been restored here. */
+/* Followed by a hash of a cluster's ID and a name: that credential has been restored here, or in
+ * a cluster from which this one was restored. */
 #define MODEL_BACKUP_RESTORED_PREFIX MODEL_BACKUP_PREFIX "restored."
 /* Followed by the name of a node that has yet to join. The body is the value of its entry. */
 #define MODEL_BACKUP_NODE_PREFIX MODEL_BACKUP_PREFIX "node."
