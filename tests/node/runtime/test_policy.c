@@ -19,6 +19,7 @@
 #include "policy/passwd.h"
 #include "policy/pod_phase.h"
 #include "policy/probe_count.h"
+#include "policy/requests.h"
 #include "policy/resolv_conf.h"
 #include "policy/telling_line.h"
 
@@ -522,6 +523,24 @@ END_TEST
 
 /* ---- eviction */
 
+START_TEST(containers_that_run_one_after_another_share_their_request)
+{
+    struct runtime_container containers[] = {
+        {.init_container = true, .resources.disk_request_bytes = 20},
+        {.init_container = true, .sidecar = true, .resources.disk_request_bytes = 1},
+        {.init_container = true, .resources.disk_request_bytes = 20},
+        {.init_container = true, .sidecar = true, .resources.disk_request_bytes = 2},
+        {.resources.disk_request_bytes = 4},
+        {.resources.disk_request_bytes = 8}};
+    const struct runtime_pod pod = {.containers = containers, .containers_count = 6};
+    ck_assert_uint_eq(requests_disk_bytes(&pod), 21);
+    containers[4].resources.disk_request_bytes = 16;
+    ck_assert_uint_eq(requests_disk_bytes(&pod), 27);
+    containers[4].resources.disk_request_bytes = UINT64_MAX;
+    ck_assert_uint_eq(requests_disk_bytes(&pod), UINT64_MAX);
+}
+END_TEST
+
 #define MI ((uint64_t)1 << 20)
 
 /* Limits and usage of two containers and a volume. */
@@ -835,6 +854,7 @@ int main(void)
     tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);
     tcase_add_test(tcase, additions_extend_the_search_list_of_the_host);
     tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
+    tcase_add_test(tcase, containers_that_run_one_after_another_share_their_request);
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
     tcase_add_loop_test(tcase, only_a_cause_of_disk_pressure_is_evicted, 0, COUNT(blames));

@@ -12,6 +12,7 @@
 #include "logs/log_history.h"
 #include "os/space.h"
 #include "policy/evict.h"
+#include "policy/requests.h"
 #include "runtime/log.h"
 #include "runtime_internal.h"
 
@@ -242,13 +243,10 @@ static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
     struct evict_part *parts = ARENA_NEW_ARRAY(&job->arena, struct evict_part,
                                                spec->containers_count + spec->volumes_count);
     size_t count = 0;
-    uint64_t request_bytes = 0;
-    for (size_t i = 0; i < spec->containers_count; i++) {
+    for (size_t i = 0; i < spec->containers_count; i++)
         parts[count++] =
             (struct evict_part){.name = arena_text(&job->arena, spec->containers[i].name),
                                 .limit_bytes = spec->containers[i].resources.disk_limit_bytes};
-        request_bytes += spec->containers[i].resources.disk_request_bytes;
-    }
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == RUNTIME_VOLUME_EMPTY_DIR)
             parts[count++] =
@@ -259,7 +257,7 @@ static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
         (struct evict_pod){.id = arena_text(&job->arena, spec->id),
                            .parts = parts,
                            .parts_count = count,
-                           .request_bytes = request_bytes,
+                           .request_bytes = requests_disk_bytes(spec),
                            .is_terminating = managed_pod_is_terminating(pod)};
 }
 
