@@ -169,6 +169,23 @@ START_TEST(a_claim_has_the_size_of_the_volume_that_a_user_defined)
 }
 END_TEST
 
+START_TEST(a_reassigned_volume_does_not_show_the_claim_that_had_reserved_it)
+{
+    call("POST", VOLUMES,
+         "{\"metadata\":{\"name\":\"disk\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+         "\"capacity\":{\"storage\":\"1Gi\"},\"hostPath\":{\"path\":\"/data\"}}}",
+         201);
+    call("POST", CLAIMS, CLAIM("data", ""), 201);
+    settle();
+    expect(VOLUMES "/disk", "spec.claimRef.name", "data");
+    patch(VOLUMES "/disk",
+          "{\"spec\":{\"claimRef\":{\"namespace\":\"other\",\"name\":\"b\",\"uid\":null}}}", 200);
+    settle();
+    expect(VOLUMES "/disk", "spec.claimRef.namespace", "other");
+    expect(VOLUMES "/disk", "status.phase", "Available");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/storage_classes");
@@ -180,6 +197,7 @@ int main(void)
     tcase_add_test(tcase, a_claim_grows_if_its_class_and_its_quota_allow_it);
     tcase_add_test(tcase, a_quota_for_the_builtin_class_counts_claims_without_a_class);
     tcase_add_test(tcase, a_claim_has_the_size_of_the_volume_that_a_user_defined);
+    tcase_add_test(tcase, a_reassigned_volume_does_not_show_the_claim_that_had_reserved_it);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

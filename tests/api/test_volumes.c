@@ -804,6 +804,33 @@ START_TEST(a_volume_that_is_deleted_with_its_claim_stays_deleted)
 }
 END_TEST
 
+static bool has_problem(const char *reason)
+{
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    return field_find(field_at(response.json, "items"), "reason", reason) != NULL;
+}
+
+START_TEST(a_shared_directory_that_is_bound_to_one_node_is_reported)
+{
+    again("POST", "/api/v1/persistentvolumes",
+          "{\"metadata\":{\"name\":\"disk\"},\"spec\":{\"accessModes\":[\"ReadWriteMany\"],"
+          "\"capacity\":{\"storage\":\"1Gi\"},\"hostPath\":{\"path\":\"/data\"}}}",
+          201);
+    again("POST", CLAIMS,
+          "{\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteMany\"],"
+          "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}",
+          201);
+    again("POST", "/api/v1/namespaces/default/pods", POD, 201);
+    pass(5);
+    ck_assert(look()->anywhere && !has_problem("VolumeNotShared"));
+    known.anywhere = false;
+    known.revision++;
+    write_known();
+    store_known();
+    ck_assert(has_problem("VolumeNotShared"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/volumes");
@@ -839,6 +866,7 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
     tcase_add_test(tcase, a_volume_that_is_deleted_with_its_claim_stays_deleted);
     tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);
+    tcase_add_test(tcase, a_shared_directory_that_is_bound_to_one_node_is_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

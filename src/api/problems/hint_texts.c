@@ -161,6 +161,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                              "PVC's replication settings {edit}.",
     [HINT_NOT_REPLICATED] = "Keep a copy on another node with `shoal annotate {object} "
                             "shoal.dev/replicas=1`. If the data needs none, use 0 instead of 1.",
+    [HINT_NOT_SHARED] = "To use it on several nodes, upgrade all nodes, then delete the PVC and "
+                        "create it again. The files are kept.",
     [HINT_SINGLE_NODE] = "Add a node, or configure off-site backups.",
     [HINT_FAILOVER_WITHHELD] = "Bring the volume's node back, or accept the loss with `shoal "
                                "volume failover {name} -n {namespace}`.",

@@ -10,6 +10,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
+#include "model/object/reservation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/object/volume_policy.h"
@@ -240,17 +241,31 @@ json_t *pvc_status(struct api *api, const struct core_object *object)
 /* ---- PersistentVolumes */
 
 struct holder_search {
+    const struct core *core;
     const char *volume;
     bool found;
     struct core_object binding;
 };
 
+static bool is_lapsed_reservation(const struct holder_search *search,
+                                  const struct core_object *object)
+{
+    struct model_binding binding;
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct core_object pvc, pv;
+    return !model_binding_read(object->body, &binding) &&
+           model_owners_of(object->body, owners) > 0 &&
+           core_object(search->core, owners[0].key, &pvc) &&
+           lookup_object(search->core, &model_kind_persistentvolume, "", search->volume, &pv) &&
+           !model_reservation_holds(pv.body, pvc.body, pvc.key, pvc.uid);
+}
+
 static bool note_holder(void *context, const struct core_object *object)
 {
     struct holder_search *search = context;
     char volume[MODEL_NAME_CHARS_MAX + 1];
-    search->found =
-        model_binding_read_volume(object->body, volume) && strcmp(volume, search->volume) == 0;
+    search->found = model_binding_read_volume(object->body, volume) &&
+                    strcmp(volume, search->volume) == 0 && !is_lapsed_reservation(search, object);
     search->binding = *object;
     return !search->found;
 }
@@ -258,7 +273,8 @@ static bool note_holder(void *context, const struct core_object *object)
 /* Finds a binding or a reservation that refers to this user-created volume. O(bindings). */
 static bool find_holder(struct api *api, const json_t *volume, struct core_object *ret_binding)
 {
-    struct holder_search search = {.volume = field_text(volume, "metadata.name")};
+    struct holder_search search = {.core = api->host.core,
+                                   .volume = field_text(volume, "metadata.name")};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     core_each_object(api->host.core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
                      note_holder, &search);

@@ -6,6 +6,8 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
+#include "model/object/reservation.h"
 #include "model/object/storage_class.h"
 #include "model/object/volume.h"
 #include "model/pod/volume_type.h"
@@ -201,6 +203,26 @@ bool model_pv_fits(const struct model_pv *disk, const struct model_claim *claim,
     return is_wanted && is_reserved_for(disk, key, uid) &&
            (!named || strcmp(claim->volume, disk->name) == 0) &&
            claim->size_bytes <= disk->size_bytes && (claim->modes & ~disk->modes) == 0;
+}
+
+bool model_reservation_holds(struct bytes volume, struct bytes claim, const char *claim_key,
+                             const uint8_t claim_uid[static 16])
+{
+    struct model_pv disk = {.memory = NULL};
+    struct model_claim pvc = {.memory = NULL};
+    struct model_key key;
+    char uid[MODEL_UID_TEXT_BYTES], own[MODEL_NAME_CHARS_MAX + 1];
+    model_binding_volume_name(claim_uid, own);
+    const bool is_valid = model_key_parse(claim_key, &key) && model_pv_decode(volume, &disk) &&
+                          model_claim_decode(claim, &pvc);
+    /* What the PVC asks for only chooses a volume. As in Kubernetes, it may stop matching later. */
+    const struct model_claim any = {.class = pvc.class, .volume = pvc.volume};
+    const bool holds =
+        is_valid && (strcmp(disk.name, own) == 0 ||
+                     model_pv_fits(&disk, &any, &key, model_uid_format(claim_uid, uid)));
+    model_claim_fini(&pvc);
+    model_pv_fini(&disk);
+    return holds;
 }
 
 bool model_pv_is_shared(const struct model_pv *disk, model_access_modes_t claim_modes)

@@ -4,12 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
+#include "shoal/features.h"
 
 #define PEERS 3
 
@@ -17,6 +19,7 @@
 #define LATER     "'storageClassName':'later',"
 #define NO_CLASS  "'storageClassName':'',"
 #define FOR_A     "'claimRef':{'namespace':'default','name':'a'},"
+#define FOR_B     "'claimRef':{'namespace':'default','name':'b'},"
 #define ONCE      "'accessModes':['ReadWriteOnce'],"
 #define MANY      "'accessModes':['ReadWriteMany'],"
 #define READ_MANY "'accessModes':['ReadOnlyMany'],"
@@ -201,6 +204,77 @@ START_TEST(a_volume_that_names_its_claim_beats_a_smaller_one)
 }
 END_TEST
 
+/* Replaces one field of a volume's spec, and takes ownership of `value`. */
+static void edit_volume(const char *name, const char *field, json_t *value)
+{
+    json_auto_t *volume = read_volume(name);
+    ck_assert_int_eq(json_object_set_new(json_object_get(volume, "spec"), field, value), 0);
+    size_t size_bytes = 0;
+    char *text = model_dump_generated(volume, &size_bytes);
+    put(key_of("persistentvolumes/", name), "%.*s", (int)size_bytes, text);
+    mem_free(text);
+    cluster_run(&c, 1000);
+}
+
+static const struct {
+    const char *volume,
+        *successor; /* The volume's new fields, and those of the PVC that it is for. */
+    bool is_recreated;
+} reassignments[] = {
+    {ONCE FOR_B, ONCE NO_CLASS, false},
+    {ONCE FOR_B, ONCE NO_CLASS, true},
+    {ONCE NOW, ONCE NOW, true},
+};
+
+START_TEST(a_reservation_lapses_when_its_volume_is_reassigned)
+{
+    put_volume("disk", "1Gi", ONCE);
+    put_claim("a", "1Gi", ONCE NO_CLASS);
+    cluster_run(&c, 2000);
+    ck_assert_str_eq(reserved("a"), "disk");
+    if (reassignments[_i].is_recreated)
+        (void)cluster_write(&c, 0, CORE_DELETE, "persistentvolumes//disk", "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 1000);
+    put_volume("disk", "1Gi", reassignments[_i].volume);
+    run_pods(1, "a", "");
+    ck_assert_uint_eq(peers_with_pods(), 0);
+    put_claim("b", "1Gi", reassignments[_i].successor);
+    cluster_run(&c, 8000);
+    ck_assert_str_eq(reserved("b"), "disk");
+    ck_assert_uint_eq(peers_with_pods(), 0);
+}
+END_TEST
+
+START_TEST(a_lapsed_reservation_does_not_mark_the_volume)
+{
+    put_volume("disk", "1Gi", ONCE);
+    put_claim("a", "1Gi", ONCE NO_CLASS);
+    cluster_run(&c, 2000);
+    put_volume("disk", "1Gi", ONCE NOW);
+    put_claim("a", "2Gi", ONCE NO_CLASS); /* Any change reconciles the reservation. */
+    cluster_run(&c, 5000);
+    json_auto_t *volume = read_volume("disk");
+    ck_assert_ptr_null(field_at(volume, "spec.claimRef"));
+}
+END_TEST
+
+/* Such a volume is what a PVC finds if its UID collides with that of another PVC. */
+START_TEST(a_claim_does_not_change_the_volume_of_another_claim)
+{
+    put_claim("a", "1Gi", ONCE NOW);
+    cluster_run(&c, 2000);
+    json_auto_t *before = read_volume(reserved("a"));
+    json_t *claim_ref = json_deep_copy(field_at(before, "spec.claimRef"));
+    (void)json_object_set_new(claim_ref, _i == 0 ? "namespace" : "name", json_string("other"));
+    edit_volume(reserved("a"), "claimRef", claim_ref);
+    put_claim("a", "3Gi", ONCE NOW);
+    run_pods(1, "a", "");
+    json_auto_t *volume = read_volume(reserved("a"));
+    ck_assert_str_eq(field_text(volume, "spec.capacity.storage"), "1Gi");
+    ck_assert_ptr_null(field_at(volume, "spec.nodeAffinity"));
+}
+END_TEST
+
 START_TEST(the_first_pod_chooses_the_node_of_its_reserved_volumes)
 {
     char selector[64], node[16];
@@ -280,6 +354,42 @@ START_TEST(a_shared_directory_is_used_on_all_of_its_nodes)
 }
 END_TEST
 
+/* Adds a member that runs 0.2.0, and waits until it counts as down. */
+static void add_older_member(void)
+{
+    buf_auto_t payload = BUF_INIT;
+    const struct wire_member member = {
+        .node = 0x77,
+        .generation = 1,
+        .status = WIRE_MEMBER_STATUS_ALIVE,
+        .name = bytes_of_string("older"),
+        .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+        .schema = CORE_FEATURE_STORAGE_CLASSES - 1};
+    wire_put_member(&payload, &member);
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_step(
+            &c, i,
+            &(struct event){.kind = EVENT_DATAGRAM,
+                            .node = member.node,
+                            .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                            .payload = {payload.data, payload.size_bytes}});
+    cluster_run(&c, 30000);
+}
+
+START_TEST(only_a_network_volume_is_shared_while_a_member_is_older)
+{
+    const bool is_remote = _i == 1;
+    add_older_member();
+    put("persistentvolumes//disk",
+        "{'apiVersion':'v1','kind':'PersistentVolume','metadata':{'name':'disk'},'spec':{" MANY
+        "'capacity':{'storage':'1Gi'},%s}}",
+        is_remote ? "'nfs':{'server':'files','path':'/data'}" : "'hostPath':{'path':'/data'}");
+    put_claim("a", "1Gi", MANY);
+    run_pods(3, "a", "");
+    ck_assert_int_eq(__builtin_popcount(peers_with_pods()), is_remote ? PEERS : 1);
+}
+END_TEST
+
 START_TEST(a_pod_needs_a_node_that_has_all_of_its_shared_directories)
 {
     put_volume("x", "1Gi", MANY ON("'p0','p1'"));
@@ -317,6 +427,11 @@ int main(void)
     tcase_add_test(tcase, a_volume_goes_to_one_claim_and_then_to_the_next);
     tcase_add_test(tcase, a_volume_that_names_its_claim_beats_a_smaller_one);
     tcase_add_loop_test(tcase, the_first_pod_chooses_the_node_of_its_reserved_volumes, 0, PEERS);
+    tcase_add_loop_test(tcase, a_reservation_lapses_when_its_volume_is_reassigned, 0,
+                        COUNT(reassignments));
+    tcase_add_test(tcase, a_lapsed_reservation_does_not_mark_the_volume);
+    tcase_add_loop_test(tcase, a_claim_does_not_change_the_volume_of_another_claim, 0, 2);
+    tcase_add_loop_test(tcase, only_a_network_volume_is_shared_while_a_member_is_older, 0, 2);
     tcase_add_test(tcase, a_class_provisions_only_in_its_topology);
     tcase_add_test(tcase, a_claim_that_no_node_could_have_stays_pending);
     tcase_add_test(tcase, an_unused_volume_grows_and_is_deleted_with_its_claim);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/object/owner.h"
+#include "model/object/reservation.h"
 #include "model/object/volume.h"
 #include "placement/eligibility.h"
 
@@ -32,6 +33,19 @@ const struct store_object *pv_find(const struct store *store, const char *name)
                : NULL;
 }
 
+const struct store_object *pv_find_claimed(const struct store *store, const char *name,
+                                           const char *pvc_key)
+{
+    const struct store_object *object = pv_find(store, name);
+    struct model_pv pv = {.memory = NULL};
+    struct model_key key;
+    const bool is_claimed =
+        object != NULL && model_key_parse(pvc_key, &key) && model_pv_decode(object->body, &pv) &&
+        strcmp(pv.claim_namespace, key.namespace_name) == 0 && strcmp(pv.claim_name, key.name) == 0;
+    model_pv_fini(&pv);
+    return is_claimed ? object : NULL;
+}
+
 bool pv_may_satisfy_claims(const struct store_object *object)
 {
     const struct model_kind_info *kind = model_key_kind(object->key);
@@ -50,13 +64,26 @@ const struct store_object *pv_binding_or_reservation(const struct store *store,
                : object;
 }
 
-/* A reservation no longer counts once its PVC has a binding, or was replaced by a duplicate. */
+bool pv_reservation_has_lapsed(const struct store *store, const struct store_object *pvc)
+{
+    const struct store_object *object = pv_binding_or_reservation(store, pvc);
+    struct model_binding binding;
+    if (object == NULL || model_binding_read(object->body, &binding) ||
+        !model_binding_read_volume(object->body, binding.volume))
+        return false;
+    const struct store_object *pv = pv_find(store, binding.volume);
+    return pv != NULL && !model_reservation_holds(pv->body, pvc->body, pvc->key, pvc->uid);
+}
+
+/* A reservation no longer counts once it has lapsed, or its PVC has a binding or was replaced by a
+ * duplicate. */
 static bool is_in_effect(const struct store *store, const struct store_object *reservation)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
     const struct store_object *pvc =
         model_owners_of(reservation->body, owners) > 0 ? store_object(store, owners[0].key) : NULL;
-    return pvc != NULL && pv_binding_or_reservation(store, pvc) == reservation;
+    return pvc != NULL && pv_binding_or_reservation(store, pvc) == reservation &&
+           !pv_reservation_has_lapsed(store, pvc);
 }
 
 static bool note_holder(void *context, const struct store_object *object)
@@ -161,7 +188,7 @@ void pv_choose(const struct control_view *view, const struct store_object *pvc,
         choose_free(&search, ret_choice);
     } else if (strcmp(reserved, search.own_volume) == 0) {
         ret_choice->kind = PV_NEW;
-    } else {
+    } else if (!pv_reservation_has_lapsed(view->store, pvc)) {
         ret_choice->object = pv_find(view->store, reserved);
         ret_choice->kind = ret_choice->object != NULL ? PV_FOUND : PV_NONE;
     }
@@ -177,11 +204,15 @@ bool pv_is_on_node(const struct store_object *object, const struct wire_member *
     return is_at;
 }
 
-bool pv_is_shared(const struct store_object *pv, const struct store_object *pvc)
+bool pv_is_shared(const struct control_view *view, const struct store_object *pv,
+                  const struct store_object *pvc)
 {
     struct model_pv decoded;
+    /* Version 0.2.0 checks the node affinity of only one of a pod's shared volumes, so it could
+     * mount a directory on a node that has other files there. */
     bool is_shared = model_pv_decode(pv->body, &decoded) &&
-                     model_pv_is_shared(&decoded, model_claim_modes(pvc->body));
+                     model_pv_is_shared(&decoded, model_claim_modes(pvc->body)) &&
+                     (decoded.is_remote || view->all_know_classes(view->context));
     model_pv_fini(&decoded);
     return is_shared;
 }

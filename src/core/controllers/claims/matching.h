@@ -23,18 +23,26 @@ struct pv_choice {
 };
 /* Chooses the volume that is reserved for the PVC, or one that names it, or else the smallest free
  * matching volume on a live node. Chooses a new volume if the storage class has no user-defined
- * volumes. Every node makes the same choice. O(volumes * bindings). */
+ * volumes. Chooses none if the reservation has lapsed. Every node makes the same choice. O(volumes
+ * * bindings). */
 void pv_choose(const struct control_view *view, const struct store_object *pvc,
                struct pv_choice *ret_choice);
 /* Returns true for a StorageClass, and for a PersistentVolume that a user has written. */
 bool pv_may_satisfy_claims(const struct store_object *object);
 /* Returns the PersistentVolume with this name, or NULL. */
 const struct store_object *pv_find(const struct store *store, const char *name);
+/* Like `pv_find`, but the volume's claimRef must name the PVC. The name of a provisioned volume
+ * does not prove whose it is, because another namespace can force a collision of UIDs. */
+const struct store_object *pv_find_claimed(const struct store *store, const char *name,
+                                           const char *pvc_key);
 /* Returns the PVC's binding, or else its reservation, or else NULL. */
 const struct store_object *pv_binding_or_reservation(const struct store *store,
                                                      const struct store_object *pvc);
-/* Returns true if the PVC's pods could use the volume on several nodes. */
-bool pv_is_shared(const struct store_object *pv, const struct store_object *pvc);
+/* Returns true if the PVC has only a reservation, and its volume is no longer meant for it. */
+bool pv_reservation_has_lapsed(const struct store *store, const struct store_object *pvc);
+/* Returns true if a binding made now may let the PVC's pods use the volume on several nodes. */
+bool pv_is_shared(const struct control_view *view, const struct store_object *pv,
+                  const struct store_object *pvc);
 /* Returns true if `object`, a PersistentVolume or a StorageClass, allows volumes on `member`. */
 bool pv_is_on_node(const struct store_object *object, const struct wire_member *member);
 

@@ -197,9 +197,19 @@ static void retry_later(struct binder *binder, const struct store_object *subjec
     binder->again_boot_ms = binder->ctx->view->now.boot_ms + RETRY_MS;
 }
 
+/* A version of the volume that is older than the reservation proves nothing: this node may not have
+ * received the one that was reserved. */
+static bool has_lost_reservation(const struct store *store, const struct store_object *pvc,
+                                 const char *volume)
+{
+    const struct store_object *pv = pv_find(store, volume);
+    return pv != NULL && pv_reservation_has_lapsed(store, pvc) &&
+           pv->version.hlc > pv_binding_or_reservation(store, pvc)->version.hlc;
+}
+
 /* Returns true if `holder`, the PVC in a volume's register, no longer needs the volume: it was
- * deleted, has another volume, or is a duplicate of the PVC `taker`. Duplicates are resolved in
- * `taker`'s register. */
+ * deleted, has another volume, has lost its reservation, or is a duplicate of the PVC `taker`.
+ * Duplicates are resolved in `taker`'s register. */
 static bool has_released(const struct control_view *view, const json_t *holder, const char *volume,
                          const struct store_object *taker)
 {
@@ -218,6 +228,8 @@ static bool has_released(const struct control_view *view, const json_t *holder, 
     bool is_current = pvc != NULL && memcmp(pvc->uid, uid, sizeof(uid)) == 0;
     if (pvc == NULL || (!is_current && state != PVC_LIVE))
         return state == PVC_DELETED;
+    if (is_current && has_lost_reservation(view->store, pvc, volume))
+        return true;
     return volumes_binding(view, pvc, &binding) && strcmp(binding.volume, volume) != 0;
 }
 
@@ -305,7 +317,7 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
                                     .node = ctx->control->config.node};
     struct model_key key;
     memcpy(binding.claim_uid, pvc->uid, sizeof(binding.claim_uid));
-    binding.anywhere = pv != NULL && pv_is_shared(pv, pvc);
+    binding.anywhere = pv != NULL && pv_is_shared(ctx->view, pv, pvc);
     if (pv != NULL && model_key_parse(pv->key, &key))
         memcpy(binding.volume, key.name, sizeof(binding.volume));
     else

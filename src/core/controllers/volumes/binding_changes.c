@@ -108,7 +108,7 @@ static int publish(const struct change_run *run)
     const struct model_binding before = read_published(run, find_pvc(run));
     if (before.revision > binding->revision)
         return 0;
-    binding_publish_node(run->ctx, binding);
+    binding_publish_node(run->ctx, run->change->claim.key, binding);
     volumes_publish_binding(run->ctx, find_pvc(run), binding);
     const struct model_binding after = read_published(run, find_pvc(run));
     if (after.revision == binding->revision && after.node == binding->node)

@@ -3,6 +3,7 @@
 
 #include "base/memory_auto.h"
 #include "binding_changes.h"
+#include "claims/matching.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
@@ -24,17 +25,15 @@ void binding_set_node(const struct control_view *view, struct model_binding *bin
     binding->moving_to_name[0] = '\0';
 }
 
-void binding_publish_node(const struct reconcile_context *ctx, const struct model_binding *binding)
+void binding_publish_node(const struct reconcile_context *ctx, const char *pvc_key,
+                          const struct model_binding *binding)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
     size_t size_bytes = 0;
-    const struct store_object *pv =
-        model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
-            ? store_object(ctx->view->store, model_key_format(&key, text))
-            : NULL;
+    const struct store_object *pv = pv_find_claimed(ctx->view->store, binding->volume, pvc_key);
     json_auto_t *json = pv != NULL ? model_body_parse(pv->body) : NULL;
     if (model_pv_set_node(json, binding->node_name)) {
+        (void)snprintf(text, sizeof(text), "%s", pv->key); /* A write invalidates objects. */
         MEM_AUTO char *body = model_dump_generated(json, &size_bytes);
         (void)ctx->output->write_object(
             ctx->output->context,

@@ -213,7 +213,7 @@ static void promote(const struct reconcile_context *ctx, struct tracked_volume *
         }
         replica_start_task(ctx, volume, REPLICA_PROMOTE);
     } else if (volume->sequence != 0) {
-        binding_publish_node(ctx, &binding);
+        binding_publish_node(ctx, volume->claim.key, &binding);
         binding.promoting = false;
         binding.revision++;
         volume->survey_boot_ms = 0;

@@ -113,7 +113,7 @@ static boot_ms_t update_volume(const struct object_view *view, const struct obje
                                const struct store_object *pvc, const struct model_binding *binding)
 {
     const struct control_output *output = writer->ctx->output;
-    const struct store_object *pv = pv_find(view->store, binding->volume);
+    const struct store_object *pv = pv_find_claimed(view->store, binding->volume, pvc->key);
     json_auto_t *volume = pv != NULL ? model_body_parse(pv->body) : NULL;
     json_t *spec = json_object_get(volume, "spec");
     size_t size_bytes = 0;
@@ -144,7 +144,7 @@ static boot_ms_t provide_volume(const struct object_view *view, const struct obj
     const struct store_object *object = pv_binding_or_reservation(view->store, pvc);
     struct model_binding binding;
     char own[MODEL_NAME_CHARS_MAX + 1], key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (object == NULL)
+    if (object == NULL || pv_reservation_has_lapsed(view->store, pvc))
         return BOOT_MS_NEVER;
     if (!model_binding_read(object->body, &binding)) {
         binding = (struct model_binding){.node = 0};

@@ -175,8 +175,9 @@ void binding_name_node(const struct control_view *view, uint64_t node,
 /* Makes `binding` name `node`, and removes any move from it. */
 void binding_set_node(const struct control_view *view, struct model_binding *binding,
                       uint64_t node);
-/* Updates the node name in the node affinity of the binding's PersistentVolume. */
-void binding_publish_node(const struct reconcile_context *ctx, const struct model_binding *binding);
+/* Updates the node name in the node affinity of the PersistentVolume, if that is the PVC's. */
+void binding_publish_node(const struct reconcile_context *ctx, const char *pvc_key,
+                          const struct model_binding *binding);
 /* The two requests of a tracked volume do nothing while another one is outstanding. */
 void binding_request_read(const struct reconcile_context *ctx, struct tracked_volume *volume);
 /* Writes `binding`, unless the register has changed since `volume->sequence`, or another node's
