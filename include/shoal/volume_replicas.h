@@ -18,6 +18,10 @@ bool core_volume_replication(const struct core *core, const struct core_object *
 bool core_volume_has_newer_orphan(struct core *core, const struct core_object *claim,
                                   struct buf *advice);
 
+/* How long a stopping agent waits while the release is pending. On slow disks, a write that is
+ * under way and the one that releases the lease may each take half of this. */
+#define CORE_RELEASE_MS_MAX 60000
+
 enum core_release {
     CORE_RELEASE_PENDING,
     CORE_RELEASE_DONE,    /* No automatic failover can lose a write while the agent is gone. */

@@ -13,8 +13,6 @@
 /* Time for gossip to tell the peers that the last pod or lease is gone, and for the shim to lift
  * the deadlines of pods. */
 #define SHUTDOWN_GOSSIP_MS 300
-/* Enough for two writes to voters whose disks are slow. */
-#define SHUTDOWN_RELEASE_MS 15000
 
 static void on_shutdown_announced(uv_timer_t *timer)
 {
@@ -45,7 +43,7 @@ void shutdown_stop_agent(struct agent *agent)
         agent_stop(agent);
         return;
     }
-    agent->release_until_boot_ms = agent_now().boot_ms + SHUTDOWN_RELEASE_MS;
+    agent->release_until_boot_ms = agent_now().boot_ms + CORE_RELEASE_MS_MAX;
     agent_step(agent,
                &(struct event){.kind = EVENT_VOLUME,
                                .volume = &(struct volume_event){.kind = VOLUME_AGENT_STOPPING}});

@@ -126,7 +126,7 @@ class Node:
     def stop_agent(self):
         if self.agent_runs():
             self.run('sh', '-c', 'kill "$(cat /run/agent.pid)"')
-        self.await_exit('SIGTERM')
+        self.await_exit('SIGTERM', timeout_s=90)  # As in shoal.service.
 
     def shut_down(self):
         """Does what shoal-pods.service does when the host shuts down."""

@@ -7,6 +7,9 @@
 /* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
  * The floor then cannot overtake the proposer again before it retries. */
 #define FLOOR_HEADROOM 1024
+/* The duration of the extensions that a restart may have erased: that of the controllers' leases.
+ */
+#define FORGOTTEN_EXTENSION_MS 15000
 
 /* ---- Rejections */
 
@@ -89,12 +92,19 @@ static void promise(struct registers *registers, uint64_t to,
 }
 
 /* Returns true if the proposer is too old to see that a lease was extended, and could take it. */
-static bool overlooks_extension(const struct registers *registers, uint64_t from,
+static bool overlooks_extension(struct registers *registers, uint64_t from,
                                 const struct wire_register_prepare *prepare,
                                 const struct record *record)
 {
-    return prepare->intent == WIRE_REGISTER_INTENT_UNKNOWN && record != NULL &&
-           from != record->extender && registers->now.boot_ms < record->extended_until_boot_ms;
+    if (prepare->intent != WIRE_REGISTER_INTENT_UNKNOWN || record == NULL)
+        return false;
+    if (record->extender != 0)
+        return from != record->extender && registers->now.boot_ms < record->extended_until_boot_ms;
+    /* After a restart, the value's writer stands in for the holder, which must be able to renew. */
+    return record->was_extensible &&
+           registers->now.boot_ms <
+               registers->start_boot_ms + lease_expired_ms(FORGOTTEN_EXTENSION_MS) &&
+           from != record_to_wire(record, &registers->arena).value.writer;
 }
 
 void acceptor_prepare(struct registers *registers, uint64_t from,

@@ -62,6 +62,17 @@ static bool runs_leased_pods(struct sim *sim)
            replica_disks_writer(sim, 2) != NULL;
 }
 
+/* The release may have to wait for a write that is under way. */
+static void check_release(struct sim *sim, struct prng *prng)
+{
+    (void)replicas_run_for(sim, prng_below(prng, PHASE_MS));
+    struct sim_node *writer = replica_disks_writer(sim, 2);
+    if (writer != NULL && !outage_stop_agent(sim, writer))
+        sim_break(sim, "invariant 189: m%u exits before it has released its leases", writer->index);
+    if (writer != NULL)
+        replicas_boot_later(sim, writer, 100);
+}
+
 void slowness_check_stop(struct sim *sim, const struct sim_node *node, const struct sim_pod *pod,
                          const char *reason)
 {
@@ -85,6 +96,7 @@ void slowness_run(struct sim *sim)
         run_phase(sim, &prng);
     slow_down(sim, &prng, COMMIT_MS_MAX);
     (void)replicas_run_for(sim, 3 * PHASE_MS); /* The current run of the CronJob ends. */
-    (void)replicas_await(sim, runs_leased_pods, START_MS_MAX,
-                         "invariant 189: pods do not start on slow disks");
+    if (replicas_await(sim, runs_leased_pods, START_MS_MAX,
+                       "invariant 189: pods do not start on slow disks"))
+        check_release(sim, &prng);
 }

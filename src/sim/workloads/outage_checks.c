@@ -1,20 +1,23 @@
 /* Outages after the faults of the `--replicas` mode, in which the volume's data still exists: a
- * stopped agent, a shutdown, and a power failure of all or most nodes (invariant 187). */
+ * stopped agent, a shutdown, a node that receives nothing, and a power failure of all or most nodes
+ * (invariant 187). */
 #include "replicas.h"
 #include "shoal/shutdown.h"
 
 /* The StatefulSet's volume. */
 #define OUTAGE_VOLUME 2
 /* As in the agent. */
-#define RELEASE_MS_MAX  15000
 #define GOSSIP_MS       300
 #define SHUTDOWN_MS_MAX 180000
-/* Long enough for a node that stays up to notice that the majority is gone. */
-#define POWER_FAILURE_MS 12000
+/* A node that stays up notices that the majority is gone, and the start of the other voters must
+ * not make its replica seem too old. */
+#define POWER_FAILURE_MS (REPLICAS_AGE_MS_MAX + 5000)
+/* A node that receives nothing extends its lease until it ends, and the last request times out. */
+#define UNANSWERED_MS_MAX 20000
 
-void outage_stop_agent(struct sim *sim, struct sim_node *node)
+bool outage_stop_agent(struct sim *sim, struct sim_node *node)
 {
-    const uint64_t give_up_ms = sim->now_ms + RELEASE_MS_MAX, incarnation = node->incarnation;
+    const uint64_t give_up_ms = sim->now_ms + CORE_RELEASE_MS_MAX, incarnation = node->incarnation;
     sim_trace(sim, "m%u: the agent is asked to stop", node->index);
     node_step(sim, node,
               &(struct event){.kind = EVENT_VOLUME,
@@ -23,8 +26,11 @@ void outage_stop_agent(struct sim *sim, struct sim_node *node)
            core_volumes_release(node->core) == CORE_RELEASE_PENDING &&
            replicas_run_for(sim, REPLICAS_TICK_MS))
         continue;
+    const bool is_released =
+        node->incarnation == incarnation && core_volumes_release(node->core) == CORE_RELEASE_DONE;
     (void)replicas_run_for(sim, GOSSIP_MS);
     node_kill_agent(sim, node);
+    return is_released;
 }
 
 static bool uses_volume(struct sim *sim)
@@ -55,12 +61,35 @@ static bool bring_back(struct sim *sim, const struct sim_node *node)
 static bool check_stopped_agent(struct sim *sim)
 {
     struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
-    outage_stop_agent(sim, writer);
+    (void)outage_stop_agent(sim, writer);
     if (!expect_no_failover(sim, REPLICAS_FAILOVER_MS_MAX + 5000, "while its agent is stopped"))
         return false;
     if (replica_disks_writer(sim, OUTAGE_VOLUME) != writer)
         sim_break(sim, "invariant 187: a pod does not outlive its stopped agent");
     return bring_back(sim, writer);
+}
+
+static bool has_no_writer(struct sim *sim)
+{
+    return !uses_volume(sim);
+}
+
+/* The voters receive the extensions of the volume's node, but their responses are lost. */
+static bool check_one_way_loss(struct sim *sim)
+{
+    const struct sim_node *writer = replica_disks_writer(sim, OUTAGE_VOLUME);
+    sim_trace(sim, "m%u receives nothing", writer->index);
+    fault_heal(sim);
+    sim->one_way = true;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        sim->side[i] = i != writer->index;
+    const bool has_failed_over =
+        replicas_await(sim, has_no_writer, UNANSWERED_MS_MAX,
+                       "invariant 189: the pod of a node that receives nothing does not stop") &&
+        replicas_await(sim, uses_volume, UNANSWERED_MS_MAX + REPLICAS_FAILOVER_MS_MAX,
+                       "invariant 189: no replica takes over from a node that receives nothing");
+    fault_heal(sim);
+    return has_failed_over && replicas_run_for(sim, 15000) && replicas_await_protection(sim);
 }
 
 /* Returns the node, which is off. */
@@ -165,6 +194,6 @@ bool outage_check(struct sim *sim)
     if (sim->options.seed % 3 != 2) /* These checks make a run half as long again. */
         return true;
     return replicas_await_protection(sim) && check_stopped_agent(sim) && check_shutdown(sim) &&
-           check_shutdown_without_refresh(sim) && check_power_failure(sim, NULL) &&
-           check_power_failure(sim, find_newest_replica(sim));
+           check_shutdown_without_refresh(sim) && check_one_way_loss(sim) &&
+           check_power_failure(sim, NULL) && check_power_failure(sim, find_newest_replica(sim));
 }

@@ -237,7 +237,7 @@ static void act(struct sim *sim, bool administers)
     } else if (choice >= 14 && choice < 19) {
         uncordon_all(sim);
     } else if (choice == 19 && writer != NULL && writer->core != NULL && !writer->stalled) {
-        outage_stop_agent(sim, writer);
+        (void)outage_stop_agent(sim, writer);
         replicas_boot_later(sim, writer, prng_between(prng, 100, 60000));
     } else if (choice >= 70 && responds && administers) {
         (void)replicas_fail_over(sim, node, volume, 0);

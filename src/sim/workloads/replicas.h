@@ -107,8 +107,9 @@ void replicas_attack(struct sim *sim, struct sim_node *node);
 bool replicas_await_protection(struct sim *sim);
 
 /* ---- outage_checks.c */
-/* Stops the node's agent as SIGTERM does. The caller must start it again. */
-void outage_stop_agent(struct sim *sim, struct sim_node *node);
+/* Stops the node's agent as SIGTERM does. The caller must start it again. Returns true if it has
+ * released its leases. */
+bool outage_stop_agent(struct sim *sim, struct sim_node *node);
 /* Needs three nodes. Returns false once an invariant is broken. */
 bool outage_check(struct sim *sim);
 

@@ -423,6 +423,51 @@ START_TEST(after_an_outage_a_failover_waits_for_the_delay_and_keeps_the_maximum_
 }
 END_TEST
 
+static struct control_node find_given_node(void *context, uint64_t node)
+{
+    (void)node;
+    return *(const struct control_node *)context;
+}
+
+/* The replica was captured at 100 s, the voters changed at 400 s, and the maximum age is 15 s. */
+static const struct witness_example {
+    wall_ms_t renewed_wall_ms;
+    struct control_node node;
+    bool is_withheld;
+} witness_examples[] = {
+    {110000, {.presence = CONTROL_NODE_UNREACHABLE, .since_boot_ms = 115000}, false},
+    {110000, {.presence = CONTROL_NODE_REMOVED, .since_boot_ms = 115000}, false},
+    /* The clock was set back, or the node could only extend its lease. */
+    {110000, {.presence = CONTROL_NODE_UNREACHABLE, .since_boot_ms = 116000}, true},
+    /* The node kept running behind a partition. */
+    {116000, {.presence = CONTROL_NODE_UNREACHABLE, .since_boot_ms = 105000}, true},
+    {0, {.presence = CONTROL_NODE_UNREACHABLE, .since_boot_ms = 105000}, true},
+    {110000, {.presence = CONTROL_NODE_FORGOTTEN}, true},
+};
+
+START_TEST(a_change_of_the_voters_does_not_age_a_replica)
+{
+    struct witness_example example = witness_examples[_i];
+    struct tracked_volume *volume = add_volume("data", 1);
+    view.find_node = find_given_node;
+    view.context = &example.node;
+    view.now.boot_ms = 1000000;
+    volume->claim.binding.node = 2;
+    volume->written_boot_ms = 400000;
+    volume->renewed_wall_ms = example.renewed_wall_ms;
+    volume->replica = (struct local_replica){.exists = true,
+                                             .knows_age = true,
+                                             .captured_boot_ms = 100000,
+                                             .instant_wall_ms = 100000,
+                                             .source = {.node = 2}};
+    const struct volume_group group = {
+        .volumes = {volume->claim}, .count = 1, .failover_age_ms_max = 15000};
+    ck_assert(failover_withhold(&ctx, &group) == example.is_withheld);
+    /* The report relies on neither witness. */
+    ck_assert_uint_ge(failover_measure(&ctx, volume, 11).lost_ms, 300000 + LEASE_MS);
+}
+END_TEST
+
 /* Refreshes the replica from node 2, at revision 10 and epoch 3 of the binding. */
 static void refresh_from_node_2(struct tracked_volume *volume)
 {
@@ -509,10 +554,45 @@ START_TEST(a_stopping_agent_gives_up_the_lease_of_a_volume_in_use)
     handover_begin(ctx.control);
     fencing_reconcile(&ctx, volume, false);
     ck_assert_ptr_null(strstr(written, "leased"));
-    ck_assert(!control_volumes_are_released(ctx.control, view.now.boot_ms));
+    ck_assert(!control_volumes_are_released(ctx.control, view.store, view.now.boot_ms));
     respond(volume, CONTROL_REGISTER_WRITTEN);
-    ck_assert(control_volumes_are_released(ctx.control, view.now.boot_ms));
+    ck_assert(control_volumes_are_released(ctx.control, view.store, view.now.boot_ms));
     ck_assert_uint_eq(tracked_until(volume), BOOT_MS_NEVER);
+}
+END_TEST
+
+/* Only a volume that this node may have leased delays an agent whose controllers have not run. */
+START_TEST(a_stopping_agent_waits_for_the_first_reconciliation_of_a_leased_volume)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    struct model_binding *binding = &volume->claim.binding;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    binding->node = _i == 1 ? 2 : 1;
+    binding->leased = _i < 2;
+    ck_assert(model_binding_key(volume->claim.key, binding->claim_uid, key));
+    (void)put(key, model_binding_encode(binding));
+    volume->plan.fails_over = _i == 3;
+    volume->plan.interval_ms = 20000;
+    ck_assert(model_replication_key(volume->claim.key, binding->claim_uid, key));
+    (void)put(key, model_replication_encode(&volume->plan));
+    handover_begin(ctx.control);
+    ck_assert(control_volumes_are_released(ctx.control, view.store, view.now.boot_ms) ==
+              (_i == 1 || _i == 2));
+}
+END_TEST
+
+START_TEST(unanswered_extensions_end_with_the_lease)
+{
+    struct tracked_volume *volume = add_volume("data", 1);
+    volume->until_boot_ms = LEASE_MS;
+    volume->extension =
+        (struct lease_extension){.ballot = {.counter = 5}, .sent_counter = 5, .ticket = 9};
+    ctx.control->replication->requests_count++;
+    control_on_lease_response(
+        ctx.control,
+        &(struct control_lease_response){.ticket = 9, .outcome = CONTROL_LEASE_UNDECIDED},
+        LEASE_MS - 1 + (uint64_t)_i);
+    ck_assert_uint_eq(volume->extension.ballot.counter, _i == 0 ? 5 : 0);
 }
 END_TEST
 
@@ -638,6 +718,11 @@ int main(void)
     tcase_add_loop_test(tcase, the_reported_loss_ends_with_the_lease_and_ignores_a_wrong_clock, 0,
                         2);
     tcase_add_loop_test(tcase, a_stopping_agent_gives_up_the_lease_of_a_volume_in_use, 0, 2);
+    tcase_add_loop_test(
+        tcase, a_stopping_agent_waits_for_the_first_reconciliation_of_a_leased_volume, 0, 4);
+    tcase_add_loop_test(tcase, unanswered_extensions_end_with_the_lease, 0, 2);
+    tcase_add_loop_test(tcase, a_change_of_the_voters_does_not_age_a_replica, 0,
+                        sizeof(witness_examples) / sizeof(witness_examples[0]));
     tcase_add_test(tcase, no_refresh_starts_while_the_driver_would_ask_a_former_node);
     tcase_add_loop_test(tcase, only_the_node_that_is_idle_completes_a_replica, 0, 2);
     tcase_add_loop_test(tcase, a_volume_without_a_lease_is_taken_only_from_the_node_that_is_off, 0,

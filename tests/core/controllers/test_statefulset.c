@@ -220,6 +220,21 @@ START_TEST(without_a_majority_a_pod_stops_in_time)
 }
 END_TEST
 
+/* The voters might receive them, and no other node would ever get the lease. */
+START_TEST(unanswered_extensions_end_with_the_lease)
+{
+    world.extends_leases = true;
+    world.grace_ms = 60000; /* The pod's exit is not reported, so it keeps its lease. */
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    world.no_majority = true;
+    const uint64_t cut_ms = world.now_ms;
+    world_run(&world, 30000);
+    ck_assert_uint_gt(world.extended_ms, cut_ms + 10000);
+    ck_assert_uint_le(world.extended_ms, cut_ms + 15000);
+}
+END_TEST
+
 static uint32_t reporting_nodes(uint64_t in_ms)
 {
     uint32_t count = 0;
@@ -263,6 +278,7 @@ int main(void)
     tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
     tcase_add_test(tcase, an_old_version_pod_keeps_its_lease_when_the_agent_restarts);
     tcase_add_test(tcase, without_a_majority_a_pod_stops_in_time);
+    tcase_add_test(tcase, unanswered_extensions_end_with_the_lease);
     tcase_add_test(tcase, a_stop_for_the_lease_is_counted_and_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -27,6 +27,8 @@ void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot
     struct control_lease_response response = {.ticket = request->ticket};
     struct world_lease *lease = lease_of(world, request->name);
     bool is_free = lease->holder[0] == '\0' || world->now_ms > lease->until_ms;
+    if (request->verb == CONTROL_LEASE_EXTEND)
+        world->extended_ms = world->now_ms;
     if (!world->no_majority && request->verb == CONTROL_LEASE_RELEASE) {
         if (holds(lease, request->holder))
             lease->holder[0] = '\0';
@@ -36,6 +38,7 @@ void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot
         lease->until_ms = world->now_ms + request->duration_ms;
         response.outcome = CONTROL_LEASE_GRANTED;
         response.token = 1;
+        response.ballot.counter = world->extends_leases;
         response.until_boot_ms = now_boot_ms + request->duration_ms;
     } else if (!world->no_majority) {
         response.outcome = CONTROL_LEASE_TAKEN;

@@ -70,6 +70,8 @@ struct world {
     struct world_lease leases[WORLD_LEASES_MAX];
     uint32_t congestion;
     bool no_majority;                      /* The lease voters do not respond. */
+    bool extends_leases;                   /* Grants have a ballot. */
+    uint64_t extended_ms;                  /* When a node last asked for an extension. */
     bool repelled;                         /* Set by world_repel(). */
     bool has_clients;                      /* All pods have clients. */
     bool nobody_confirms;                  /* No node confirms that a pod has left its endpoints. */

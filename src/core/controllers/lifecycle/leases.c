@@ -159,7 +159,7 @@ void control_on_lease_response(struct control *control,
 {
     struct control_lease *lease = find_by_ticket(control, response->ticket);
     if (lease == NULL) {
-        fencing_note_extension(control, response);
+        fencing_note_extension(control, response, now_boot_ms);
         return;
     }
     lease->ticket = 0;
@@ -352,11 +352,13 @@ void lease_stop_pod(const struct reconcile_context *ctx, struct control_pod *pod
     pod_stop(ctx, pod, reason, false);
 }
 
-static enum control_lease_verb next_verb(const struct control_lease *lease)
+static enum control_lease_verb next_verb(const struct control_lease *lease, boot_ms_t now_boot_ms)
 {
     bool is_granted = lease->outcome == CONTROL_LEASE_GRANTED;
-    if (lease->ballot.counter != 0 &&
-        (is_granted || (lease->is_extending && lease->outcome == CONTROL_LEASE_UNDECIDED)))
+    /* The retries end with the lease, because the voters may hear a node that cannot hear them. */
+    bool retries = lease->is_extending && lease->outcome == CONTROL_LEASE_UNDECIDED &&
+                   now_boot_ms < lease->until_boot_ms;
+    if (lease->ballot.counter != 0 && (is_granted || retries))
         return CONTROL_LEASE_EXTEND;
     /* A shared lease is reacquired instead of renewed, because other pods change its token. */
     return is_granted && !lease->shared ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE;
@@ -375,7 +377,7 @@ static void request_if_due(const struct reconcile_context *ctx, struct control_l
         lease->again_ms = AGAIN_MS_MAX;
         lease->next_request_boot_ms = now_boot_ms + AGAIN_MS_MAX;
     } else if (is_due) {
-        send_request(ctx, lease, next_verb(lease));
+        send_request(ctx, lease, next_verb(lease, now_boot_ms));
     }
     if (lease->ticket == 0)
         workload_schedule(ctx->control, workload, lease->next_request_boot_ms);

@@ -149,7 +149,8 @@ bool fencing_has_pods(const struct control *control, const struct tracked_volume
     return false;
 }
 
-void fencing_note_extension(struct control *control, const struct control_lease_response *response)
+void fencing_note_extension(struct control *control, const struct control_lease_response *response,
+                            boot_ms_t now_boot_ms)
 {
     struct tracked_volume *volume = tracked_from(control, "");
     while (volume != NULL && volume->extension.ticket != response->ticket)
@@ -161,7 +162,10 @@ void fencing_note_extension(struct control *control, const struct control_lease_
     control->replication->requests_count--;
     if (extension->ballot.counter != 0 && response->until_boot_ms > volume->until_boot_ms)
         volume->until_boot_ms = response->until_boot_ms;
-    if (response->outcome != CONTROL_LEASE_UNDECIDED &&
+    /* Only a grant has a ballot. Extensions must end with the lease even if nobody rejects them:
+     * the voters may hear a node that cannot hear them, and no other node could ever take over. */
+    if ((response->outcome != CONTROL_LEASE_UNDECIDED ||
+         now_boot_ms >= tracked_lease_end(volume)) &&
         extension->ballot.counter == extension->sent_counter)
         extension->ballot = response->ballot;
     tracked_schedule(control, volume, 0);

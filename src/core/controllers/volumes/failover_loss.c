@@ -2,8 +2,8 @@
  *
  * A replica's age counts up to the last renewal of the volume's lease, so it does not grow while
  * the volume's node is down. Both times are on this node's boot clock, so wall clocks that are
- * wrong cannot make a replica look newer than it is. Only after a restart of this agent
- * is nothing left but the wall clock of the volume's node. */
+ * wrong cannot by themselves make a replica look newer than it is. Only after a restart of this
+ * agent is nothing left but the wall clock of the volume's node. */
 #include <stdio.h>
 
 #include "model/units/timestamp.h"
@@ -43,17 +43,29 @@ static int64_t age_by_wall_clock(const struct tracked_volume *volume)
     return (int64_t)latest_wall_ms - (int64_t)instant_wall_ms;
 }
 
-static int64_t age_at_last_renewal(const struct tracked_volume *volume)
+static int64_t age_at_last_renewal(const struct control_view *view,
+                                   const struct tracked_volume *volume)
 {
     const struct local_replica *replica = &volume->replica;
-    return replica->knows_age ? volume->written_boot_ms - replica->captured_boot_ms
-                              : age_by_wall_clock(volume);
+    const int64_t by_clock_ms = age_by_wall_clock(volume);
+    if (!replica->knows_age)
+        return by_clock_ms;
+    const int64_t by_voters_ms = volume->written_boot_ms - replica->captured_boot_ms;
+    const struct control_node node = node_find(view, volume->claim.binding.node);
+    if (node.presence == CONTROL_NODE_PRESENT || node.presence == CONTROL_NODE_FORGOTTEN)
+        return by_voters_ms;
+    /* A voter reports its start or a change of the roster as a renewal. It is overruled if both the
+     * time in the register and gossip show an earlier failure. Neither is enough: the clock may
+     * have been set back, and a node that seems down may be running. */
+    const int64_t by_gossip_ms = (int64_t)node.since_boot_ms - replica->captured_boot_ms;
+    const int64_t by_both_ms = by_clock_ms > by_gossip_ms ? by_clock_ms : by_gossip_ms;
+    return by_both_ms < by_voters_ms ? by_both_ms : by_voters_ms;
 }
 
 /* ---- Withholding */
 
 /* Returns what is wrong with the replica, apart from its age, or NULL. */
-static const char *find_defect(const struct tracked_volume *volume)
+static const char *find_defect(const struct tracked_volume *volume, int64_t age_ms)
 {
     if (has_replaced_data(volume))
         return "is from before its data was restored or adopted";
@@ -62,7 +74,7 @@ static const char *find_defect(const struct tracked_volume *volume)
     if (may_lack_writes_elsewhere(volume))
         return "has not been refreshed since the volume changed nodes, and may be older than it "
                "appears";
-    if (age_at_last_renewal(volume) == AGE_UNKNOWN)
+    if (age_ms == AGE_UNKNOWN)
         return "has not been refreshed since its agent started";
     return NULL;
 }
@@ -72,8 +84,8 @@ static bool must_wait(const struct reconcile_context *ctx, const struct volume_g
                       const struct tracked_volume *volume,
                       char ret_reason[static MODEL_REPLICA_TEXT_BYTES])
 {
-    const char *name = strrchr(volume->claim.key, '/') + 1, *defect = find_defect(volume);
-    const int64_t age_ms = age_at_last_renewal(volume);
+    const int64_t age_ms = age_at_last_renewal(ctx->view, volume);
+    const char *name = strrchr(volume->claim.key, '/') + 1, *defect = find_defect(volume, age_ms);
     const boot_ms_t outage_boot_ms = volume->replica.outage_boot_ms;
     const bool may_lose = !has_every_write(volume);
     char age[TIMESTAMP_TEXT_BYTES_MAX], limit[TIMESTAMP_TEXT_BYTES_MAX];

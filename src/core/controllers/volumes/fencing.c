@@ -58,9 +58,7 @@ static boot_ms_t stop_time(const struct tracked_volume *volume)
         return 0;
     if (!tenure_is_fenced(volume))
         return BOOT_MS_NEVER;
-    /* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
-    boot_ms_t until_boot_ms =
-        volume->until_boot_ms != 0 ? volume->until_boot_ms : volume->tracked_boot_ms + LEASE_MS;
+    boot_ms_t until_boot_ms = tracked_lease_end(volume);
     return until_boot_ms > LEASE_STOP_MS ? until_boot_ms - LEASE_STOP_MS : 0;
 }
 

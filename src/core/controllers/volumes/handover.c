@@ -11,11 +11,32 @@ void handover_begin(struct control *control)
         tracked_schedule(control, volume, 0);
 }
 
-bool control_volumes_are_released(const struct control *control, boot_ms_t now_boot_ms)
+/* Judges a volume that this agent has not reconciled yet. Its VolumeReplication was on disk before
+ * any earlier agent took the lease. */
+static bool may_be_leased_here(const struct control *control, const struct store *store,
+                               const struct group_volume *claim)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_replication plan;
+    struct model_binding binding;
+    const uint8_t *uid = claim->binding.claim_uid;
+    const struct store_object *object =
+        model_binding_key(claim->key, uid, key) ? store_object(store, key) : NULL;
+    if (object == NULL || !model_binding_read(object->body, &binding) ||
+        binding.node != control->config.node)
+        return false;
+    object = model_replication_key(claim->key, uid, key) ? store_object(store, key) : NULL;
+    return binding.leased ||
+           (object != NULL && model_replication_read(object->body, &plan) && plan.fails_over);
+}
+
+bool control_volumes_are_released(const struct control *control, const struct store *store,
+                                  boot_ms_t now_boot_ms)
 {
     for (struct tracked_volume *volume = tracked_from(control, ""); volume != NULL;
          volume = tracked_after(volume))
-        if (!fencing_is_released(volume, now_boot_ms))
+        if (volume->tracked_boot_ms == 0 ? may_be_leased_here(control, store, &volume->claim)
+                                         : !fencing_is_released(volume, now_boot_ms))
             return false;
     return true;
 }

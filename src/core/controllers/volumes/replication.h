@@ -91,7 +91,8 @@ struct tracked_volume {
      * was sent; and how long the register had been unchanged by then. */
     uint64_t sequence, age_ms;
     boot_ms_t read_boot_ms;
-    /* The latest time at which that value can have been written, and the idle period in it. */
+    /* The latest time at which that value can have been written or extended, and its idle period.
+     */
     int64_t written_boot_ms;
     uint32_t stored_idle_id;
     wall_ms_t renewed_wall_ms; /* When it was written, by the clock of the volume's node; or 0. */
@@ -129,6 +130,12 @@ RB_HEAD(tracked_volumes, tracked_volume);
 static inline uint64_t tracked_rewrite_ms(const struct tracked_volume *volume)
 {
     return volume->plan.interval_ms / 2;
+}
+
+/* Adopted pods get the time of a whole lease. The shim enforces their real deadline. */
+static inline boot_ms_t tracked_lease_end(const struct tracked_volume *volume)
+{
+    return volume->until_boot_ms != 0 ? volume->until_boot_ms : volume->tracked_boot_ms + LEASE_MS;
 }
 
 struct move_expiry {
@@ -279,7 +286,8 @@ void fencing_note_claims(struct control_pod *pod, const struct model_workload *s
 /* Reports that a pod no longer uses its volumes, so that their replicas are refreshed at once. */
 void fencing_note_stop(struct control *control, const struct control_pod *pod);
 /* Takes the response to an extension of a volume's lease. Ignores any other ticket. */
-void fencing_note_extension(struct control *control, const struct control_lease_response *response);
+void fencing_note_extension(struct control *control, const struct control_lease_response *response,
+                            boot_ms_t now_boot_ms);
 bool fencing_has_pods(const struct control *control, const struct tracked_volume *volume);
 /* Returns the time until which the pod's volumes let it run: BOOT_MS_NEVER if there is no limit,
  * and 0 if that is not known yet. */

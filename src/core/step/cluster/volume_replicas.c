@@ -37,9 +37,11 @@ bool core_volume_has_newer_orphan(struct core *core, const struct core_object *c
     return control_volume_has_newer_orphan(&view, claim->key, advice);
 }
 
+_Static_assert(CORE_RELEASE_MS_MAX >= 2 * REGISTER_SLOW_MS_MAX, "a release may take two writes");
+
 enum core_release core_volumes_release(const struct core *core)
 {
-    if (control_volumes_are_released(core->control, core->now.boot_ms))
+    if (control_volumes_are_released(core->control, core->store, core->now.boot_ms))
         return CORE_RELEASE_DONE;
     return strong_sees_majority(core) ? CORE_RELEASE_PENDING : CORE_RELEASE_BLOCKED;
 }

@@ -11,7 +11,8 @@ void control_volume_event(struct control *control, const struct control_view *vi
 bool control_volume_has_newer_orphan(const struct control_view *view, const char *claim_key,
                                      struct buf *advice);
 /* After VOLUME_AGENT_STOPPING: returns true once no volume that is in use has a lease. */
-bool control_volumes_are_released(const struct control *control, boot_ms_t now_boot_ms);
+bool control_volumes_are_released(const struct control *control, const struct store *store,
+                                  boot_ms_t now_boot_ms);
 /* Returns the key of an unused volume on this node whose replicas are not complete yet, or NULL. */
 const char *control_volume_awaiting_replica(const struct control *control,
                                             const struct control_view *view);
