@@ -346,6 +346,27 @@ START_TEST(a_third_node_relays_around_a_broken_link)
 }
 END_TEST
 
+/* Only peer 2 reaches both sides. Trying one relay at a time would take seconds. */
+START_TEST(writes_find_the_only_bridge_at_once)
+{
+    cluster_fini(&c);
+    cluster_init(&c, 5, 1000);
+    for (size_t i = 0; i < 5; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, SETTLED_MS);
+    for (size_t i = 0; i < 4; i++)
+        cluster_cut(&c, i / 2, 3 + i % 2, true);
+    for (size_t i = 0; i < 20; i++) {
+        char key[40];
+        (void)snprintf(key, sizeof(key), "configmaps/default/c%zu", i);
+        const struct core_request request = {
+            .verb = CORE_CREATE, .key = key, .commit = CORE_COMMIT_COORDINATED};
+        ck_assert_int_eq(await(send_request(i % 2 * 4, request, "{}"), 1000), ERROR_NONE);
+    }
+}
+END_TEST
+
 START_TEST(large_objects_are_coordinated_too)
 {
     size_t size_bytes = 600000;
@@ -836,6 +857,7 @@ int main(void)
     tcase_add_test(tcase, a_plain_apply_does_not_bypass_a_slow_coordinator);
     tcase_add_test(tcase, a_plain_apply_outlasts_its_coordinator);
     tcase_add_test(tcase, a_third_node_relays_around_a_broken_link);
+    tcase_add_test(tcase, writes_find_the_only_bridge_at_once);
     tcase_add_test(tcase, large_objects_are_coordinated_too);
     tcase_add_test(tcase, a_key_that_cannot_be_sent_is_rejected);
     tcase_add_test(tcase, waiting_writes_are_limited);

@@ -108,6 +108,7 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
                                .step = WIRE_COMMIT_STEP_POLL,
                                .term = majority->announced_term};
     buf_auto_t payload = BUF_INIT;
+    uint64_t hops[HOPS_MAX];
     for (size_t i = 0; i < voters->targets_count; i++) {
         struct member_view view;
         if ((responders & 1u << i) != 0 || !member_find(core->members, voters->targets[i], &view) ||
@@ -117,8 +118,10 @@ static void send_poll(struct core *core, const struct register_quorum *voters)
         poll.target_generation = view.record->generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &poll);
-        send_to_node(core, coordinator_next_hop(core, view.node, majority->sends_count),
-                     (struct bytes){payload.data, payload.size_bytes});
+        const struct bytes bytes = {payload.data, payload.size_bytes};
+        for (size_t k = coordinator_next_hops(core, view.node, majority->sends_count, bytes, hops);
+             k > 0; k--)
+            send_to_node(core, hops[k - 1], bytes);
     }
     majority->sends_count = are_most_voters_live(core) ? majority->sends_count + 1 : 0;
     majority->send_boot_ms =

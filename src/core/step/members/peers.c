@@ -87,16 +87,23 @@ boot_ms_t swim_hold_deadline(const struct core *core)
     return core->start_boot_ms + START_HOLD_MS;
 }
 
-/* After this many transmissions, every other one goes through a third node. */
+/* After this many transmissions, every other one goes through other nodes. */
 #define DIRECT_SENDS_COUNT 2
 
-/* A member stays alive while any node reaches it, even if this node does not. */
-uint64_t coordinator_next_hop(struct core *core, uint64_t target, uint32_t sends_count)
+/* A member stays alive while any node reaches it, even if this node does not. Few nodes may reach
+ * both, so a datagram tries as many as an indirect probe does. */
+size_t coordinator_next_hops(struct core *core, uint64_t target, uint32_t sends_count,
+                             struct bytes payload, uint64_t ret_hops[static HOPS_MAX])
 {
     struct member_view relays[MEMBER_PICK_MAX];
-    bool relayed = sends_count >= DIRECT_SENDS_COUNT && sends_count % 2 == 0 &&
-                   member_pick(core->members, 1, target, NULL, NULL, relays) == 1;
-    return relayed ? relays[0].node : target;
+    const size_t wanted = payload.size_bytes <= DATAGRAM_BYTES_MAX ? HOPS_MAX : 1;
+    size_t count = sends_count >= DIRECT_SENDS_COUNT && sends_count % 2 == 0
+                       ? member_pick(core->members, wanted, target, NULL, NULL, relays)
+                       : 0;
+    ret_hops[0] = target;
+    for (size_t i = 0; i < count; i++)
+        ret_hops[i] = relays[i].node;
+    return count > 0 ? count : 1;
 }
 
 void send_to_node(struct core *core, uint64_t node, struct bytes payload)

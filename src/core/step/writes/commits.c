@@ -225,7 +225,7 @@ static void transmit(struct core *core, struct commit *commit)
 {
     struct wire_commit message = message_of(core, commit);
     buf_auto_t payload = BUF_INIT;
-    uint64_t delay_ms = RESEND_MIN_MS;
+    uint64_t hops[HOPS_MAX], delay_ms = RESEND_MIN_MS;
     for (size_t i = 0; i < commit->list.count; i++) {
         if ((commit->waiting & 1u << i) == 0)
             continue;
@@ -233,8 +233,11 @@ static void transmit(struct core *core, struct commit *commit)
         message.target_generation = commit->list.nodes[i].generation;
         buf_clear(&payload);
         wire_put_commit(&payload, &message);
-        datagram_outbox_add(core, coordinator_next_hop(core, message.target, commit->sends_count),
-                            (struct bytes){payload.data, payload.size_bytes});
+        const struct bytes bytes = {payload.data, payload.size_bytes};
+        for (size_t k =
+                 coordinator_next_hops(core, message.target, commit->sends_count, bytes, hops);
+             k > 0; k--)
+            datagram_outbox_add(core, hops[k - 1], bytes);
     }
     const uint32_t doublings = is_impatient(core, commit) ? 0 : commit->sends_count;
     for (uint32_t i = 0; i < doublings && delay_ms < RESEND_MAX_MS; i++)

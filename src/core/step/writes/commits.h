@@ -183,8 +183,11 @@ void coordinator_add_node(const struct core *core, struct preference_list *list,
 void coordinator_add_voters(const struct core *core, struct preference_list *list);
 /* Returns the node's position as a bit, or 0 if it is not listed. */
 unsigned int coordinator_position(const struct preference_list *list, uint64_t node);
-/* Returns the node to which a message for `target` goes after `sends_count` transmissions. */
-uint64_t coordinator_next_hop(struct core *core, uint64_t target, uint32_t sends_count);
+#define HOPS_MAX 3
+/* Chooses the nodes to which `payload` for `target` goes after `sends_count` transmissions, and
+ * returns their number. */
+size_t coordinator_next_hops(struct core *core, uint64_t target, uint32_t sends_count,
+                             struct bytes payload, uint64_t ret_hops[static HOPS_MAX]);
 /* `arrived` is the member that has become live or has restarted, or 0. */
 void coordinator_members_changed(struct core *core, uint64_t arrived);
 /* Notices that this process was paused or had to refute an accusation. */
