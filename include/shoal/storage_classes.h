@@ -6,6 +6,6 @@
 
 /* Returns the name of the stored class that new PVCs get if they name none, valid until the next
  * step. Returns NULL if they store no class. O(classes + members). */
-const char *core_default_storage_class(struct core *core);
+const char *core_default_storage_class(const struct core *core);
 
 #endif

@@ -25,13 +25,13 @@ static bool note_default_class(void *context, const struct store_object *class)
     return true;
 }
 
-const char *control_default_class(const struct control_view *view)
+const char *control_default_class(const struct store *store)
 {
     struct default_class best = {.name = NULL};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    store_each_object(view->store, model_key_prefix(&model_kind_storageclass, NULL, prefix),
+    store_each_object(store, model_key_prefix(&model_kind_storageclass, NULL, prefix),
                       note_default_class, &best);
-    return best.name != NULL && view->all_know_classes(view->context) ? best.name : NULL;
+    return best.name;
 }
 
 const struct store_object *control_class_of(const struct store *store,

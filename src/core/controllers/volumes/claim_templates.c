@@ -181,9 +181,9 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     (void)json_object_set_new(metadata, "labels", labels);
     (void)json_object_set_new(metadata, "name", json_string(key->name));
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
-    const char *class =
-        model_claim_lacks_class(pvc) ? control_default_class(claim_sync->view->cluster) : NULL;
-    if (class != NULL)
+    const struct control_view *cluster = claim_sync->view->cluster;
+    const char *class = model_claim_lacks_class(pvc) ? control_default_class(cluster->store) : NULL;
+    if (class != NULL && cluster->all_know_classes(cluster->context))
         (void)json_object_set_new(json_object_get(pvc, "spec"), "storageClassName",
                                   json_string(class));
     return pvc;

@@ -3,12 +3,13 @@
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
 #include "core_internal.h"
+#include "shoal/features.h"
 #include "shoal/storage_classes.h"
 
-const char *core_default_storage_class(struct core *core)
+const char *core_default_storage_class(const struct core *core)
 {
-    const struct control_view view = control_view_of(core);
-    return control_default_class(&view);
+    const char *name = control_default_class(core->store);
+    return name != NULL && core_all_support(core, CORE_FEATURE_STORAGE_CLASSES) ? name : NULL;
 }
 
 void core_volume_policy(const struct core *core, const struct core_object *claim,
