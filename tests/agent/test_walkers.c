@@ -272,7 +272,8 @@ static int walk_backup(int tree_fd)
         result.id, "data", open_directory(AT_FDCWD, "to"), open_directory(AT_FDCWD, "links"), 0};
     bool same =
         storage_open(&(struct storage_options){.directory = place}, &storage, &error) == 0 &&
-        repository_open(storage, &(struct repository_options){"backups", "password", true},
+        repository_open(storage,
+                        &(struct repository_options){"backups", "password", .may_create = true},
                         &repository, &error) == 0 &&
         repository_backup(repository, &saving, &result, &error) == 0 &&
         repository_restore(repository, &restoring, &error) == 0 &&

@@ -284,7 +284,7 @@ START_TEST(files_and_strings_can_be_read_back)
                                                 {"file", .fd = open("file", O_RDONLY | O_CLOEXEC)},
                                                 {"data", .fd = open_directory("from")}};
     const struct repository_backup_options options = {
-        sources, 4, 1234567, "node", (const char *const[]){"keys=no", "key=\"é\"", NULL}, NULL};
+        sources, 4, 1234567, "node", .tags = (const char *const[]){"keys=no", "key=\"é\"", NULL}};
     EXPECT_OK(repository_backup(repository, &options, &result, &failure));
     for (const char *const *path =
              (const char *const[]){"objects", "empty", "file", "/data/below/file", NULL};

@@ -271,22 +271,6 @@ START_TEST(volumes_are_measured_also_in_the_trash)
 }
 END_TEST
 
-static void write_file(const char *directory, const char *name, const char *text)
-{
-    char path[256];
-    (void)snprintf(path, sizeof(path), "%s/%s", directory, name);
-    FILE *file = fopen(path, "we");
-    ck_assert_ptr_nonnull(file);
-    ck_assert_int_ge(fputs(text, file), 0);
-    ck_assert_int_eq(fclose(file), 0);
-}
-
-static void make_directory(const char *path)
-{
-    ck_assert_int_eq(mkdir(path, 0700), 0);
-    ck_assert_int_eq(chmod(path, 0777), 0);
-}
-
 static void fill(struct volume_staging *staging, const char *file)
 {
     ck_assert_int_eq(close(openat(staging->data_fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)),
