@@ -309,6 +309,23 @@ START_TEST(files_and_strings_can_be_read_back)
 }
 END_TEST
 
+START_TEST(unreliable_sources_are_not_committed_or_built_on)
+{
+    atomic_bool revoked = true;
+    shell("echo text >from/file && sleep 0.05");
+    const struct repository_source source = {.name = "data", .fd = open_directory("from")};
+    const struct repository_backup_options options = {
+        &source, 1, .time_ms = 1, .settled_ms = wall_now_ms() - 2000, .revoked = &revoked};
+    EXPECT_ERROR(repository_backup(repository, &options, &result, &failure), ERROR_CONFLICT);
+    shell("test -z \"$(ls storage/volumes/one/snapshots 2>/dev/null)\"");
+    revoked = false;
+    EXPECT_OK(repository_backup(repository, &options, &result, &failure));
+    EXPECT_OK(back_up(repository, &result));
+    ck_assert_uint_eq(result.read_bytes, 5);
+    fd_close(source.fd);
+}
+END_TEST
+
 START_TEST(opening_says_what_is_wrong)
 {
     struct repository *other = NULL;
@@ -316,12 +333,12 @@ START_TEST(opening_says_what_is_wrong)
     static const struct {
         struct repository_options options;
         enum error_code code;
-    } cases[] = {{{"volumes/one", "wrong", true}, ERROR_DENIED},
-                 {{"volumes/two", "secret", false}, ERROR_NOT_FOUND},
-                 {{"volumes/two", "", true}, ERROR_INVALID},
-                 {{"volumes/../two", "secret", true}, ERROR_INVALID},
-                 {{"/two", "secret", true}, ERROR_INVALID},
-                 {{"link/two", "secret", true}, ERROR_IO}};
+    } cases[] = {{{"volumes/one", "wrong", .may_create = true}, ERROR_DENIED},
+                 {{"volumes/two", "secret", .may_create = false}, ERROR_NOT_FOUND},
+                 {{"volumes/two", "", .may_create = true}, ERROR_INVALID},
+                 {{"volumes/../two", "secret", .may_create = true}, ERROR_INVALID},
+                 {{"/two", "secret", .may_create = true}, ERROR_INVALID},
+                 {{"link/two", "secret", .may_create = true}, ERROR_IO}};
     shell("ln -s ../from storage/link && cd storage/volumes && mkdir a 'b c' && touch file");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         EXPECT_ERROR(repository_open(storage, &cases[i].options, &other, &failure), cases[i].code);
@@ -391,6 +408,7 @@ int main(void)
     tcase_add_test(small, a_prune_merges_small_files);
     tcase_add_test(small, the_reserve_stops_data_but_not_a_prune);
     tcase_add_test(small, files_and_strings_can_be_read_back);
+    tcase_add_test(small, unreliable_sources_are_not_committed_or_built_on);
     tcase_add_test(small, opening_says_what_is_wrong);
     tcase_add_test(small, a_hostile_snapshot_is_rejected);
     suite_add_tcase(suite, small);
