@@ -801,7 +801,8 @@ START_TEST(a_reset_of_the_voters_restores_writes)
     cluster_kill(&c, b);
     cluster_run(&c, REJECT_MS);
     ck_assert_int_eq(await(swap(a, "{\"n\":1}"), 1), ERROR_UNAVAILABLE);
-    (void)send_request(a, (struct core_request){.verb = CORE_REGISTER, .strong = &reset}, "");
+    (void)send_request(a, (struct core_request){.verb = CORE_REGISTER, .strong = &reset},
+                       "p0,p1,p2");
     ck_assert_int_eq(await(swap(a, "{\"n\":1}"), 3000), ERROR_NONE);
     ck_assert(core_sees_majority(c.peers[a].core));
 }
