@@ -422,7 +422,7 @@ START_TEST(a_stuck_disk_causes_a_timeout)
     rig_put(&connection, request, sizeof(request) - 1);
     rig_put(&connection, length, strlen(length));
     rig_put(&connection, body, sizeof(body) - 1);
-    rig_turn(&rig, 4000);
+    rig_turn(&rig, 29000); /* A slow disk gets 30 s (docs/adr/0189). */
     ck_assert_uint_eq(connection.output.size_bytes, 0);
     rig_turn(&rig, 2000);
     take_response(&connection, &response);

@@ -295,12 +295,12 @@ static int spool(const struct replica_update *update, const struct volume_delta 
                  const struct dirtree_source *source, struct error *error)
 {
     const struct locked_replica *replica = &update->replica;
+    const uint32_t percent = free_percent_min(update, delta);
     make_room(update, delta, false);
     const struct dirtree_spool_options spooling = {.source = *source,
                                                    .tree_fd = replica->data_fd,
                                                    .spool_fd = replica_open_spool(replica, true),
-                                                   .free_percent_min =
-                                                       free_percent_min(update, delta),
+                                                   .free_percent_min = percent,
                                                    .is_live = delta->is_live,
                                                    .cancelled = replica->cancelled};
     int result = spooling.spool_fd < 0

@@ -275,6 +275,7 @@ static void fill(struct volume_staging *staging, const char *file)
 {
     ck_assert_int_eq(close(openat(staging->data_fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)),
                      0);
+    ck_assert_int_eq(fchmod(staging->data_fd, 0777), 0);
     volume_staging_close(staging);
 }
 
