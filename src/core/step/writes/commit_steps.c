@@ -459,11 +459,17 @@ static void confirm(struct core *core, struct commit *commit)
     bool is_in_doubt = commit->verdict == WIRE_COMMIT_VERDICT_UNKNOWN ||
                        store_may_have_lost(core->store, commit->key, record->uid, record->version,
                                            record->precedence);
-    if (lost && !record->deleted)
+    const struct store_object *current = store_raw_object(core->store, commit->key);
+    /* A controller can complete a deletion before the nodes have confirmed its first step. */
+    const bool is_gone =
+        record->deleted ||
+        (commit->request.verb == CORE_DELETE &&
+         (current == NULL || memcmp(current->uid, record->uid, sizeof(record->uid)) != 0));
+    if (lost && !is_gone)
         (void)error_set(&commit->decision,
                         commit->request.verb == CORE_CREATE ? ERROR_EXISTS : ERROR_CONFLICT,
                         CONFLICT_MESSAGE);
-    else if (is_in_doubt && !record->deleted)
+    else if (is_in_doubt && !is_gone)
         commit_give_up(core, commit);
     acks_set_coordinator(core, commit->request.id, commit->list.nodes[0].node);
     commit->phase = COMMIT_DECIDED;
