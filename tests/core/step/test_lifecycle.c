@@ -356,12 +356,29 @@ START_TEST(one_pod_is_deleted_wherever_it_runs)
         uint64_t before =
             c.peers[0].pods_stopped + c.peers[1].pods_stopped + c.peers[2].pods_stopped;
         uint64_t request = cluster_write(&c, 0, CORE_DELETE, pods.keys[i], "", CORE_ACK_LOCAL, 0);
-        ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
         cluster_run(&c, 500);
+        ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
         uint64_t after =
             c.peers[0].pods_stopped + c.peers[1].pods_stopped + c.peers[2].pods_stopped;
         ck_assert_uint_ge(after, before + 1);
     }
+    cluster_fini(&c);
+}
+END_TEST
+
+START_TEST(a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk)
+{
+    struct pods pods = {.count = 0};
+    start(1, CORE_PROFILE_LAN);
+    (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 3000);
+    core_each_assignment(c.peers[0].core, note_pod, &pods);
+    c.peers[0].disk_extra_ms = 1000;
+    uint64_t request = cluster_write(&c, 0, CORE_DELETE, pods.keys[0], "", CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 500);
+    ck_assert_ptr_null(cluster_response(&c, request));
+    cluster_run(&c, 3000);
+    ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
     cluster_fini(&c);
 }
 END_TEST
@@ -682,6 +699,7 @@ int main(void)
     tcase_add_test(tcase, a_damaged_disk_is_rejected_in_every_table);
     tcase_add_test(tcase, a_pod_with_a_foreign_tag_is_stopped);
     tcase_add_test(tcase, one_pod_is_deleted_wherever_it_runs);
+    tcase_add_test(tcase, a_node_confirms_the_deletion_of_its_pod_once_that_is_on_disk);
     tcase_add_test(tcase, messages_are_traced_only_while_watched);
     tcase_add_test(tcase, round_trip_times_are_learned);
     tcase_add_test(tcase, nothing_starts_before_it_is_on_disk);

@@ -139,6 +139,13 @@ bool request_evict_pod(struct core *core, const struct core_request *request)
     }
     if (!request->dry_run && !store_assignment_is_awaited(core->store, pod.node, pod.pod_uid)) {
         stop_pod(core, &pod, request, (struct bytes){.data = NULL});
+        /* After a crash, the next agent would adopt the pod unless its stop is on the disk. */
+        if (pod.node == core->node && core->replies_count < REPLIES_MAX) {
+            struct buf payload = BUF_INIT;
+            reply_when_durable(core, request->id, &payload);
+            replies_release(core);
+            return true;
+        }
     } else if (!request->dry_run && !evict_awaited(core, &pod)) {
         (void)error_set(&error, ERROR_UNAVAILABLE,
                         "the pod's node is unreachable, and this node cannot record the deletion; "
