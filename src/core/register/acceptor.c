@@ -100,7 +100,7 @@ static bool overlooks_extension(struct registers *registers, uint64_t from,
         return false;
     if (record->extender != 0)
         return from != record->extender && registers->now.boot_ms < record->extended_until_boot_ms;
-    /* After a restart, the value's writer stands in for the holder, which must be able to renew. */
+    /* After a restart, the value's writer counts as the holder, which must be able to renew. */
     return record->was_extensible &&
            registers->now.boot_ms <
                registers->start_boot_ms + lease_expired_ms(FORGOTTEN_EXTENSION_MS) &&
