@@ -99,22 +99,39 @@ static const struct {
     bool has_backups;
     struct model_volume_storage expected;
 } storages[] = {
-    {CLAIM(""), 8, false, {false, true, MODEL_CONVERSION_NEVER}},
-    {CLAIM(""), 8, true, {true, true, MODEL_CONVERSION_NEVER}},
-    {CLAIM("\"shoal.dev/backup\":\"false\""), 8, true, {false, true, MODEL_CONVERSION_NEVER}},
-    {CLAIM("\"shoal.dev/replicas\":\"1\""), 8, false, {true, true, MODEL_CONVERSION_IF_NEEDED}},
+    {CLAIM(""), 8, false, {false, false, true, MODEL_CONVERSION_NEVER}},
+    /* The cluster's backups alone slow no volume down. */
+    {CLAIM(""), 8, true, {false, true, true, MODEL_CONVERSION_NEVER}},
+    {CLAIM("\"shoal.dev/backup\":\"true\""),
+     8,
+     true,
+     {true, true, true, MODEL_CONVERSION_IF_NEEDED}},
+    {CLAIM("\"shoal.dev/backup\":\"false\""),
+     8,
+     true,
+     {false, false, true, MODEL_CONVERSION_NEVER}},
+    {CLAIM("\"shoal.dev/replicas\":\"1\""),
+     8,
+     false,
+     {true, true, true, MODEL_CONVERSION_IF_NEEDED}},
     /* The default size of a Compose volume is never a limit. */
-    {CLAIM("\"shoal.dev/replicas\":\"1\""), 1, true, {false, false, MODEL_CONVERSION_IF_NEEDED}},
-    {CLAIM("\"shoal.dev/filesystem\":\"dedicated\""), 1, false, {true, true, MODEL_CONVERSION_NOW}},
+    {CLAIM("\"shoal.dev/replicas\":\"1\""),
+     1,
+     true,
+     {false, false, false, MODEL_CONVERSION_IF_NEEDED}},
+    {CLAIM("\"shoal.dev/filesystem\":\"dedicated\""),
+     1,
+     false,
+     {true, true, true, MODEL_CONVERSION_NOW}},
     {CLAIM(
          "\"shoal.dev/filesystem\":\"dedicated\"},\"labels\":{\"shoal.dev/compose-project\":\"p\""),
      1,
      false,
-     {true, false, MODEL_CONVERSION_NOW}},
+     {true, true, false, MODEL_CONVERSION_NOW}},
     {CLAIM("\"shoal.dev/filesystem\":\"host\",\"shoal.dev/replicas\":\"1\""),
      8,
      true,
-     {false, true, MODEL_CONVERSION_NEVER}},
+     {false, false, true, MODEL_CONVERSION_NEVER}},
 };
 
 START_TEST(a_large_protected_volume_gets_a_file_system)
@@ -124,6 +141,7 @@ START_TEST(a_large_protected_volume_gets_a_file_system)
     const struct model_volume_storage storage =
         model_volume_storage_of(&policy, storages[_i].size_gib << 30, storages[_i].has_backups);
     ck_assert_int_eq(storage.is_dedicated, storages[_i].expected.is_dedicated);
+    ck_assert_int_eq(storage.is_advised, storages[_i].expected.is_advised);
     ck_assert_int_eq(storage.is_limit, storages[_i].expected.is_limit);
     ck_assert_int_eq(storage.conversion, storages[_i].expected.conversion);
 }

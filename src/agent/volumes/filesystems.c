@@ -162,7 +162,7 @@ static void judge_directory(void *owner, void *context)
     struct agent *agent = owner;
     struct filesystems_pass *pass = context;
     struct pvc_storage storage;
-    if (!read_storage(pass, &storage) || !storage.plan.is_dedicated ||
+    if (!read_storage(pass, &storage) || !storage.plan.is_advised ||
         conversions_include(agent, pass->manifest.pvc))
         return;
     if (storage.plan.conversion == MODEL_CONVERSION_NOW) {

@@ -112,7 +112,10 @@ static int parse_keep(const char *text, struct model_volume_policy *policy, stru
 
 static int parse_backup(const char *text, struct model_volume_policy *policy, struct error *error)
 {
-    return parse_choice(text, "true", "false", &policy->backs_up, error);
+    if (parse_choice(text, "true", "false", &policy->backs_up, error) < 0)
+        return -1;
+    policy->sets_backup = true;
+    return 0;
 }
 
 static int parse_freeze(const char *text, struct model_volume_policy *policy, struct error *error)
@@ -217,20 +220,26 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
             FAILOVER_AGE_INTERVALS * ret_policy->replication_interval_ms;
 }
 
-/* Backups are a setting of the cluster, so they alone never cause a restart. */
+/* A dedicated file system is slower than a directory, so only the PVC or its StorageClass can ask
+ * for one. The cluster's backups do not. */
 struct model_volume_storage model_volume_storage_of(const struct model_volume_policy *policy,
                                                     uint64_t size_bytes, bool has_backups)
 {
     const bool is_large = size_bytes > DIRECTORY_BYTES_MAX;
-    const bool is_copied = policy->replicas > 0 || policy->has_snapshot_schedule;
+    const bool is_copied = policy->replicas > 0 || policy->has_snapshot_schedule ||
+                           (policy->backs_up && policy->sets_backup);
     /* A Compose volume has this size even if its StorageClass asks for a file system. */
     const bool is_limit = !policy->is_for_compose || size_bytes != DIRECTORY_BYTES_MAX;
     if (policy->filesystem == MODEL_FILESYSTEM_DEDICATED)
-        return (struct model_volume_storage){true, is_limit, MODEL_CONVERSION_NOW};
+        return (struct model_volume_storage){.is_dedicated = true,
+                                             .is_advised = true,
+                                             .is_limit = is_limit,
+                                             .conversion = MODEL_CONVERSION_NOW};
     if (policy->filesystem == MODEL_FILESYSTEM_HOST)
-        return (struct model_volume_storage){false, is_large, MODEL_CONVERSION_NEVER};
+        return (struct model_volume_storage){.is_limit = is_large};
     return (struct model_volume_storage){
-        .is_dedicated = is_large && (is_copied || (has_backups && policy->backs_up)),
+        .is_dedicated = is_large && is_copied,
+        .is_advised = is_large && (is_copied || (has_backups && policy->backs_up)),
         .is_limit = is_large,
         .conversion = is_copied ? MODEL_CONVERSION_IF_NEEDED : MODEL_CONVERSION_NEVER};
 }

@@ -40,6 +40,7 @@ struct model_volume_policy {
     enum model_filesystem filesystem;
     bool is_for_compose; /* The PVC belongs to a Compose project. */
     bool backs_up;       /* Off-site backups include the volume (default). */
+    bool sets_backup;    /* `backs_up` was set. */
 };
 
 /* Builds the key of the StorageClass that a canonical PVC names. Returns false if it names none. */
@@ -53,6 +54,7 @@ void model_volume_policy_decode(struct bytes claim, struct bytes class,
 /* Where a volume's data is kept (docs/adr/0191). */
 struct model_volume_storage {
     bool is_dedicated; /* New data gets a file system of its own instead of a directory. */
+    bool is_advised;   /* Its copies need one, so a directory deserves a warning. */
     bool is_limit;     /* Such a file system enforces the size. */
     /* When data is moved from a directory into one, which restarts the pods. */
     enum { MODEL_CONVERSION_NEVER, MODEL_CONVERSION_IF_NEEDED, MODEL_CONVERSION_NOW } conversion;
