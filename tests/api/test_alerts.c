@@ -78,6 +78,11 @@ START_TEST(a_cluster_does_not_restore_a_receiver_that_it_has_removed)
     again("POST", HOOK "/restore", "{\"cluster\":\"01234567\",\"overwrite\":true," VALUE "}", 200);
     EXPECT_HAS(response.text, "omitted");
     again("DELETE", HOOK, NULL, 404);
+    again("POST", HOOK "/restore", "{" SAVED "}", 200);
+    again("DELETE", HOOK, NULL, 200);
+    again("POST", HOOK "/restore", "{" SAVED "}", 200);
+    EXPECT_HAS(response.text, "omitted");
+    again("DELETE", HOOK, NULL, 404);
 }
 END_TEST
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api_internal.h"
 #include "client.h"
 
 #define ACCESS  "/shoal/v1/access"
@@ -105,6 +106,23 @@ START_TEST(a_revocation_holds_in_a_cluster_that_is_restored_from_this_one)
     rig_fini(&rig);
     rig_init(&rig);
     again("POST", "/shoal/v1/backups/records/x/restore", "{\"value\":{}}", 422);
+    again("POST", buf_text(&url), "{\"value\":{}}", 200);
+    expect_restore(&saved, OTHER_CLUSTER, "revoked");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+}
+END_TEST
+
+START_TEST(a_revocation_holds_against_a_cluster_that_was_restored_from_this_one)
+{
+    char token[65];
+    buf_auto_t saved = BUF_INIT, url = BUF_INIT;
+    save_and_revoke(token, &saved);
+    rig.api->host.cluster_id = "ffffffffffffffffffffffffffffffff";
+    expect_restore(&saved, "\"cluster\":\"01234567\"", "restored");
+    core_each_object(rig.core, RECORD_PREFIX, note_record, &url);
+    response_free(&response);
+    rig_fini(&rig);
+    rig_init(&rig); /* The first cluster again. */
     again("POST", buf_text(&url), "{\"value\":{}}", 200);
     expect_restore(&saved, OTHER_CLUSTER, "revoked");
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
@@ -769,6 +787,7 @@ int main(void)
     tcase_add_test(tcase, as_editor_of_only_lowers_a_role);
     tcase_add_test(tcase, self_subject_access_review);
     tcase_add_test(tcase, a_revocation_holds_in_a_cluster_that_is_restored_from_this_one);
+    tcase_add_test(tcase, a_revocation_holds_against_a_cluster_that_was_restored_from_this_one);
     tcase_add_test(tcase, a_restored_credential_is_never_stored_without_its_record);
     tcase_add_test(tcase, a_restore_brings_back_no_token_that_this_cluster_has_revoked);
     tcase_add_loop_test(tcase, a_restored_token_joins_only_a_credential_with_the_same_role, 0, 2);

@@ -209,7 +209,7 @@ void target_volume_path(const struct model_key *claim, const char *cluster, stru
 {
     buf_printf(path, "volumes/%s/%s", claim->namespace_name, claim->name);
     if (cluster != NULL)
-        buf_printf(path, "/%.*s", TARGET_CLUSTER_CHARS, cluster);
+        buf_printf(path, "/%.*s", MODEL_BACKUP_CLUSTER_CHARS, cluster);
 }
 
 /* ---- Tags */

@@ -13,8 +13,6 @@
 /* The entries in the snapshots of objects and of volumes. */
 #define TARGET_OBJECTS_FILE "objects.jsonl"
 #define TARGET_VOLUME_DIR   "data"
-/* As many digits of a cluster's ID as `shoal status` shows. */
-#define TARGET_CLUSTER_CHARS 8
 
 struct agent;
 

@@ -195,7 +195,7 @@ static int back_up(struct backup_task *task, struct target *target, struct error
                         "confirmed that this node has the volume; run `shoal backup run` again");
     record->series = mark.series; /* Even a failed backup may store images in this series. */
     json_auto_t *tags = json_array();
-    target_add_tag(tags, "cluster=%.*s", TARGET_CLUSTER_CHARS, task->agent->cluster_id);
+    target_add_tag(tags, "cluster=%.*s", MODEL_BACKUP_CLUSTER_CHARS, task->agent->cluster_id);
     target_add_mark(tags, &mark);
     int result = task->capture != NULL
                      ? store_volume(task, target, tags, &data_wall_ms, error)

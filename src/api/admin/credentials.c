@@ -1,5 +1,4 @@
 /* /shoal/v1/access: lists, creates and revokes credentials. Each token is returned only once. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +8,6 @@
 #include "auth/authorize.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/json_foreach.h"
 #include "entries.h"
 #include "floating/floating.h"
@@ -309,42 +307,12 @@ void credentials_delete(struct api_request *request)
 
 /* ---- Restoring. A token that this cluster has had once and lacks now was revoked. */
 
-static const char *restored_key(const struct api_request *request, const json_t *entry,
-                                char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    const char *cluster = field_text(entry, "cluster");
-    (void)snprintf(
-        ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64,
-        hash64(request->name, strlen(request->name), hash64(cluster, strlen(cluster), 0)));
-    return ret_key;
-}
-
-static bool has_had(const struct api_request *request, const json_t *entry)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    struct core_object object;
-    return entry_is_own(request, entry) ||
-           core_object(request->api->host.core, restored_key(request, entry, key), &object);
-}
-
 static void restore_tokens(struct api_request *request, const json_t *entry, bool is_recorded);
 
 static void on_recorded(struct api_request *request)
 {
     json_auto_t *entry = model_body_parse(bytes_of_buf(&request->body));
     restore_tokens(request, entry, true);
-}
-
-/* Comes before the credential, so that no token is ever valid here without a record. */
-static void record_restored(struct api_request *request, const json_t *entry)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    pending_submit(request,
-                   &(struct core_request){.verb = CORE_APPLY,
-                                          .key = restored_key(request, entry, key),
-                                          .body = bytes_of_string("{}"),
-                                          .ack = CORE_ACK_SHOWN},
-                   on_recorded);
 }
 
 /* Writes the entry's credential with `tokens`. */
@@ -365,7 +333,7 @@ static void write_restored(struct api_request *request, const json_t *entry, boo
 /* `is_recorded` is true once this request has written the record. */
 static void restore_tokens(struct api_request *request, const json_t *entry, bool is_recorded)
 {
-    const bool is_known = !is_recorded && has_had(request, entry);
+    const bool is_known = !is_recorded && entry_is_known(request, MODEL_ENTRY_CREDENTIAL, entry);
     const json_t *saved = field_at(entry, "value");
     const wall_ms_t now_wall_ms = api_now(request->api).wall_ms;
     json_auto_t *current = find(request->api, request->name);
@@ -389,7 +357,7 @@ static void restore_tokens(struct api_request *request, const json_t *entry, boo
         entry_respond(request, "skipped: there are too many tokens or credentials; revoke unused "
                                "ones, and run this again");
     else if (!is_recorded && !field_true(entry, "dryRun"))
-        record_restored(request, entry);
+        entry_record(request, MODEL_ENTRY_CREDENTIAL, entry, on_recorded);
     else
         write_restored(request, entry, current != NULL, tokens);
 }

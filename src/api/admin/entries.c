@@ -1,10 +1,12 @@
 #include "entries.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
@@ -23,9 +25,37 @@ json_t *entry_read(struct api_request *request)
     return NULL;
 }
 
-bool entry_is_own(const struct api_request *request, const json_t *entry)
+static const char *record_key(const char *cluster, const char *type, const char *name,
+                              char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
-    return string_has_prefix(request->api->host.cluster_id, field_text(entry, "cluster"));
+    uint64_t hash = hash64(cluster, strnlen(cluster, MODEL_BACKUP_CLUSTER_CHARS), 0);
+    hash = hash64(name, strlen(name), hash64(type, strlen(type), hash));
+    (void)snprintf(ret_key, MODEL_KEY_TEXT_BYTES_MAX, MODEL_BACKUP_RESTORED_PREFIX "%016" PRIx64,
+                   hash);
+    return ret_key;
+}
+
+bool entry_is_known(const struct api_request *request, const char *type, const json_t *entry)
+{
+    const struct api_host *host = &request->api->host;
+    const char *cluster = field_text(entry, "cluster");
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object record;
+    return string_has_prefix(host->cluster_id, cluster) ||
+           core_object(host->core, record_key(cluster, type, request->name, key), &record) ||
+           core_object(host->core, record_key(host->cluster_id, type, request->name, key), &record);
+}
+
+void entry_record(struct api_request *request, const char *type, const json_t *entry,
+                  void (*done)(struct api_request *request))
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)record_key(field_text(entry, "cluster"), type, request->name, key);
+    pending_submit(
+        request,
+        &(struct core_request){
+            .verb = CORE_APPLY, .key = key, .body = bytes_of_string("{}"), .ack = CORE_ACK_SHOWN},
+        done);
 }
 
 void entry_respond(struct api_request *request, const char *result)

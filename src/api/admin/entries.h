@@ -9,15 +9,20 @@
 
 /* Returns a new reference to the body, or NULL after an error response. */
 json_t *entry_read(struct api_request *request);
-/* Returns true if this cluster made the backup. */
-bool entry_is_own(const struct api_request *request, const json_t *entry);
+/* Returns true if this cluster has had the entry before, so that its absence is deliberate: the
+ * cluster made the backup, has restored the entry from it, or is where the backup's cluster got the
+ * entry. `type` is one of MODEL_ENTRY_*. */
+bool entry_is_known(const struct api_request *request, const char *type, const json_t *entry);
+/* Makes the entry known, and then calls `done`. Call it before the entry is written. */
+void entry_record(struct api_request *request, const char *type, const json_t *entry,
+                  void (*done)(struct api_request *request));
 void entry_respond(struct api_request *request, const char *result);
 /* Submits the write unless the request is a dry run, and responds with "restored". */
 void entry_write(struct api_request *request, const struct core_request *write);
 
 /* Stores the labels and taints of a node for when it joins. */
 void entry_defer_node(struct api_request *request);
-/* Takes over another cluster's record that it has restored a credential. */
+/* Takes over another cluster's record that it has restored an entry. */
 void entry_restore_record(struct api_request *request);
 
 #endif

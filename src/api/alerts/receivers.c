@@ -13,6 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/backup_entry.h"
 #include "model/validation/name.h"
 #include "request/pending.h"
 #include "shoal/alerts.h"
@@ -177,7 +178,10 @@ void receivers_delete(struct api_request *request)
             respond_success);
 }
 
-void receivers_restore(struct api_request *request)
+static void on_receiver_recorded(struct api_request *request);
+
+/* `is_recorded` is true once this request has made the entry known. */
+static void restore_receiver(struct api_request *request, bool is_recorded)
 {
     const struct api_host *host = &request->api->host;
     char key[ALERTS_KEY_BYTES];
@@ -196,17 +200,29 @@ void receivers_restore(struct api_request *request)
         respond_error(request, error.code, error.message);
     else if (exists && bytes_equal(current.body, bytes_of_buf(&sealed)))
         entry_respond(request, "unchanged");
-    else if (entry_is_own(request, entry))
+    else if (!is_recorded && entry_is_known(request, MODEL_ENTRY_RECEIVER, entry))
         entry_respond(request, "omitted: this cluster has removed or changed it since");
     else if (check_room(host->core, key, &error) < 0)
         respond_error(request, error.code, error.message);
     else if (exists && !field_true(entry, "overwrite"))
         entry_respond(request, "skipped: it exists and differs; --overwrite replaces it");
+    else if (!is_recorded && !field_true(entry, "dryRun"))
+        entry_record(request, MODEL_ENTRY_RECEIVER, entry, on_receiver_recorded);
     else
         entry_write(request, &(struct core_request){.verb = CORE_APPLY,
                                                     .key = key,
                                                     .body = bytes_of_buf(&sealed),
                                                     .ack = CORE_ACK_SHOWN});
+}
+
+static void on_receiver_recorded(struct api_request *request)
+{
+    restore_receiver(request, true);
+}
+
+void receivers_restore(struct api_request *request)
+{
+    restore_receiver(request, false);
 }
 
 /* ---- Testing */

@@ -15,6 +15,8 @@
 #include "model/units/cron.h"
 
 #define MODEL_BACKUP_PREFIX "backups.shoal.dev//"
+/* A backup names its cluster by as many digits of the ID as `shoal status` shows. */
+#define MODEL_BACKUP_CLUSTER_CHARS 8
 /* {"url", "region", "schedule", "keep", "data"}. `data` holds the password and the credentials, and
  * is sealed like that of a Secret. */
 #define MODEL_BACKUP_SETTINGS_KEY MODEL_BACKUP_PREFIX "settings"

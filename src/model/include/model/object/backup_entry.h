@@ -26,8 +26,8 @@
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
-/* Followed by a hash of a cluster's ID and a name: that credential has been restored here, or in
- * a cluster from which this one was restored. */
+/* Followed by a hash of a cluster's ID and an entry's type and name: that entry has been restored
+ * here, or in a cluster from which this one was restored. */
 #define MODEL_BACKUP_RESTORED_PREFIX MODEL_BACKUP_PREFIX "restored."
 /* Followed by the name of a node that has yet to join. The body is the value of its entry. */
 #define MODEL_BACKUP_NODE_PREFIX MODEL_BACKUP_PREFIX "node."
