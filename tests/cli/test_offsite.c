@@ -582,6 +582,12 @@ static const struct fake_exchange removed_later[] = {
     MISSING("GET " PVCS("a") "/any"), MISSING("GET " PVCS("a") "/data"), OK("GET /version", "{}"),
     MISSING("GET " PVCS("a") "/data"), SENDS("POST " PVCS("a") CREATE "&dryRun=All", "\"volumeName\":\"nfs\"", 201),
     WOULD_CREATE("/api/v1/persistentvolumes", "nfs"), WOULD_CREATE(PVCS("a"), "any"),
+}, local_volume[] = {
+    OK(OPERATION "objects", "{\"id\":\"01\"}\n"
+       LINE("persistentvolumeclaims/a/data", "\"volume\":{\"node\":\"m1\",\"name\":\"ssd\"},\"object\":{\"spec\":{}}")
+       LINE("persistentvolumes//ssd", "\"object\":{\"spec\":{\"claimRef\":{\"namespace\":\"a\"}}}") DONE),
+    MISSING("GET " PVCS("a") "/data"), OK("GET /version", "{}"), MISSING("GET /api/v1/persistentvolumes/ssd"),
+    SENDS("POST /api/v1/persistentvolumes" CREATE "&dryRun=All", "\"name\":\"data\"", 201),
 };
 /* clang-format on */
 
@@ -632,6 +638,14 @@ START_TEST(a_pvc_asks_for_its_reserved_volume_before_others_can)
 {
     struct fake_run run = RESTORE_ALL(reserved_volume);
     ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(the_volume_of_a_skipped_pvc_is_kept_for_it)
+{
+    struct fake_run run = RESTORE_ALL(local_volume);
+    ck_assert_int_eq(run.code, 3);
     fake_run_fini(&run);
 }
 END_TEST
@@ -715,6 +729,7 @@ int main(void)
                         sizeof(policies) / sizeof(policies[0]));
     tcase_add_test(tcase, an_old_backup_brings_back_no_removed_receiver);
     tcase_add_test(tcase, the_records_of_restored_credentials_come_from_the_newest_backup);
+    tcase_add_test(tcase, the_volume_of_a_skipped_pvc_is_kept_for_it);
     tcase_add_test(tcase, a_pvc_asks_for_its_reserved_volume_before_others_can);
     tcase_add_loop_test(tcase, a_pvc_names_the_builtin_class_only_if_another_is_the_default, 0, 4);
     tcase_add_test(tcase, a_truncated_response_restores_nothing);

@@ -27,6 +27,7 @@ struct selection {
     const json_t *line; /* Of the object that is being visited, or NULL. */
     json_t *statuses;   /* The stored statuses by key, each with the time of its write. */
     json_t *bindings;   /* The specs of a file's VolumeBindings, by key. */
+    json_t *holders;    /* The PVC of each volume that is on a node, by volume name. */
 };
 
 static bool is_in_scope(const struct selection *selection, const struct model_key *key)
@@ -141,25 +142,45 @@ static void attach_status(const struct selection *selection, struct backup_objec
         (void)json_object_set(object->json, "status", json_object_get(object->status, "status"));
 }
 
+static void note_holder(const struct selection *selection, const char *volume,
+                        const struct model_key *pvc)
+{
+    (void)json_object_set_new(
+        selection->holders, volume,
+        json_pack("{s:s, s:s}", "namespace", pvc->namespace_name, "name", pvc->name));
+}
+
 /* A PVC from a file names the existing volume that it had reserved, or the shared one that it was
- * bound to, as in an off-site backup. It could otherwise get the volume of another PVC. */
+ * bound to, as in an off-site backup. It could otherwise get the volume of another PVC. A PVC whose
+ * volume is on a node may be skipped, so there it is the volume that names the PVC. */
 static void attach_volume_name(const struct selection *selection, struct backup_object *object)
 {
     char pvc[MODEL_KEY_TEXT_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
     char own[MODEL_NAME_CHARS_MAX + 1];
     if (!model_backup_is_claim(model_kind_info(object->key.kind)))
         return;
+    if (field_at(object->volume, "node") != NULL && !field_true(object->volume, "remote"))
+        note_holder(selection, field_text(object->volume, "name"), &object->key);
     (void)model_key_format(&object->key, pvc);
     const json_t *spec =
         model_binding_key(pvc, object->uid, key) ? json_object_get(selection->bindings, key) : NULL;
-    if (spec != NULL && !field_true(spec, "anywhere"))
+    if (spec != NULL && !field_true(spec, "anywhere")) {
+        note_holder(selection, field_text(spec, "volume"), &object->key);
         return;
+    }
     if (spec == NULL && model_reservation_key(pvc, object->uid, key))
         spec = json_object_get(selection->bindings, key);
     model_binding_volume_name(object->uid, own);
     if (spec != NULL && strcmp(field_text(spec, "volume"), own) != 0)
         (void)json_object_set(json_object_get(object->json, "spec"), "volumeName",
                               json_object_get(spec, "volume"));
+}
+
+static void attach_holder(const struct selection *selection, struct backup_object *object)
+{
+    if (model_kind_info(object->key.kind) == &model_kind_persistentvolume &&
+        field_at(object->json, "spec.claimRef.name") == NULL)
+        object->claim_ref = json_incref(json_object_get(selection->holders, object->key.name));
 }
 
 /* The name of a definition has a dot, and that of a namespace does not. */
@@ -241,7 +262,8 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
                                   .lines = lines,
                                   .objects = ret_objects,
                                   .statuses = json_object(),
-                                  .bindings = json_object()};
+                                  .bindings = json_object(),
+                                  .holders = json_object()};
     *ret_objects = (struct backup_objects){.is_offsite = lines != NULL, .failures = json_object()};
     int result = parse_selection(&selection, error);
     if (result == 0)
@@ -253,6 +275,9 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
         attach_status(&selection, &ret_objects->items[i]);
         attach_volume_name(&selection, &ret_objects->items[i]);
     }
+    for (size_t i = 0; i < ret_objects->count; i++)
+        attach_holder(&selection, &ret_objects->items[i]);
+    json_decref(selection.holders);
     json_decref(selection.bindings);
     json_decref(selection.statuses);
     resources_fini(&selection.resources);
@@ -266,6 +291,7 @@ void backup_objects_fini(struct backup_objects *objects)
     for (size_t i = 0; i < objects->count; i++) {
         json_decref(objects->items[i].json);
         json_decref(objects->items[i].status);
+        json_decref(objects->items[i].claim_ref);
         json_decref(objects->items[i].snapshot);
     }
     mem_free(objects->items);

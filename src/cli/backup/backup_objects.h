@@ -23,6 +23,8 @@ struct backup_object {
     bool is_implied; /* A Namespace or definition included only because selected objects need it. */
     bool is_skipped; /* The cluster does not have it as it is in the backup. */
     bool awaits_owners; /* The object in the cluster has pending owners (restore_owners.h). */
+    /* Owned. For a PersistentVolume on a node: the PVC that had it, as in `claimRef`, or NULL. */
+    json_t *claim_ref;
 
     /* For a PVC in an off-site backup. */
     const json_t *volume; /* Its volume (agent/backup/export.h). */

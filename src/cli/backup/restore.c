@@ -105,9 +105,8 @@ const struct cli_command command_restore = {
     .description =
         "Restores the given objects, kinds or namespace. Existing objects are kept unless you "
         "pass\n"
-        "--overwrite. FILE comes from `shoal state save`. Jobs and PVCs are restored only by "
-        "name,\n"
-        "since a Job would run again and a file has no volume data. The exit status is 3 if "
+        "--overwrite. FILE comes from `shoal state save`. Jobs, and PVCs that would be empty, are\n"
+        "restored only by name, since a file has no volume data. The exit status is 3 if "
         "anything\n"
         "was skipped, and 1 after an error.\n\n"
         "With --backup, reads an off-site backup, and also restores the volumes of the selected\n"

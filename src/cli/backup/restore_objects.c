@@ -222,6 +222,15 @@ static bool would_restore_definition(const struct restore *restore, const json_t
     return false;
 }
 
+/* A new PersistentVolume is kept for its PVC. One that an earlier run has created does not differ.
+ */
+static void keep_for_claim(const struct backup_object *object, json_t *json, const json_t *current)
+{
+    if (object->claim_ref != NULL &&
+        (current == NULL || json_equal(field_at(current, "spec.claimRef"), object->claim_ref)))
+        (void)json_object_set(field_at(json, "spec"), "claimRef", object->claim_ref);
+}
+
 static int restore_one(const struct restore *restore, struct backup_object *object,
                        struct error *error)
 {
@@ -245,6 +254,7 @@ static int restore_one(const struct restore *restore, struct backup_object *obje
         return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
     const char *reason = current != NULL && object->is_implied ? NULL : why_omit(object);
     int result = reason != NULL ? 0 : restore_prepare(restore, object, &json, error);
+    keep_for_claim(object, json, current);
     if (reason != NULL)
         print(restore, object, "omitted", reason);
     else if (result == 0)
