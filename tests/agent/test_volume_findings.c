@@ -67,6 +67,17 @@ START_TEST(many_volumes_fit_into_one_problem)
 }
 END_TEST
 
+START_TEST(a_full_file_system_is_reported_whatever_its_files_add_up_to)
+{
+    struct surveyed_volume *volume = add("logs", 100, 0);
+    volume->dedicated_bytes = 400 * MI;
+    volume->dedicated_free_bytes = 30 * MI;
+    ck_assert_int_eq(survey_fill_of(volume), VOLUME_FILL_NORMAL);
+    volume->dedicated_free_bytes = 10 * MI;
+    ck_assert_int_eq(survey_fill_of(volume), VOLUME_FILL_ALMOST_FULL);
+}
+END_TEST
+
 START_TEST(a_full_disk_is_blamed_on_the_volume_beyond_its_size)
 {
     add("large", 300, 100)->dedicated_bytes = 400 * MI;
@@ -103,6 +114,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_directory_may_be_full_but_a_file_system_may_not);
     tcase_add_test(tcase, many_volumes_fit_into_one_problem);
+    tcase_add_test(tcase, a_full_file_system_is_reported_whatever_its_files_add_up_to);
     tcase_add_test(tcase, a_full_disk_is_blamed_on_the_volume_beyond_its_size);
     tcase_add_test(tcase, a_disk_is_reported_only_if_it_is_low_and_volumes_matter);
     suite_add_tcase(suite, tcase);

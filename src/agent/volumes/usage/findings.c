@@ -6,6 +6,8 @@
 #include "model/units/display.h"
 
 #define ALMOST_FULL_PERCENT 90
+/* Deleted files that are still open take space that no walk finds. */
+#define DEDICATED_FREE_PERCENT_MIN 5
 /* A disk is low at the thresholds of disk pressure (node/runtime/policy/evict.h). */
 #define LOW_BYTES_PERCENT 10
 #define LOW_FILES_PERCENT 5
@@ -26,6 +28,8 @@ enum volume_fill survey_fill_of(const struct surveyed_volume *volume)
         return VOLUME_FILL_NORMAL;
     if (used_bytes > volume->size_bytes)
         return VOLUME_FILL_OVER_SIZE;
+    if (volume->dedicated_free_bytes < volume->dedicated_bytes / 100 * DEDICATED_FREE_PERCENT_MIN)
+        return VOLUME_FILL_ALMOST_FULL;
     return volume->is_enforced && used_bytes >= volume->size_bytes / 100 * ALMOST_FULL_PERCENT
                ? VOLUME_FILL_ALMOST_FULL
                : VOLUME_FILL_NORMAL;

@@ -14,7 +14,8 @@ struct surveyed_volume {
     uint64_t size_bytes; /* The PVC's request, or 0 if it is not known. */
     struct dirtree_size used;
     uint64_t dedicated_bytes; /* The size of its own file system, or 0 for a directory. */
-    bool is_enforced;         /* Writes fail soon after it has reached its size. */
+    uint64_t dedicated_free_bytes;
+    bool is_enforced; /* Writes fail soon after it has reached its size. */
 };
 
 /* One measurement of the volumes directory. */

@@ -57,8 +57,10 @@ static bool survey_volume(void *context, const char *name, struct bytes about)
     *volume =
         (struct surveyed_volume){.used = volume_measure(data_dir, name, 0, SURVEY_WALK_MS_MAX)};
     if (volume_find(data_dir, name, &path) && volume_fs_of(AT_FDCWD, buf_text(&path)) != 0 &&
-        space_of_path(buf_text(&path), &dedicated) == 0)
+        space_of_path(buf_text(&path), &dedicated) == 0) {
         volume->dedicated_bytes = dedicated.total_bytes;
+        volume->dedicated_free_bytes = dedicated.free_bytes;
+    }
     (void)snprintf(volume->name, sizeof(volume->name), "%s", name);
     memcpy(volume->claim_key, manifest.pvc, sizeof(volume->claim_key));
     (void)model_quantity_parse_whole(manifest.size, &volume->size_bytes);
