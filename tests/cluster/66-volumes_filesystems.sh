@@ -63,6 +63,25 @@ case_a_dedicated_file_system_limits_grows_reboots_and_fails_over() {
     discard_cluster
 }
 
+_has_no_books() { [[ -z $(machine_exec m1 shoal get pods -l app=books -o name) ]]; }
+
+case_a_full_file_system_is_copied_while_it_is_idle() {
+    local volume
+    given_cluster
+    _apply_books 'shoal.dev/filesystem: dedicated'
+    expect_soon 60 "the first pod" _books_is m1 "btrfs start"
+    expect_fail 1 _in_books m1 'while dd if=/dev/zero of=/data/$((i += 1)) bs=1M count=8 conv=fsync; do :; done
+        dd if=/dev/zero of=/data/rest bs=4k conv=fsync'
+    machine_exec m1 shoal delete deployment/books
+    expect_soon 30 "no pod" _has_no_books
+    machine_exec m1 shoal volume snapshot books copy
+    volume=$(machine_exec m1 shoal get pvc copy -o json | jq -r .spec.volumeName)
+    expect_equal "the copy" start \
+        "$(machine_exec "$(machine_exec m1 shoal get pvc copy -o json | jq -r .status.shoal.node)" cat "/var/lib/shoal/volumes/$volume/data/inner/log")"
+    machine_exec m1 shoal delete pvc/books pvc/copy
+    then_clean
+}
+
 case_a_directory_is_converted_with_one_restart() {
     given_cluster
     _apply_books 'shoal.dev/replicas: "0"'

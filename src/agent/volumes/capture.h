@@ -30,6 +30,7 @@ struct capture {
      * number and settled ctime are the same as in an earlier capture has not changed. Use the
      * ctime: a file can change while its size and mtime stay the same. */
     uint64_t tree_id;
+    bool is_exclusive; /* The reader may turn the tree into a volume. */
 };
 
 struct capture_request {
@@ -41,7 +42,7 @@ struct capture_request {
     uint64_t keep_ms;
     /* Asks for a new tree that nobody else reads, which the caller may turn into a volume
      * (volume/captures.h). This also works for hostPath and local PersistentVolumes. A volume with
-     * a dedicated file system gives a shared snapshot instead. */
+     * a dedicated file system gives a shared tree instead. */
     bool is_exclusive;
     uint64_t dedicated_bytes; /* For such a new tree; see volume/filesystem.h. */
     /* For a reader that cannot watch `is_revoked`. Called at most once, and may be NULL. */

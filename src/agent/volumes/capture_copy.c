@@ -16,6 +16,9 @@
 /* An idle volume that is larger is read in place, although a pod that starts then fails the reader.
  */
 #define IDLE_COPY_BYTES_MAX ((uint64_t)1 << 30)
+/* So is an idle volume whose dedicated file system has less free, because a snapshot may not fit.
+ */
+#define IDLE_SNAPSHOT_FREE_BYTES_MIN ((uint64_t)32 << 20)
 
 uint64_t capture_new_id(void)
 {
@@ -39,15 +42,16 @@ static int create_mirror(struct capture_tree *tree, struct error *error)
     return tree->mirror == NULL ? -1 : 0;
 }
 
-static void use_in_place(struct capture_tree *tree, int from_fd)
+static int use_in_place(struct capture_tree *tree, int from_fd, struct error *error)
 {
     dirtree_mirror_free(tree->mirror);
     tree->mirror = NULL;
     (void)volume_capture_remove(tree->agent->options->data_dir, tree->id, &ERROR_INIT);
     tree->method = CAPTURE_IN_PLACE;
-    tree->fd = fcntl(from_fd, F_DUPFD_CLOEXEC, 0);
     /* Elsewhere, a ctime can miss writes through memory mappings, so none is ever settled. */
     tree->capture.tree.settled_wall_ms = dirtree_has_reliable_ctimes(from_fd) ? 0 : 1;
+    tree->fd = fcntl(from_fd, F_DUPFD_CLOEXEC, 0);
+    return tree->fd >= 0 ? 0 : error_set_errno(error, errno, "cannot open the volume");
 }
 
 /* Fails early, so that a volume that is too large does not fill the disk at every attempt. */
@@ -67,8 +71,7 @@ static int choose_for_directory(struct capture_tree *tree, struct error *error)
     const bool is_large = size.bytes > IDLE_COPY_BYTES_MAX || size.is_incomplete;
     if (tree->is_idle && (!fits || (is_large && !tree->was_revoked))) {
         *error = ERROR_INIT;
-        use_in_place(tree, from_fd);
-        return tree->fd >= 0 ? 0 : error_set_errno(error, errno, "cannot open the volume");
+        return use_in_place(tree, from_fd, error);
     }
     return fits || result < 0
                ? result
@@ -88,14 +91,27 @@ void capture_copy_drop(struct capture_tree *tree)
     tree->snapshot_id = 0;
 }
 
+/* Only a snapshot has stable extents, so a volume that is read in place counts as another tree. */
+static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
+{
+    struct space space;
+    fd_auto_t from_fd = open(tree->source.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (from_fd < 0 || space_of_fd(from_fd, &space) < 0)
+        return error_set_errno(error, errno, "cannot open the volume");
+    const bool is_in_place = tree->is_idle && space.free_bytes < IDLE_SNAPSHOT_FREE_BYTES_MIN;
+    tree->capture.tree.filesystem_id = is_in_place ? 0 : tree->source.filesystem_id;
+    tree->capture.tree_id = is_in_place ? tree->id : tree->source.filesystem_id;
+    tree->free_bytes = 0;
+    tree->method = CAPTURE_SNAPSHOT;
+    return is_in_place ? use_in_place(tree, from_fd, error) : 0;
+}
+
 int capture_copy_begin(struct capture_tree *tree, struct error *error)
 {
     capture_copy_drop(tree);
     if (tree->source.filesystem_id != 0)
-        tree->method = CAPTURE_SNAPSHOT;
-    else if (tree->mirror == NULL)
-        return choose_for_directory(tree, error);
-    return 0;
+        return choose_for_filesystem(tree, error);
+    return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
 }
 
 /* ---- Passes */

@@ -62,8 +62,8 @@ struct capture_tree *capture_tree_new(struct captures *captures,
                                   .fd = -1,
                                   .is_exclusive = is_exclusive};
     tree->source.path = mem_strdup(source->path);
-    tree->capture.tree.filesystem_id = source->filesystem_id;
-    tree->capture.tree_id = source->filesystem_id != 0 ? source->filesystem_id : tree->id;
+    tree->capture.tree_id = tree->id;
+    tree->capture.is_exclusive = is_exclusive;
     LIST_INSERT_HEAD(&captures->trees, tree, in_captures);
     return tree;
 }

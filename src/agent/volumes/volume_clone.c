@@ -101,21 +101,22 @@ static void begin_binding(struct clone *clone)
 
 /* ---- Copying */
 
-/* A snapshot is in the source's file system, so it is copied instead of renamed. */
+/* A shared tree is in the source's file system, so it is copied instead of renamed. */
 static void accept_capture(void *context)
 {
     struct clone *clone = context;
     const char *data_dir = clone->agent->options->data_dir;
     const struct capture *capture = clone->capture;
     const struct bytes about = {(const uint8_t *)clone->metadata, clone->metadata_bytes};
-    const bool is_snapshot = capture->tree.filesystem_id != 0;
-    const uint64_t id = is_snapshot ? capture_new_id() : capture->tree_id;
-    if (!is_snapshot || volume_capture_copy(data_dir, id, clone->dedicated_bytes, capture->tree.fd,
-                                            &capture->is_revoked, &clone->error) == 0)
+    const bool is_shared = !capture->is_exclusive;
+    const uint64_t id = is_shared ? capture_new_id() : capture->tree_id;
+    if (!is_shared || (volume_capture_copy(data_dir, id, clone->dedicated_bytes, capture->tree.fd,
+                                           &capture->is_revoked, &clone->error) == 0 &&
+                       capture_check(capture, &clone->error) == 0))
         (void)volume_capture_accept(data_dir, id, clone->volume, about, &clone->error);
     else
         (void)capture_check(capture, &clone->error);
-    if (is_snapshot)
+    if (is_shared)
         (void)volume_capture_remove(data_dir, id, &ERROR_INIT);
 }
 

@@ -54,7 +54,11 @@ int volume_fs_snapshot(const char *data_dir, uint64_t id, uint64_t snapshot_id, 
     int fd = ioctl(snapshots_fd, BTRFS_IOC_SNAP_CREATE_V2, &arguments) < 0
                  ? -1
                  : volume_open_directory(snapshots_fd, path, false);
-    if (fd < 0)
+    if (fd < 0 && errno == ENOSPC)
+        (void)error_set(error, ERROR_NO_SPACE,
+                        "the volume is too full for a snapshot; delete files, raise the PVC's size "
+                        "or stop its pods");
+    else if (fd < 0)
         (void)error_set_errno(error, errno, "cannot take a snapshot");
     else if (check_subvolumes(root_fd, snapshots_fd, error) == 0)
         return fd;
