@@ -109,7 +109,7 @@ static void maintain_filesystem(void *context, const struct volume_fs *fs)
     if (atomic_load(jobs_closing(agent->jobs)))
         return;
     if (fs->role == VOLUME_FS_TRASHED) {
-        volume_fs_retire(agent->options->data_dir, fs->id);
+        volume_fs_retire(agent->options->data_dir, fs);
         return;
     }
     if (!pass->mounts && !volume_fs_is_mounted(agent->options->data_dir, fs->id))

@@ -44,9 +44,10 @@ static int open_copy(struct volume_conversion *conversion, struct error *error)
     uint64_t size_bytes =
         volume_fs_first_size(conversion->volumes_fd, options->size_bytes, size.bytes);
     if (size_bytes == 0)
-        return error_set(error, ERROR_NO_SPACE,
-                         "a copy (%" PRIu64 " MiB) would leave less than %d%% of the disk free",
-                         size.bytes >> 20, VOLUME_FREE_PERCENT_MIN);
+        return error_set(
+            error, ERROR_NO_SPACE,
+            "the disk has too little free space for a file system with a copy (%" PRIu64 " MiB)",
+            size.bytes >> 20);
     conversion->staging_fd =
         volume_capture_open(conversion->volumes_fd, options->staging_id, error);
     if (conversion->staging_fd < 0 ||

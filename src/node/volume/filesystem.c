@@ -116,6 +116,20 @@ size_t volume_fs_count_links(int volumes_fd, uint64_t id)
     return links.count;
 }
 
+/* Undoes the last step of `volume_fs_retire`. */
+static void take_back_image(const struct link_search *search, int dir_fd)
+{
+    char name[FS_ID_BYTES];
+    if (search->fs.id == 0 || search->fs.role == VOLUME_FS_TRASHED ||
+        faccessat(dir_fd, FS_IMAGE, F_OK, 0) < 0)
+        return;
+    fd_auto_t parent_fd = volume_open_directory(search->volumes_fd, FILESYSTEMS, true);
+    fd_auto_t fs_fd = volume_open_directory(parent_fd, volume_fs_name(search->fs.id, name), true);
+    if (fsync(parent_fd) == 0 &&
+        renameat2(dir_fd, FS_IMAGE, fs_fd, FS_IMAGE, RENAME_NOREPLACE) == 0)
+        (void)fsync(fs_fd);
+}
+
 struct fs_visitor {
     void (*visit)(void *context, const struct volume_fs *fs);
     void *context;
@@ -124,7 +138,7 @@ struct fs_visitor {
 static void report_link(struct link_search *search, int dir_fd)
 {
     const struct fs_visitor *visitor = search->context;
-    (void)dir_fd;
+    take_back_image(search, dir_fd);
     if (search->fs.id != 0)
         visitor->visit(visitor->context, &search->fs);
 }
@@ -270,6 +284,7 @@ static int repair_link(int volumes_fd, int dir_fd, uint64_t id)
 static void open_link(struct link_search *search, int dir_fd)
 {
     struct error *error = search->context;
+    take_back_image(search, dir_fd);
     if (remove_unfinished(search->volumes_fd, dir_fd) < 0 ||
         (search->fs.id != 0 && repair_link(search->volumes_fd, dir_fd, search->fs.id) < 0))
         (void)error_set_errno(error, errno, "cannot repair the link of volume %s", search->fs.name);
@@ -290,7 +305,8 @@ static bool open_filesystem(void *context, int parent_fd, const char *name)
     uint64_t id = strtoull(name, NULL, 16);
     fd_auto_t volumes_fd = volume_open_directory(parent_fd, "..", false);
     fd_auto_t fs_fd = id != 0 ? volume_open_directory(parent_fd, name, false) : -1;
-    if (fs_fd < 0)
+    /* The directory is empty if the image is in the trash, or was removed from there. */
+    if (fs_fd < 0 || unlinkat(parent_fd, name, AT_REMOVEDIR) == 0)
         return true;
     if (volume_fs_mount(fs_fd, error) < 0) {
         (void)error_prefix(error, "file system %s", name);

@@ -1,6 +1,7 @@
 /* Formats, mounts and extends the image of a dedicated file system. See loop(4) and btrfs(5). */
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/loop.h>
@@ -166,17 +167,20 @@ void volume_fs_unmount(int fs_fd)
     (void)unlinkat(fs_fd, FS_MOUNT, AT_REMOVEDIR);
 }
 
-void volume_fs_retire(const char *data_dir, uint64_t id)
+void volume_fs_retire(const char *data_dir, const struct volume_fs *fs)
 {
+    char path[NAME_MAX + PATH_BYTES];
     fd_auto_t volumes_fd = volume_open_below(data_dir, VOLUMES, false, &ERROR_INIT);
-    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, id, &ERROR_INIT);
+    int fs_fd = volumes_fd < 0 ? -1 : volume_fs_lock(volumes_fd, fs->id, &ERROR_INIT);
     if (fs_fd < 0)
         return;
-    if (is_mounted(fs_fd) && volume_fs_count_links(volumes_fd, id) == 1) {
+    if (is_mounted(fs_fd) && volume_fs_count_links(volumes_fd, fs->id) == 1) {
         fd_auto_t root_fd = volume_open_directory(fs_fd, FS_MOUNT, false);
         if (syncfs(root_fd) == 0)
             (void)ioctl(root_fd, FITRIM, &(struct fstrim_range){.len = UINT64_MAX});
         volume_fs_unmount(fs_fd);
+        (void)snprintf(path, sizeof(path), TRASH "/%s/" FS_IMAGE, fs->name);
+        (void)renameat(fs_fd, FS_IMAGE, volumes_fd, path);
     }
     volume_fs_unlock(fs_fd);
 }

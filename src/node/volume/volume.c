@@ -371,7 +371,8 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
         dirtree_measure(data_fd, ".", time_ms_max, &size);
     fd_auto_t volumes_fd =
         fd >= 0 && data_fd < 0 ? volume_open_below(data_dir, VOLUMES, false, &missing) : -1;
-    if (volumes_fd >= 0 && volume_fs_stat_image(volumes_fd, volume_fs_of(fd, DATA), &image) == 0)
+    if (volumes_fd >= 0 && (fstatat(fd, FS_IMAGE, &image, 0) == 0 ||
+                            volume_fs_stat_image(volumes_fd, volume_fs_of(fd, DATA), &image) == 0))
         size.bytes = (uint64_t)image.st_blocks * 512; /* It is not mounted, as in the trash. */
     return size;
 }

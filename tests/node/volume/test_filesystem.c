@@ -179,10 +179,41 @@ START_TEST(an_unfinished_file_system_is_removed)
 }
 END_TEST
 
+static void retire_if_trashed(void *context, const struct volume_fs *fs)
+{
+    (void)context;
+    if (fs->role == VOLUME_FS_TRASHED)
+        volume_fs_retire("a", fs);
+}
+
+static void retire(const char *command)
+{
+    shell("mkdir -p a/volumes/.trash");
+    shell(command);
+    volume_fs_each("a", retire_if_trashed, NULL);
+}
+
+START_TEST(a_trash_entry_holds_its_data)
+{
+    (void)create_volume(MIB);
+    const uint64_t digest = digest_of(VOLUME);
+    retire("mv a/volumes/v a/volumes/.trash/1-v");
+    OK(volume_fs_open_all("a", &error));
+    shell("mv a/volumes/.trash/1-v elsewhere");
+    OK(volume_fs_open_all("a", &error));
+    shell("test -z \"$(find " IMAGES " a/volumes/.trash -mindepth 1; ls a/volumes)\"");
+    shell("mv elsewhere a/volumes/v");
+    OK(volume_fs_open_all("a", &error));
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+}
+END_TEST
+
 START_TEST(a_retired_file_system_keeps_only_its_data)
 {
     uint64_t id = create_volume(MIB), digest = digest_of(VOLUME);
-    volume_fs_retire("a", id);
+    retire("mv a/volumes/v a/volumes/.trash/1-v");
+    ck_assert_uint_ge(volume_measure("a", "v", 1, 1000).bytes, 8 * MIB);
+    retire("mv a/volumes/.trash/1-v a/volumes/v");
     shell("! test -e " VOLUME);
     ck_assert_uint_ge(volume_measure("a", "v", 0, 1000).bytes, 8 * MIB);
     ck_assert_uint_lt(volume_measure("a", "v", 0, 1000).bytes, 32 * MIB);
@@ -211,8 +242,8 @@ static void trash(const char *name)
 START_TEST(only_the_last_link_takes_the_file_system_with_it)
 {
     (void)create_volume(MIB);
-    shell("cp -a a/volumes/v a/volumes/copy");
-    volume_fs_retire("a", volume_fs_of(AT_FDCWD, VOLUME));
+    retire("cp -a a/volumes/v a/volumes/.trash/1-copy");
+    shell("mv a/volumes/.trash/1-copy a/volumes/copy");
     trash("copy");
     shell("test -s " VOLUME "/big");
     trash("v");
@@ -469,6 +500,7 @@ int main(void)
         tcase_add_test(tcase, a_volume_is_missing_until_it_is_mounted_again);
         tcase_add_test(tcase, a_file_system_without_a_link_is_found);
         tcase_add_test(tcase, an_unfinished_file_system_is_removed);
+        tcase_add_test(tcase, a_trash_entry_holds_its_data);
         tcase_add_test(tcase, a_retired_file_system_keeps_only_its_data);
         tcase_add_test(tcase, only_the_last_link_takes_the_file_system_with_it);
         tcase_add_test(tcase, a_snapshot_refuses_to_omit_a_subvolume);

@@ -38,12 +38,14 @@ struct volume_fs {
     const char *name; /* Of the directory with the link. */
 };
 
+/* Also takes back the image of each volume that has left the trash. */
 void volume_fs_each(const char *data_dir, void (*visit)(void *context, const struct volume_fs *fs),
                     void *context);
 
-/* For a file system in the trash: gives its free space back to the host, and unmounts it.
- * `volume_fs_maintain` undoes both. */
-void volume_fs_retire(const char *data_dir, uint64_t id);
+/* For a file system in the trash: gives its free space back to the host, unmounts it, and moves its
+ * image into the trash entry, so that removing or moving the entry affects the data.
+ * `volume_fs_each` and `volume_fs_maintain` undo that. */
+void volume_fs_retire(const char *data_dir, const struct volume_fs *fs);
 
 /* ---- Sizes */
 
