@@ -45,6 +45,7 @@ struct locked_replica {
     int replicas_fd, fd;
     int data_fd;                  /* -1 if there is no data. */
     struct replica_record record; /* Zeroed if there is none. */
+    bool is_unmounted; /* The lock is held, but failed because the file system is not mounted. */
 };
 
 /* Waits for the lock until canceled. Set the first three fields before, and call `replica_unlock`

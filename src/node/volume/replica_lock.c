@@ -31,7 +31,7 @@ static int try_lock(struct locked_replica *replica, bool create)
 
 /* A link without an image is left by an interrupted removal, or by an administrator who has given
  * up a damaged file system. */
-static int forget_destroyed(const struct locked_replica *replica, struct error *error)
+static int forget_destroyed(struct locked_replica *replica, struct error *error)
 {
     struct stat image;
     fd_auto_t volumes_fd = volume_open_directory(replica->replicas_fd, "..", false);
@@ -39,6 +39,7 @@ static int forget_destroyed(const struct locked_replica *replica, struct error *
         errno == ENOENT && volume_fs_release(volumes_fd, REPLICAS, replica->name) == 0 &&
         unlinkat(replica->fd, DATA, 0) == 0)
         return 0;
+    replica->is_unmounted = true;
     return error_set(error, ERROR_UNAVAILABLE,
                      "the file system of the replica of volume %s is not mounted", replica->name);
 }

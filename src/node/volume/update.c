@@ -161,6 +161,23 @@ static int prepare(struct replica_update *update, struct error *error)
     return -1;
 }
 
+/* A replica whose file system is damaged becomes an orphan, so that the next attempt starts anew.
+ */
+static int lock_for_update(struct locked_replica *replica, struct error *error)
+{
+    struct error mounting = ERROR_INIT;
+    if (replica_lock(replica, true, error) == 0)
+        return 0;
+    const uint64_t id = replica->is_unmounted ? volume_fs_of(replica->fd, DATA) : 0;
+    if (id != 0 &&
+        volume_fs_maintain(replica->data_dir, id,
+                           (struct volume_fs_request){.growth = VOLUME_FS_FIXED},
+                           &(struct volume_fs_usage){0}, &mounting) < 0 &&
+        (mounting.errnum == EINVAL || mounting.errnum == EIO || mounting.errnum == EUCLEAN))
+        (void)replica_make_orphan(replica, &ERROR_INIT);
+    return -1;
+}
+
 int replica_update_open(const struct replica_update_options *options,
                         struct replica_update **ret_update, struct error *error)
 {
@@ -168,7 +185,7 @@ int replica_update_open(const struct replica_update_options *options,
     update->options = *options;
     update->replica = (struct locked_replica){
         .data_dir = options->data_dir, .name = options->name, .cancelled = options->cancelled};
-    if (replica_lock(&update->replica, true, error) < 0 || prepare(update, error) < 0) {
+    if (lock_for_update(&update->replica, error) < 0 || prepare(update, error) < 0) {
         replica_unlock(&update->replica);
         mem_free(update);
         return -1;

@@ -415,6 +415,23 @@ START_TEST(a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system)
 }
 END_TEST
 
+START_TEST(a_replica_that_cannot_be_mounted_is_set_aside)
+{
+    const struct replica_update_options options = {"b", "v", PVC, "u", .dedicated_bytes = MIB};
+    struct replica_update *update = NULL;
+    uint64_t scanned_bytes = 0;
+    (void)create_volume(0);
+    OK(refresh(&scanned_bytes));
+    volume_fs_close_all("b");
+    shell("cd b/volumes/.filesystems/* && flock btrfs.img dd if=/dev/zero of=btrfs.img bs=1M "
+          "count=1 conv=notrunc status=none");
+    ck_assert_int_eq(replica_update_open(&options, &update, &ERROR_INIT), -1);
+    OK(refresh(&scanned_bytes));
+    ck_assert_uint_eq(digest_of(REPLICA), digest_of(VOLUME));
+    shell("test -L b/volumes/v-old-1/data");
+}
+END_TEST
+
 START_TEST(a_replica_that_is_not_mounted_is_kept)
 {
     uint64_t scanned_bytes = 0;
@@ -508,6 +525,7 @@ int main(void)
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
         tcase_add_test(tcase, a_file_that_is_overwritten_in_place_is_read_in_full);
         tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);
+        tcase_add_test(tcase, a_replica_that_cannot_be_mounted_is_set_aside);
         tcase_add_test(tcase, a_replica_that_is_not_mounted_is_kept);
         tcase_add_test(tcase, a_converted_volume_keeps_its_late_writes_and_its_replica);
         tcase_add_test(tcase, a_conversion_does_not_replace_other_data);
