@@ -82,13 +82,16 @@ case_a_full_file_system_is_copied_while_it_is_idle() {
     then_clean
 }
 
-case_a_directory_is_converted_with_one_restart() {
+case_a_directory_is_converted_with_one_restart_and_a_restore_keeps_the_file_system() {
     given_cluster
     _apply_books 'shoal.dev/replicas: "0"'
     expect_soon 60 "the first pod" _in_books m1 'test -s /data/log'
     machine_exec m1 shoal annotate pvc books shoal.dev/filesystem=dedicated
     expect_soon 60 "the second pod" _books_is m1 "btrfs start start"
     expect_match "the Event" "Converting .*because the PVC asks for one" "$(machine_exec m1 shoal get events)"
-    machine_exec m1 shoal delete deployment/books pvc/books
+    machine_exec m1 shoal volume snapshot books copy
+    machine_exec m1 shoal volume restore books --from copy --replace
+    _books_is m1 "btrfs start start start" || fail "the restored volume is a directory"
+    machine_exec m1 shoal delete deployment/books pvc/books pvc/copy
     then_clean
 }

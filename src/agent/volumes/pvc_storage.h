@@ -15,7 +15,8 @@ struct pvc_storage {
 /* Returns false if the PVC does not exist. */
 bool pvc_storage_read(const struct agent *agent, const char *claim_key,
                       struct pvc_storage *ret_storage);
-/* Returns the `dedicated_bytes` (volume/filesystem.h) for new data of the PVC. */
+/* Returns the `dedicated_bytes` (volume/filesystem.h) for new data of the PVC. The temporary PVC of
+ * a restore gets the value of the PVC that is restored. */
 uint64_t pvc_dedicated_bytes(const struct agent *agent, const char *claim_key);
 
 #endif
