@@ -185,7 +185,7 @@ static bool remove_attributes(struct journal *journal)
     char *names = journal->bytes;
     ssize_t names_bytes = flistxattr(journal->target_fd, names, ATTRIBUTE_BYTES);
     for (ssize_t at = 0; at < names_bytes; at += (ssize_t)strlen(names + at) + 1)
-        if (strcmp(names + at, LOCAL_ATTRIBUTE) != 0 &&
+        if (!record_attribute_is_local(names + at) &&
             fremovexattr(journal->target_fd, names + at) < 0)
             return false;
     return names_bytes >= 0 || errno == ENOTSUP;

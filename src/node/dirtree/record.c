@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/hash.h"
 #include "os/file.h"
 
@@ -150,4 +151,9 @@ int record_expect(struct record_reader *reader, enum record_type type)
     if (record_get(reader) < 0)
         return -1;
     return reader->record.type == type ? 0 : record_malformed(reader->error);
+}
+
+bool record_attribute_is_local(const char *name)
+{
+    return strcmp(name, "security.selinux") == 0 || string_has_prefix(name, "btrfs.");
 }

@@ -42,8 +42,10 @@ enum record_type {
 /* Contents are hashed in aligned blocks of this size. */
 #define BLOCK_BYTES     4096
 #define ATTRIBUTE_BYTES ((size_t)64 << 10) /* The kernel's XATTR_LIST_MAX and XATTR_SIZE_MAX. */
-/* An attribute that is specific to a node, and is neither sent nor removed. */
-#define LOCAL_ATTRIBUTE "security.selinux"
+
+/* Returns true for an attribute that is specific to a node or to its type of file system. It is
+ * neither copied nor removed. */
+bool record_attribute_is_local(const char *name);
 
 /* The header of every record. Each field is 8 bytes, little-endian. */
 struct record {

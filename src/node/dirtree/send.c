@@ -79,7 +79,7 @@ static int send_attributes(struct sender *sender, int dir_fd, const char *name, 
     for (ssize_t at = 0; at < names_bytes; at += (ssize_t)strlen(sender->names + at) + 1) {
         const char *key = sender->names + at;
         size_t key_bytes = strlen(key) + 1;
-        if (strcmp(key, LOCAL_ATTRIBUTE) == 0)
+        if (record_attribute_is_local(key))
             continue;
         memcpy(sender->bytes, key, key_bytes);
         ssize_t value_bytes = lgetxattr(path, key, sender->bytes + key_bytes, ATTRIBUTE_BYTES);

@@ -191,7 +191,7 @@ static ssize_t list_attributes(const char *path, char *names)
 static int update_attribute(const char *from, const char *to, const char *key, char *buffers)
 {
     char *wanted = buffers, *present = buffers + ATTRIBUTE_BYTES;
-    if (strcmp(key, "security.selinux") == 0)
+    if (record_attribute_is_local(key))
         return 0;
     ssize_t size_bytes = lgetxattr(from, key, wanted, ATTRIBUTE_BYTES);
     if (size_bytes < 0)

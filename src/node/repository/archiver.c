@@ -152,7 +152,7 @@ static int read_attributes(struct archiver *archiver, int dir_fd, const char *na
     if (names_bytes < 0 && errno != ENOTSUP)
         return record_fail(archiver->error, errno, "list the extended attributes of", name);
     for (ssize_t at = 0; at < names_bytes; at += (ssize_t)strlen(names + at) + 1) {
-        if (strcmp(names + at, LOCAL_ATTRIBUTE) == 0)
+        if (record_attribute_is_local(names + at))
             continue;
         ssize_t value_bytes = lgetxattr(path, names + at, archiver->attribute_value,
                                         sizeof(archiver->attribute_value));

@@ -387,6 +387,15 @@ START_TEST(a_refresh_reads_only_the_extents_that_changed)
 }
 END_TEST
 
+START_TEST(the_attributes_of_btrfs_are_not_copied)
+{
+    (void)create_volume(MIB);
+    uint64_t digest = digest_of(VOLUME);
+    shell("btrfs property set " VOLUME "/d compression zlib");
+    ck_assert_uint_eq(digest_of(VOLUME), digest);
+}
+END_TEST
+
 START_TEST(a_file_that_is_overwritten_in_place_is_read_in_full)
 {
     uint64_t scanned_bytes = 0;
@@ -523,6 +532,7 @@ int main(void)
         tcase_add_test(tcase, a_snapshot_refuses_to_omit_a_subvolume);
         tcase_add_test(tcase, a_compaction_frees_overwritten_data_once);
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);
+        tcase_add_test(tcase, the_attributes_of_btrfs_are_not_copied);
         tcase_add_test(tcase, a_file_that_is_overwritten_in_place_is_read_in_full);
         tcase_add_test(tcase, a_replica_grows_for_a_delta_and_is_promoted_with_its_file_system);
         tcase_add_test(tcase, a_replica_that_cannot_be_mounted_is_set_aside);
