@@ -177,6 +177,9 @@ class Cluster:
             holder = orphan['node']
             volume = (orphan['volume'], '--node', holder)
             if orphan['state'] != 'Orphaned':
+                # A copy has the reclaim policy of its source, so a deleted one can be retained.
+                if obstructive and orphan['claim'].startswith('copy-'):
+                    node.shoal('volume', 'delete', *volume)
                 continue
             # Never make up for advice to promote a replica, which would lose the rows of this volume.
             if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], holder) in current and \
