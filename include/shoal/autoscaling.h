@@ -11,17 +11,27 @@
 #ifndef SHOAL_AUTOSCALING_H
 #define SHOAL_AUTOSCALING_H
 
+#include "service/on_demand.h"
 #include "shoal/core.h"
 
 /* Returns true if this node decides for the autoscaler with this key. O(members). */
 bool core_coordinates_autoscaler(struct core *core, const char *key);
 
-/* Visits the keys of the namespace's Services and Ingresses whose requests wake a workload from
- * zero replicas, some of them repeatedly. The proxy holds such requests. It reports them at once,
- * in an EVENT_USAGE whose rates have `is_early` set and belong to one namespace.
- * O(autoscalers of the namespace). */
+/* Visits the keys of the namespace's Services and Ingresses whose requests wake the workload
+ * `target_key` from zero replicas, some of them repeatedly. The proxy holds such requests. It
+ * reports them at once, in an EVENT_USAGE whose rates have `is_early` set and belong to one
+ * namespace. O(autoscalers of the namespace). */
 void core_each_on_demand(const struct core *core, const char *namespace_name,
-                         void (*visit)(void *context, const char *key), void *context);
+                         void (*visit)(void *context, const char *key, const char *target_key),
+                         void *context);
+
+/* Visits the Services whose connections wake a workload, some of them repeatedly. A NULL
+ * `namespace_name` selects all. Report their connections like requests of `counted_uid`. */
+void core_each_on_demand_service(struct core *core, const char *namespace_name,
+                                 on_demand_service_visit visit, void *context);
+/* Returns false if NetworkPolicies would keep the client from the pods that it is about to wake.
+ * O(pods) if the cluster has policies. */
+bool core_may_wake(struct core *core, const struct waking_connection *connection);
 
 /* Visits each pair of a local pod and a `Pods` metric of its autoscaler. `identifier` is the
  * MetricIdentifier, valid during the call. Report the values in the `metrics` of an EVENT_USAGE,

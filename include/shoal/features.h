@@ -10,5 +10,7 @@
 #define CORE_FEATURE_STORAGE_CLASSES 13
 /* Leases are extended in the voters' memory (proto/registers.md 5.5). */
 #define CORE_FEATURE_LEASE_EXTENSIONS 13
+/* Every node reports the connections to Services that scale to zero (docs/adr/0203). */
+#define CORE_FEATURE_WAKING_CONNECTIONS 13
 
 #endif

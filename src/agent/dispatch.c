@@ -28,7 +28,7 @@
 
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
-    bool pod, pod_files, pull_credentials, clones, volumes, challenges;
+    bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -40,7 +40,7 @@ static const struct dependents {
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
-    [MODEL_KIND_INGRESS] = {.ingresses = INGRESS_SCOPE_OBJECT},
+    [MODEL_KIND_INGRESS] = {.autoscalers = true, .ingresses = INGRESS_SCOPE_OBJECT},
     [MODEL_KIND_SERVICE] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
@@ -78,9 +78,11 @@ static void update_dependents(struct agent *agent, const char *text)
         volume_review_soon(agent);
         filesystems_review_soon(agent);
     }
-    ingress_proxy_object_changed(agent, &key,
-                                 model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND
-                                                                     : dependents->ingresses);
+    const enum ingress_scope scope =
+        model_kind_info(key.kind)->scalable ? INGRESS_SCOPE_ON_DEMAND : dependents->ingresses;
+    if (scope == INGRESS_SCOPE_ON_DEMAND || dependents->autoscalers)
+        services_autoscaling_changed(agent, key.namespace_name);
+    ingress_proxy_object_changed(agent, &key, scope);
 }
 
 static void on_object(struct agent *agent, struct bytes key)

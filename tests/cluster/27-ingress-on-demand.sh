@@ -65,3 +65,100 @@ case_a_deployment_scales_to_zero_and_wakes_for_1000_requests() {
     machine_exec m1 shoal delete hpa/queue hpa/on-host deployment/queue deployment/on-host
     then_clean
 }
+
+# A server without a readiness probe that listens 3 s after it starts, and that only pods labeled "friend" may reach.
+# /cgi-bin/pause?N sends a line, is silent for N seconds, and sends another.
+direct_server() {
+    cat <<'YAML'
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: direct}
+data: {pause: "#!/bin/sh\nprintf 'Content-Type: text/plain\\r\\n\\r\\nfirst '; sleep $QUERY_STRING; echo last\n"}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: direct}
+spec:
+  selector: {matchLabels: {app: direct}}
+  template:
+    metadata:
+      labels: {app: direct}
+      annotations: {shoal.dev/finish-requests: "true", shoal.dev/idle-connection-seconds: "2"}
+    spec:
+      terminationGracePeriodSeconds: 300
+      volumes: [{name: scripts, configMap: {name: direct, defaultMode: 0755}}]
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [sh, -c, 'trap exit TERM; sleep 3; httpd -f -p 8080 -h /www & wait']
+        volumeMounts: [{name: scripts, mountPath: /www/cgi-bin}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: direct}
+spec: {type: NodePort, selector: {app: direct}, ports: [{port: 80, targetPort: 8080, nodePort: 30203}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: direct}
+spec: {rules: [{host: direct.example, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: direct, port: {number: 80}}}}]}}]}
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: direct}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: direct}
+  minReplicas: 0
+  maxReplicas: 1
+  behavior: {scaleDown: {stabilizationWindowSeconds: 0}}
+  metrics:
+  - type: Object
+    object:
+      describedObject: {apiVersion: v1, kind: Service, name: direct}
+      metric: {name: concurrent-requests}
+      target: {type: AverageValue, averageValue: 8}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: direct}
+spec: {podSelector: {matchLabels: {app: direct}}, ingress: [{from: [{podSelector: {matchLabels: {app: friend}}}]}]}
+YAML
+    printf -- '---\n{apiVersion: v1, kind: Pod, metadata: {name: %s, labels: {app: %s}}, spec: {terminationGracePeriodSeconds: 0,
+        containers: [{name: main, image: "shoal.example/busybox:1", command: [sleep, "9999"]}]}}\n' friend friend denied denied
+}
+
+direct_pod() { pods m1 '.items[] | select(.metadata.labels.app == "direct" and .metadata.deletionTimestamp == null) | .metadata.name'; }
+# ask_direct POD SECONDS PAUSE
+ask_direct() { machine_exec m1 shoal exec "$1" -- timeout "$2" wget -qO- "http://direct/cgi-bin/pause?$3" 2>&1 || true; }
+
+case_connections_wake_a_deployment_and_requests_outlast_its_pod() {
+    local pod stream
+    given_cluster
+    direct_server | machine_exec m1 shoal apply -f -
+    await_ready m1 3
+    expect_soon 100 "the idle Deployment has no pod" eval '[[ $(pods_of_app direct) == 0 ]]'
+    expect_no_match "the response to a denied client" 'first|refused' "$(ask_direct denied 4 0)"
+    expect_equal "the pods that it woke" 0 "$(pods_of_app direct)"
+    expect_equal "the response that wakes the Deployment" 'first last' "$(ask_direct friend 60 0)"
+    expect_no_match "the response to a denied client" first "$(ask_direct denied 2 0)"
+    pod=$(direct_pod)
+    expect_equal "a response that outlasts the idle window" 'first last' "$(ask_direct friend 120 90)"
+    expect_equal "the pod that served it" "$pod" "$(direct_pod)"
+
+    # The pause is longer than the idle time of connections, and another connection stays open without a request.
+    machine_spawn m2 idle-client bash -c "exec 3<>/dev/tcp/$(machine_address m2)/30203; sleep 50"
+    exec {stream}< <(machine_exec m6 curl -sN -m 60 -H 'Host: direct.example' "http://$(machine_address m3)/cgi-bin/pause?15")
+    read -r -d ' ' -u "$stream"
+    machine_exec m1 shoal rollout restart deployment/direct
+    expect_equal "the rest of the stream" last "$(cat <&"$stream")"
+    exec {stream}<&-
+    expect_soon 15 "the old pod stops" eval '[[ $(pods_of_app direct) == 1 && $(direct_pod) != "$pod" ]]'
+    machine_signal m2 idle-client TERM
+
+    machine_exec m1 shoal delete networkpolicy direct
+    expect_soon 120 "the Deployment is idle again" eval '[[ $(pods_of_app direct) == 0 ]]'
+    expect_equal "the response at the node port" 'first last' \
+        "$(machine_exec m6 curl -sS -m 60 "http://$(machine_address m2):30203/cgi-bin/pause?0")"
+    direct_server | machine_exec m1 shoal delete --ignore-not-found -f -
+    then_clean
+}

@@ -41,6 +41,7 @@
 #include "../../src/ingress/http/http_internal.h"
 #include "../../src/node/network/nft.h"
 #include "../../src/node/network/podnet_internal.h"
+#include "network/holding.h"
 #include "pool/pool.h"
 #include "state/problems.h"
 
@@ -123,6 +124,13 @@ int __wrap_podnet_write_service_routes(struct podnet *podnet, struct error *erro
 {
     (void)podnet, (void)error;
     return 0;
+}
+
+WRAP(hold_queue_open);
+int __wrap_hold_queue_open(struct hold_queue **ret_queue, struct error *error)
+{
+    (void)ret_queue;
+    return error_set(error, ERROR_UNSUPPORTED, "no kernel");
 }
 
 WRAP(agent_problem);

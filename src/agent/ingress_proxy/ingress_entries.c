@@ -197,8 +197,9 @@ void table_entries_of_ingress(struct agent *agent, const char *namespace_name, c
     model_ingress_fini(&ingress);
 }
 
-static void note_on_demand(void *context, const char *key)
+static void note_on_demand(void *context, const char *key, const char *target_key)
 {
+    (void)target_key;
     static const char *const prefixes[MODEL_KINDS_COUNT] = {
         [MODEL_KIND_INGRESS] = "r", [MODEL_KIND_SERVICE] = "b"};
     const char *prefix = prefixes[model_key_kind(key)->kind];

@@ -39,6 +39,15 @@ void request_rates_add(void *user, const struct request_delta *delta)
     add_rate(rates, MODEL_KIND_SERVICE, delta->service, &rate);
 }
 
+void request_rates_add_connections(void *user, const uint8_t *counted_uid, bool is_active)
+{
+    struct request_rates *rates = user;
+    MEM_GROW(rates->items, rates->count, rates->capacity);
+    struct wire_request_rate *rate = &rates->items[rates->count++];
+    *rate = (struct wire_request_rate){.concurrent_milli = is_active ? 1 : 0};
+    memcpy(rate->object_uid, counted_uid, sizeof(rate->object_uid));
+}
+
 static int compare(const void *a, const void *b)
 {
     const struct wire_request_rate *x = a, *y = b;

@@ -17,6 +17,8 @@ struct request_rates {
 /* Tells the core at once that routes of one namespace have requests, which may wake a workload. */
 void usage_report_early(struct agent *agent, const struct request_delta *deltas, size_t count);
 void request_rates_add(void *user, const struct request_delta *delta);
+/* Connections to a Service keep one pod running, but add no load: most of them may be idle. */
+void request_rates_add_connections(void *user, const uint8_t *counted_uid, bool is_active);
 /* Sums the rates per object. An Ingress has several routes, and a Service may be behind several
  * Ingresses. */
 void request_rates_add_up(struct request_rates *rates);

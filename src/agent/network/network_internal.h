@@ -3,6 +3,9 @@
 
 #include "addresses/subnet.h"
 
+/* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
+#define SERVICES_STEPS_PER_ITERATION 500
+
 struct network {
     struct subnet pod_subnet;
     /* These are NULL until opened, and stay NULL in safe mode. */
@@ -10,6 +13,7 @@ struct network {
     struct peer_paths *paths;
     struct self_test *self_test;
     struct service_feed *services;
+    struct on_demand *on_demand; /* Exists together with `services`. */
     struct policy_feed *policies;
     struct floating *floating;
     struct address lost_address; /* The previous local address, which the host no longer has. */

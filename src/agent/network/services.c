@@ -12,7 +12,9 @@
 #include "dns/message.h"
 #include "floating.h"
 #include "model/decode/address_pool.h"
+#include "network/holding.h"
 #include "network_internal.h"
+#include "on_demand.h"
 #include "policies.h"
 #include "pool/pool.h"
 #include "service/floating.h"
@@ -56,9 +58,10 @@ struct service_feed {
     struct podnet_owner *owners;
     const char **names; /* "namespace/name" of each owner. */
     size_t owners_count, owners_capacity, names_capacity;
+    uint16_t hold_queue;
     bool begin, settle;
     bool settled;
-    struct error error;
+    struct error error, hold_error;
 };
 
 /* ---- Converting a Service to frontends */
@@ -155,6 +158,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     /* A frontend of its own would open the port to other hosts that route to the cluster IP. */
     const bool is_covered = spec->all_ports && !spec->client_affinity &&
                             spec->ports[port].target_port == spec->ports[port].port;
+    const bool held = on_demand_holds(feed->agent, service, port);
     const struct {
         uint32_t ip;
         uint16_t port;
@@ -173,6 +177,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         *frontend = (struct podnet_frontend){.ip = places[i].ip,
                                              .protocol = protocol_of(spec->ports[port].protocol),
                                              .port = places[i].port,
+                                             .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
         put_backends(feed, service, port, places[i].local ? SELECT_LOCAL_READY : SELECT_READY,
@@ -388,11 +393,13 @@ static void install(void *context)
 {
     struct service_feed *feed = context;
     struct podnet *podnet = feed->agent->podnet;
+    podnet_set_hold_queue(podnet, feed->hold_queue);
     if (feed->begin)
         podnet_begin_frontends(podnet);
     if (podnet_set_frontends(podnet, feed->owners, feed->owners_count, &feed->error) == 0 &&
         feed->settle)
         (void)podnet_sync_frontends(podnet, &feed->error);
+    (void)podnet_check_holding(podnet, &feed->hold_error);
 }
 
 static void work(void *context)
@@ -442,6 +449,8 @@ static void on_worked(void *context)
         return;
     bool failed = error->code != ERROR_NONE;
     agent_failure(feed->agent, "ServicesUnavailable", "Services do not work on this node", error);
+    agent_failure(feed->agent, "ConnectionsNotHeld",
+                  "connections from this node cannot wake workloads", &feed->hold_error);
     feed->settled = feed->settle && !failed;
     if (failed)
         (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
@@ -472,12 +481,16 @@ static void on_timer(uv_timer_t *timer)
     arena_clear(&feed->arena);
     feed->owners_count = 0;
     find_spared(feed);
+    if (on_demand_refresh(feed->agent))
+        feed->revision = 0;
+    feed->hold_queue = on_demand_queue(feed->agent, &feed->hold_error);
     const uint64_t node_hash = put_node_frontends(feed, services);
     /* A pod that uses its own node reads its own writes, and its connections do not hang when
      * another node fails. */
     const struct service *api = api_service_preferring(core, API_SERVICE_THIS_NODE, &feed->arena);
     if (feed->settled && feed->revision == services_revision(services) &&
-        feed->api_revision == api->revision && feed->node_hash == node_hash)
+        feed->api_revision == api->revision && feed->node_hash == node_hash &&
+        on_demand_next_outdated(feed->agent) == NULL)
         return;
     static const char *const sources[] = {"services/", "endpoints/",
                                           "endpointslices.discovery.k8s.io/", NULL};
@@ -487,6 +500,8 @@ static void on_timer(uv_timer_t *timer)
     feed->begin = !services_each_changed(services, feed->revision, visit, feed);
     if (feed->begin)
         services_each(services, NULL, visit, feed);
+    for (const struct service *outdated; (outdated = on_demand_next_outdated(feed->agent)) != NULL;)
+        (void)visit(feed, outdated);
     feed->has_api = services_find(services, api->namespace_name, api->name) == NULL;
     if (feed->has_api)
         (void)visit(feed, api);
@@ -515,6 +530,14 @@ void services_changed(struct agent *agent)
         return;
     agent->network->services->changed = true;
     wake(agent->network->services);
+}
+
+void services_autoscaling_changed(struct agent *agent, const char *namespace_name)
+{
+    if (agent->network->services == NULL)
+        return;
+    on_demand_changed(agent, namespace_name);
+    services_changed(agent);
 }
 
 void services_member_changed(struct agent *agent)
@@ -562,6 +585,7 @@ void services_open(struct agent *agent)
     loop_timer_init(agent, &feed->timer, feed);
     loop_timer_init(agent, &feed->retry_timer, feed);
     agent->network->services = feed;
+    on_demand_open(agent, services_changed);
     services_changed(agent);
 }
 
@@ -570,6 +594,7 @@ void services_close(struct agent *agent)
     if (agent->network->services == NULL)
         return;
     agent->network->services->stopped = true;
+    on_demand_close(agent);
     uv_close((uv_handle_t *)&agent->network->services->timer, NULL);
     uv_close((uv_handle_t *)&agent->network->services->retry_timer, NULL);
 }
@@ -594,6 +619,7 @@ void services_release(struct agent *agent)
         return;
     if (feed->has_api)
         hand_over_api(feed);
+    on_demand_free(agent);
     arena_fini(&feed->arena);
     mem_free(feed->owners);
     mem_free(feed->names);

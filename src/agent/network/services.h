@@ -6,9 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
-#define SERVICES_STEPS_PER_ITERATION 500
-
 struct agent;
 
 /* Call it after `network_start_reconciling`. */
@@ -16,6 +13,8 @@ void services_open(struct agent *agent);
 /* Schedules an update. Called for EFFECT_SERVICES, and when the agent has synchronized with its
  * peers. */
 void services_changed(struct agent *agent);
+/* Call it when an autoscaler has changed, or an object that one may refer to. */
+void services_autoscaling_changed(struct agent *agent, const char *namespace_name);
 /* Handles a change to a member's record, which may change the API's endpoints. */
 void services_member_changed(struct agent *agent);
 /* Returns true once the kernel has had this agent's Services. */

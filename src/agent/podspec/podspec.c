@@ -1,6 +1,7 @@
 #include "podspec/podspec.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <netinet/in.h>
@@ -10,6 +11,7 @@
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/kind.h"
+#include "model/pod/finish_requests.h"
 #include "model/pod/process.h"
 #include "model/pod/user.h"
 #include "podspec/pod_table.h"
@@ -332,6 +334,20 @@ static const char *domain_of(struct podspec *podspec)
     return podspec_strdup(podspec, text);
 }
 
+/* Returns 0 if the pod does not ask to finish its requests. */
+static uint32_t idle_connection_ms_of(const struct model_pod *spec)
+{
+    const char *finishes = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FINISH_REQUESTS);
+    const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_IDLE_CONNECTION);
+    const unsigned long long seconds = text != NULL ? strtoull(text, NULL, 10) : 0;
+    if (finishes == NULL || strcmp(finishes, "true") != 0)
+        return 0;
+    /* An older agent stores the annotation without checking it. */
+    return ms_of(seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX
+                     ? (uint32_t)seconds
+                     : MODEL_IDLE_CONNECTION_S_DEFAULT);
+}
+
 static void build_pod(struct podspec *podspec, const struct podspec_place *place)
 {
     static const enum runtime_restart_policy policies[] = {
@@ -367,12 +383,14 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .hosts_extra = spec->hosts[0] != '\0' ? spec->hosts : NULL,
         .restart_policy = policies[spec->restart_policy],
         .grace_ms = ms_of(spec->grace_seconds),
+        .idle_connection_ms = idle_connection_ms_of(spec),
         .memory_request_bytes = model_pod_memory_request_bytes(spec),
         .active_ms_max = (uint64_t)spec->active_deadline_seconds * 1000,
     };
 }
 
-/* Lists the host ports to forward to the pod. A pod on the host network needs none. */
+/* Lists the host ports to forward to the pod. A pod on the host network needs none, and they only
+ * identify its connections. */
 static int build_ports(struct podspec *podspec, struct error *error)
 {
     static const uint8_t protocols[] = {
@@ -386,7 +404,8 @@ static int build_ports(struct podspec *podspec, struct error *error)
     for (size_t i = 0; i < spec->containers_count; i++)
         total += spec->containers[i].ports_count;
     struct runtime_port *ports = arena_alloc(&podspec->arena, total + 1, sizeof(*ports));
-    for (size_t i = 0; i < spec->containers_count && !spec->host_network; i++)
+    const bool needs_ports = !spec->host_network || podspec->pod.idle_connection_ms > 0;
+    for (size_t i = 0; i < spec->containers_count && needs_ports; i++)
         for (size_t j = 0; j < spec->containers[i].ports_count; j++) {
             const struct model_port *port = &spec->containers[i].ports[j];
             if (port->host_port == 0)

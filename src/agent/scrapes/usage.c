@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "ingress_proxy/request_rates.h"
+#include "network/on_demand.h"
 #include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 #include "scrapes/scrapes.h"
@@ -44,6 +45,7 @@ static void on_timer(uv_timer_t *timer)
     agent->usage_boot_ms = now_boot_ms;
     runtime_each_usage(agent->runtime, false, add_pod, &pod_usages);
     ingress_proxy_each_request_delta(agent, request_rates_add, &rates);
+    on_demand_each_activity(agent, request_rates_add_connections, &rates);
     request_rates_add_up(&rates);
     const struct wire_usage usage = {.usages = pod_usages.items,
                                      .usages_count = pod_usages.count,

@@ -84,6 +84,8 @@ static const struct {
                           "the firewall of {name}."},
     {"PodTrafficUnencrypted",
      "Load the wireguard module on both nodes and restart their agents, or use private addresses."},
+    {"ConnectionsNotHeld",
+     "Install the kernel modules nfnetlink_queue and nft_queue on {name}, and restart its agent."},
     {"PoliciesNotEnforced", fix_nftables},
     {"ServicesUnavailable", fix_nftables},
     {"ServicePortInUse",

@@ -35,6 +35,9 @@ struct pod {
     uint16_t port;
     size_t listed_count; /* Backends that list the pod. */
     size_t taking_count; /* Backends that send it new requests. */
+    /* It is terminating or not Ready. It keeps no idle connection, because its node may be waiting
+     * for those to close. */
+    bool is_leaving;
     struct idle_queue idle;
     size_t idle_count;
     struct h2_pod *h2; /* The connection for new requests, or NULL. */
@@ -112,7 +115,7 @@ static void close_idle(struct pod *pod)
 
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream)
 {
-    if (pod->taking_count == 0 || pod->idle_count >= IDLE_COUNT_MAX) {
+    if (pod->taking_count == 0 || pod->is_leaving || pod->idle_count >= IDLE_COUNT_MAX) {
         stream_close(stream);
         return;
     }
@@ -173,8 +176,10 @@ static struct pod *find_or_add_pod(struct backends *backends, uint32_t ip, uint1
 
 static void drop_unneeded(struct backends *backends, struct pod *pod)
 {
-    if (pod->taking_count == 0)
+    if (pod->taking_count == 0 || pod->is_leaving)
         close_idle(pod);
+    if (pod->is_leaving && pod->balance.open_count == 0)
+        h2_pod_free(pod->h2);
     if (pod->listed_count > 0 || pod->balance.open_count > 0)
         return;
     RB_REMOVE(pods, &backends->pods, pod);
@@ -235,6 +240,7 @@ static bool list_pods(struct backends *backends, struct backend *backend, struct
         struct pod *pod = find_or_add_pod(backends, ip, port);
         pod->listed_count++;
         pod->taking_count += takes;
+        pod->is_leaving = role != INGRESS_POD_READY;
         backend->ready_count += role == INGRESS_POD_READY;
         MEM_GROW(backend->listed, backend->listed_count, listed_capacity);
         backend->listed[backend->listed_count++] = pod;
@@ -271,6 +277,11 @@ bool backends_set(struct backends *backends, struct bytes key, struct bytes valu
 bool pod_is_removed(const struct pod *pod)
 {
     return pod->listed_count == 0;
+}
+
+bool pod_is_leaving(const struct pod *pod)
+{
+    return pod->is_leaving || pod_is_removed(pod);
 }
 
 struct backend *backends_hold(struct backends *backends, const char *key)

@@ -33,6 +33,8 @@ struct pod *backend_choose(struct backends *backends, struct backend *backend, u
 void pod_leave(struct backends *backends, struct pod *pod);
 /* Returns true if the pod is no longer in the table. */
 bool pod_is_removed(const struct pod *pod);
+/* Returns true if the pod is removed, terminating or not Ready. */
+bool pod_is_leaving(const struct pod *pod);
 /* Deprioritizes the pod for a few seconds after a failed connection attempt. */
 void pod_connect_failed(struct backends *backends, struct pod *pod);
 

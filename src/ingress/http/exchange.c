@@ -485,10 +485,12 @@ bool exchange_is_too_slow(const struct downstream *client)
 }
 
 /* A pod also leaves the table when a selector changes, and then finishes its requests. A dead node
- * is different only in that it acknowledges nothing. */
+ * is different only in that it acknowledges nothing. The probes also show the node of a terminating
+ * pod that the request is still open (docs/adr/0203). */
 void exchange_check_pod(struct downstream *client)
 {
-    if (client->pod == NULL || !pod_is_removed(client->pod) || stream_probe(client->upstream))
+    if (client->pod == NULL || !pod_is_leaving(client->pod) || stream_probe(client->upstream) ||
+        !pod_is_removed(client->pod))
         return;
     if (client->responded)
         /* Close the connection, so that the client can tell that the response is incomplete. */

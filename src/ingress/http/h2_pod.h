@@ -11,7 +11,7 @@ struct h2_pod;
  * is reset to NULL when the connection accepts no more requests. */
 struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
-/* Call this when the pod is freed. The connection closes once no stream remains. Accepts NULL. */
+/* Resets the link. The connection closes once no stream remains. Accepts NULL. */
 void h2_pod_free(struct h2_pod *pod);
 
 #endif

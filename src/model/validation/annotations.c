@@ -1,6 +1,7 @@
 /* Validates the annotations and labels under shoal.dev/ in every ObjectMeta, including templates,
  * because they change Shoal's behavior. Code that reads them must still tolerate any value, because
  * an older version may have stored the object. */
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -22,6 +23,7 @@
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
 #include "model/pod/compose_settings.h"
+#include "model/pod/finish_requests.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/user.h"
@@ -45,6 +47,12 @@ static bool is_number(const char *text)
 {
     size_t length = strlen(text);
     return length > 0 && length <= NUMBER_DIGITS_MAX && strspn(text, "0123456789") == length;
+}
+
+static bool is_idle_seconds(const char *text)
+{
+    const unsigned long long seconds = is_number(text) ? strtoull(text, NULL, 10) : 0;
+    return seconds > 0 && seconds <= MODEL_IDLE_CONNECTION_S_MAX;
 }
 
 static bool is_time(const char *text)
@@ -192,6 +200,9 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_ALL_PORTS, FLAG},
     {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, FLAG},
     {PREFIX "gang", FLAG},
+    {MODEL_ANNOTATION_FINISH_REQUESTS, FLAG},
+    {MODEL_ANNOTATION_IDLE_CONNECTION, .fits = is_idle_seconds,
+     .expected = "a number of seconds from 1 to 86400"},
     {PREFIX "restart-on-change", FLAG},
     {MODEL_ANNOTATION_CANARY_MIRROR, FLAG},
     {MODEL_ANNOTATION_CANARY_ERRORS, .fits = is_percent,

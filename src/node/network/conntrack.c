@@ -1,18 +1,25 @@
-/* Deletes stale conntrack entries. A flow keeps the NAT of its first packet, so a client that
- * keeps sending would never reach a new pod on that port. */
+/* Finds open connections, and deletes stale conntrack entries. A flow keeps the NAT of its first
+ * packet, so a client that keeps sending would never reach a new pod on that port. */
 #include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <netinet/in.h>
 
 #include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netlink/attr.h>
 #include <netlink/msg.h>
 
 #include "base/assert.h"
+#include "base/bisect.h"
+#include "base/memory.h"
+#include "network/holding.h"
 #include "os/file.h"
 #include "podnet_internal.h"
 
@@ -24,6 +31,14 @@
 
 #define DUMP_BYTES_MAX  32768
 #define UNANSWERED_MASK ((uint32_t)IPS_SEEN_REPLY | (uint32_t)IPS_DST_NAT)
+#define ACTIVE_MASK     ((uint32_t)IPS_ASSURED | (uint32_t)IPS_DST_NAT)
+
+/* A closed connection counts as active for this long, and a silent one for that long. */
+#define CLOSED_S_MAX 15
+#define SILENT_S_MAX 3600
+/* While data is unacknowledged, the kernel lowers the timeout of a connection to this. */
+#define UNACKNOWLEDGED_S 300
+#define DESTINATIONS_MAX 65536
 
 static struct nl_msg *new_message(int type, int flags)
 {
@@ -60,21 +75,20 @@ static int request_flows(struct nl_sock *socket, uint32_t ip, uint16_t port)
     return code;
 }
 
+static struct nlattr *nested_in(struct nlattr *parent, int type)
+{
+    return parent != NULL ? nla_find(nla_data(parent), nla_len(parent), type) : NULL;
+}
+
 static uint32_t address_in(struct nlattr *tuple, int which)
 {
-    struct nlattr *ip =
-        tuple != NULL ? nla_find(nla_data(tuple), nla_len(tuple), CTA_TUPLE_IP) : NULL;
-    struct nlattr *address = ip != NULL ? nla_find(nla_data(ip), nla_len(ip), which) : NULL;
+    struct nlattr *address = nested_in(nested_in(tuple, CTA_TUPLE_IP), which);
     return address != NULL ? ntohl(nla_get_u32(address)) : 0;
 }
 
-static uint16_t source_port_in(struct nlattr *tuple)
+static uint16_t port_in(struct nlattr *tuple, int which)
 {
-    struct nlattr *protocol =
-        tuple != NULL ? nla_find(nla_data(tuple), nla_len(tuple), CTA_TUPLE_PROTO) : NULL;
-    struct nlattr *port = protocol != NULL
-                              ? nla_find(nla_data(protocol), nla_len(protocol), CTA_PROTO_SRC_PORT)
-                              : NULL;
+    struct nlattr *port = nested_in(nested_in(tuple, CTA_TUPLE_PROTO), which);
     return port != NULL ? ntohs(nla_get_u16(port)) : 0;
 }
 
@@ -103,7 +117,7 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
     uint32_t reply_source = address_in(reply, CTA_IP_V4_SRC);
-    uint16_t port = source_port_in(reply);
+    uint16_t port = port_in(reply, CTA_PROTO_SRC_PORT);
     if (frontend->ip != 0
             ? to != frontend->ip
             : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_local_address(to))
@@ -126,12 +140,15 @@ static bool is_unanswered(const struct podnet *podnet, struct nlmsghdr *header,
 
 /* Selects the stale flows of `frontend`, or else unanswered ones, or else those of a host port. */
 struct flow_query {
+    struct podnet *podnet;
     const struct frontend *frontend;
     bool unanswered;
 };
 
-static void forget_flow(struct podnet *podnet, struct flow_query query, struct nlmsghdr *header)
+static void forget_flow(void *context, struct nlmsghdr *header)
 {
+    const struct flow_query query = *(struct flow_query *)context;
+    struct podnet *podnet = query.podnet;
     struct nlattr *original = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_ORIG);
     struct nlattr *reply = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_REPLY);
     if (original == NULL ||
@@ -148,18 +165,18 @@ static void forget_flow(struct podnet *podnet, struct flow_query query, struct n
 
 /* Processes one part of the dump and returns false at its end. Errors from deleting expired flows
  * are ignored. */
-static bool read_flows(struct podnet *podnet, struct flow_query query)
+static bool read_flows(struct nl_sock *socket,
+                       void (*visit)(void *context, struct nlmsghdr *header), void *context)
 {
     _Alignas(struct nlmsghdr) uint8_t response[DUMP_BYTES_MAX];
-    ssize_t size_bytes =
-        recv(nl_socket_get_fd(podnet->flows_socket), response, sizeof(response), MSG_DONTWAIT);
+    ssize_t size_bytes = recv(nl_socket_get_fd(socket), response, sizeof(response), MSG_DONTWAIT);
     if (size_bytes <= 0)
         return size_bytes < 0 && errno == EINTR;
     int rest_bytes = (int)size_bytes;
     for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)response;
          nlmsg_ok(header, rest_bytes); header = nlmsg_next(header, &rest_bytes))
         if (NFNL_SUBSYS_ID(header->nlmsg_type) == NFNL_SUBSYS_CTNETLINK)
-            forget_flow(podnet, query, header);
+            visit(context, header);
     return true;
 }
 
@@ -169,21 +186,30 @@ static void forget(struct podnet *podnet, uint16_t port, const struct frontend *
     if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, ip, port) < 0)
         return;
     /* No need to poll: each read makes the kernel queue the next part of the dump. */
-    while (read_flows(podnet, (struct flow_query){.frontend = frontend})) {
+    while (read_flows(podnet->flows_socket, forget_flow,
+                      &(struct flow_query){.podnet = podnet, .frontend = frontend})) {
     }
+}
+
+/* Requests the flows whose status has these `bits` within `mask`. Kernels before 5.15 ignore the
+ * filter and send all flows. */
+static int request_by_status(struct nl_sock *socket, uint32_t bits, uint32_t mask)
+{
+    struct nl_msg *message = new_message(IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+    ASSERT(nla_put_u32(message, CTA_STATUS, htonl(bits)) == 0 &&
+           nla_put_u32(message, CTA_STATUS_MASK, htonl(mask)) == 0);
+    int code = nl_send_auto(socket, message);
+    nlmsg_free(message);
+    return code;
 }
 
 void podnet_forget_unanswered_flows(struct podnet *podnet)
 {
-    if (podnet->flows_socket == NULL)
+    struct flow_query query = {.podnet = podnet, .unanswered = true};
+    if (podnet->flows_socket == NULL ||
+        request_by_status(podnet->flows_socket, 0, UNANSWERED_MASK) < 0)
         return;
-    /* Kernels before 5.15 ignore this filter and send all flows. */
-    struct nl_msg *message = new_message(IPCTNL_MSG_CT_GET, NLM_F_DUMP);
-    ASSERT(nla_put_u32(message, CTA_STATUS, 0) == 0 &&
-           nla_put_u32(message, CTA_STATUS_MASK, htonl(UNANSWERED_MASK)) == 0);
-    int code = nl_send_auto(podnet->flows_socket, message);
-    nlmsg_free(message);
-    while (code >= 0 && read_flows(podnet, (struct flow_query){.unanswered = true})) {
+    while (read_flows(podnet->flows_socket, forget_flow, &query)) {
     }
 }
 
@@ -195,4 +221,83 @@ void podnet_forget_flows(struct podnet *podnet, uint16_t port)
 void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *frontend)
 {
     forget(podnet, frontend->port, frontend);
+}
+
+/* ---- Active connections */
+
+struct active_flows {
+    /* Each packet resets the timeout of its connection to one of these, which reveals its age. */
+    uint64_t established_s, time_wait_s;
+    struct active_destination *items; /* Sorted. */
+    size_t count, capacity;
+};
+
+static int read_timeout(const char *path, uint64_t *ret_s, struct error *error)
+{
+    char text[32];
+    if (file_read_string(AT_FDCWD, path, text, sizeof(text)) <= 0)
+        return error_set(error, ERROR_UNSUPPORTED, "cannot read %s", path);
+    *ret_s = strtoull(text, NULL, 10);
+    return 0;
+}
+
+static bool is_active_flow(const struct active_flows *flows, struct nlmsghdr *header)
+{
+    struct nlattr *status = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_STATUS);
+    struct nlattr *timeout = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TIMEOUT);
+    struct nlattr *protocol = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_PROTOINFO);
+    struct nlattr *state =
+        nested_in(nested_in(protocol, CTA_PROTOINFO_TCP), CTA_PROTOINFO_TCP_STATE);
+    if (status == NULL || timeout == NULL || state == NULL ||
+        (ntohl(nla_get_u32(status)) & ACTIVE_MASK) != ACTIVE_MASK)
+        return false;
+    const uint64_t left_s = ntohl(nla_get_u32(timeout));
+    if (nla_get_u8(state) == TCP_CONNTRACK_ESTABLISHED)
+        return left_s <= UNACKNOWLEDGED_S || left_s + SILENT_S_MAX >= flows->established_s;
+    return nla_get_u8(state) != TCP_CONNTRACK_TIME_WAIT ||
+           left_s + CLOSED_S_MAX >= flows->time_wait_s;
+}
+
+static uint64_t destination_key(struct active_destination destination)
+{
+    return (uint64_t)destination.ip << 16 | destination.port;
+}
+
+static void note_active_flow(void *context, struct nlmsghdr *header)
+{
+    struct active_flows *flows = context;
+    struct nlattr *original = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_ORIG);
+    const struct active_destination to = {address_in(original, CTA_IP_V4_DST),
+                                          port_in(original, CTA_PROTO_DST_PORT)};
+    size_t at;
+    BISECT(at, flows->count, destination_key(flows->items[at]) < destination_key(to));
+    if ((at < flows->count && destination_key(flows->items[at]) == destination_key(to)) ||
+        flows->count == DESTINATIONS_MAX || !is_active_flow(flows, header))
+        return;
+    MEM_GROW(flows->items, flows->count, flows->capacity);
+    memmove(&flows->items[at + 1], &flows->items[at], (flows->count++ - at) * sizeof(to));
+    flows->items[at] = to;
+}
+
+int podnet_active_destinations(struct active_destination **ret_items, size_t *ret_count,
+                               struct error *error)
+{
+    struct active_flows flows = {.items = NULL};
+    if (read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established",
+                     &flows.established_s, error) < 0 ||
+        read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_time_wait",
+                     &flows.time_wait_s, error) < 0)
+        return -1;
+    /* A socket of its own, so that a long walk does not hold the lock of the pod network. */
+    struct nl_sock *socket = nl_socket_alloc();
+    ASSERT(socket != NULL);
+    int code = nl_connect(socket, NETLINK_NETFILTER);
+    if (code == 0)
+        code = request_by_status(socket, ACTIVE_MASK, ACTIVE_MASK);
+    while (code >= 0 && read_flows(socket, note_active_flow, &flows)) {
+    }
+    nl_socket_free(socket);
+    *ret_items = flows.items;
+    *ret_count = flows.count;
+    return code < 0 ? podnet_nl_error(error, code, "connection tracking") : 0;
 }

@@ -12,6 +12,7 @@ network_lib = static_library('network', combine ? units : files(
     'forwarding_rules.c',
     'gateway.c',
     'guard_rules.c',
+    'hold_queue.c',
     'host_address.c',
     'host_ports.c',
     'ip_pool.c',

@@ -198,6 +198,9 @@ void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port
 void nft_reject(struct nft *nft, bool tcp);
 /* `verdict` is NF_ACCEPT, NF_DROP, NFT_RETURN, or NFT_JUMP to `chain`. */
 void nft_verdict(struct nft *nft, int verdict, const char *chain);
+/* Passes the packet to a netfilter queue. Some kernels have only the target of iptables for that
+ * (xt_NFQUEUE, through nft_compat). */
+void nft_queue(struct nft *nft, uint16_t number, bool uses_xtables);
 /* Sets `bits` in the conntrack mark, and keeps its other bits. */
 void nft_mark_connection(struct nft *nft, uint32_t bits);
 

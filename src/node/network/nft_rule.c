@@ -6,6 +6,8 @@
 
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 #include <linux/netfilter/nf_nat.h>
+#include <linux/netfilter/nf_tables_compat.h>
+#include <linux/netfilter/xt_NFQUEUE.h>
 #include <linux/rtnetlink.h>
 #include <netlink/attr.h>
 #include <netlink/msg.h>
@@ -440,6 +442,20 @@ void nft_reject(struct nft *nft, bool tcp)
     nft_put_u32(nft->message, NFTA_REJECT_TYPE, tcp ? NFT_REJECT_TCP_RST : NFT_REJECT_ICMP_UNREACH);
     if (!tcp)
         ASSERT(nla_put_u8(nft->message, NFTA_REJECT_ICMP_CODE, port_unreachable) == 0);
+    end(nft, expression);
+}
+
+void nft_queue(struct nft *nft, uint16_t number, bool uses_xtables)
+{
+    const struct xt_NFQ_info target = {.queuenum = number};
+    struct expression expression = begin(nft, uses_xtables ? "target" : "queue");
+    if (uses_xtables) {
+        nft_put_text(nft->message, NFTA_TARGET_NAME, "NFQUEUE");
+        nft_put_u32(nft->message, NFTA_TARGET_REV, 0);
+        ASSERT(nla_put(nft->message, NFTA_TARGET_INFO, sizeof(target), &target) == 0);
+    } else {
+        ASSERT(nla_put_u16(nft->message, NFTA_QUEUE_NUM, htons(number)) == 0);
+    }
     end(nft, expression);
 }
 

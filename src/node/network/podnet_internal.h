@@ -69,7 +69,7 @@ struct frontend {
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool inside_only, sticky, masqueraded;
+    bool inside_only, sticky, masqueraded, held;
     uint32_t sticky_timeout_s;
     uint32_t buckets_count;
     struct podnet_backend *buckets;
@@ -105,6 +105,8 @@ struct podnet {
     struct frontend *frontends; /* Sorted by owner. */
     size_t frontends_count, frontends_capacity;
     bool frontends_synced; /* The Services table matches `frontends`. */
+    uint16_t hold_queue;   /* 0 if there is none. */
+    bool lacks_queues;     /* The kernel rejected the rule for `hold_queue`. */
     bool frontends_dirty, service_routes_dirty;
     bool has_policies; /* A policy table exists, possibly from a previous agent. */
     /* The NetworkPolicy table must be rewritten: another program changed it, or its node list is
@@ -267,6 +269,8 @@ uint32_t podnet_buckets_for(size_t backends_count);
 void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add);
 /* Adds or deletes a frontend's element in the masquerade set. */
 void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add);
+/* Adds or deletes a frontend's element in the set of held ones. */
+void podnet_put_held(struct nft *nft, const struct frontend *frontend, bool add);
 struct frontend_key podnet_frontend_key(const struct frontend *frontend);
 
 /* ---- affinity_rules.c */

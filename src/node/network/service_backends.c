@@ -100,6 +100,7 @@ static struct frontend build_frontend(const uint8_t owner[static 16],
                                 .sticky = wanted->sticky,
                                 .sticky_timeout_s = wanted->sticky ? wanted->sticky_timeout_s : 0,
                                 .masqueraded = wanted->masqueraded,
+                                .held = wanted->held,
                                 .buckets_count = podnet_buckets_for(wanted->backends_count)};
     memcpy(frontend.owner, owner, sizeof(frontend.owner));
     frontend.buckets = MEM_NEW_ARRAY(struct podnet_backend, frontend.buckets_count + 1);
@@ -180,6 +181,8 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
                 podnet_put_bucket(nft, before, j, false);
         if (before->masqueraded && (after == NULL || !after->masqueraded))
             podnet_put_masqueraded(nft, before, false);
+        if (before->held && (after == NULL || !after->held))
+            podnet_put_held(nft, before, false);
         if (before->sticky_timeout_s > 0 && !keeps_timeout(before, after))
             podnet_put_timeout(nft, before, false);
     }
@@ -198,6 +201,8 @@ static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[stat
                 podnet_put_bucket(nft, after, j, true);
         if (after->masqueraded && (before == NULL || !before->masqueraded))
             podnet_put_masqueraded(nft, after, true);
+        if (after->held && (before == NULL || !before->held))
+            podnet_put_held(nft, after, true);
         if (after->sticky_timeout_s > 0 && !keeps_timeout(before, after))
             podnet_put_timeout(nft, after, true);
     }

@@ -2,11 +2,14 @@
  * pod_rules.c, so that the previous agent's rules stay in effect until a restarted agent knows all
  * pods. In `nft list ruleset` syntax, with the Service range 10.96.0.0/12:
  *
- *   chain virtual {   # one rule per bucket count in `spreads`; here 16
+ *   chain virtual {
+ *       ip daddr . meta l4proto . th dport @held queue to 21320   # with a hold queue
+ *       # One rule per bucket count in `spreads`; here 16:
  *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
  *           map @buckets }
  *   chain node {   # node-wide ports use the key 0.0.0.0
  *       ip daddr 10.1.2.1 th dport 53 return   # DNS on the gateway, TCP and UDP
+ *       0.0.0.0 . meta l4proto . th dport @held queue to 21320
  *       dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
  *   chain inside { the same with 0.0.0.1 }     # ports only for the host and its pods
  *   chain all-ports { dnat ip to ip daddr . numgen random ... map @addresses }
@@ -36,6 +39,7 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "network/holding.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -76,6 +80,14 @@ static const struct nft_set masqueraded_set = {
     .name = "masqueraded",
     .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
     .key_bytes = 12};
+
+static const struct nft_set held_set = {
+    .name = "held",
+    .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
+    .key_bytes = 12};
+
+/* The ways to pass packets to the hold queue, in the order in which they are tried. */
+enum queue_rule { QUEUE_RULE_NATIVE, QUEUE_RULE_XTABLES, QUEUE_RULE_NONE };
 
 static const struct nft_chain chains[] = {
     {.name = "virtual"},
@@ -272,11 +284,24 @@ static void put_rejection(const struct podnet *podnet, struct nft *nft, const ch
     nft_rule_end(nft);
 }
 
-static void put_rules(const struct podnet *podnet, struct nft *nft)
+static void put_hold(const struct podnet *podnet, struct nft *nft, const char *chain,
+                     enum queue_rule rule)
+{
+    if (rule == QUEUE_RULE_NONE)
+        return;
+    begin_frontend_rule(nft, chain);
+    nft_match_set(nft, held_set.name, 0, true);
+    nft_queue(nft, podnet->hold_queue, rule == QUEUE_RULE_XTABLES);
+    nft_rule_end(nft);
+}
+
+static void put_rules(const struct podnet *podnet, struct nft *nft, enum queue_rule queue_rule)
 {
     static const char *const names[] = {"virtual", "node", "inside"};
     put_name_server(podnet, nft, "node");
     put_name_server(podnet, nft, "inside");
+    put_hold(podnet, nft, "virtual", queue_rule);
+    put_hold(podnet, nft, "node", queue_rule);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         put_spreads(nft, names[i]);
     put_jumps(podnet, nft, "prerouting", PODNET_LINK_PREFIX);
@@ -346,14 +371,26 @@ void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_
         put_element(nft, &buckets_map, &storage, &storage.data, add);
 }
 
-void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add)
+/* Adds or deletes a frontend in a set that does not distinguish `inside_only`. */
+static void put_frontend_element(struct nft *nft, const struct nft_set *set,
+                                 const struct frontend *frontend, bool add)
 {
     const struct frontend_key storage = {.ip = htonl(frontend->ip),
                                          .protocol = {frontend->protocol},
                                          .port = {htons(frontend->port)}};
-    put_element(
+    put_element(nft, set, &storage, NULL, add);
+}
+
+void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add)
+{
+    put_frontend_element(
         nft, frontend->protocol == PODNET_ALL_PORTS ? &masqueraded_addresses_set : &masqueraded_set,
-        &storage, NULL, add);
+        frontend, add);
+}
+
+void podnet_put_held(struct nft *nft, const struct frontend *frontend, bool add)
+{
+    put_frontend_element(nft, &held_set, frontend, add);
 }
 
 /* ---- Table */
@@ -372,7 +409,8 @@ int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error
     return result < 0 ? error_prefix(error, "Services") : 0;
 }
 
-int podnet_write_frontends(struct podnet *podnet, struct error *error)
+static int write_services_table(struct podnet *podnet, enum queue_rule queue_rule,
+                                struct error *error)
 {
     char name[FRONTENDS_NAME_BYTES];
     struct nft nft;
@@ -384,19 +422,33 @@ int podnet_write_frontends(struct podnet *podnet, struct error *error)
     nft_set(&nft, &masqueraded_set);
     nft_set(&nft, &addresses_map);
     nft_set(&nft, &masqueraded_addresses_set);
+    nft_set(&nft, &held_set);
     podnet_put_affinity_maps(&nft);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
-    put_rules(podnet, &nft);
+    put_rules(podnet, &nft, queue_rule);
     for (size_t i = 0; i < podnet->frontends_count; i++) {
         for (uint32_t j = 0; j < podnet->frontends[i].buckets_count; j++)
             podnet_put_bucket(&nft, &podnet->frontends[i], j, true);
         if (podnet->frontends[i].masqueraded)
             podnet_put_masqueraded(&nft, &podnet->frontends[i], true);
+        if (podnet->frontends[i].held)
+            podnet_put_held(&nft, &podnet->frontends[i], true);
         if (podnet->frontends[i].sticky_timeout_s > 0)
             podnet_put_timeout(&nft, &podnet->frontends[i], true);
     }
-    int result = podnet_commit_frontends(podnet, &nft, error);
+    return podnet_commit_frontends(podnet, &nft, error);
+}
+
+int podnet_write_frontends(struct podnet *podnet, struct error *error)
+{
+    for (enum queue_rule rule = 0; rule < QUEUE_RULE_NONE && podnet->hold_queue != 0; rule++) {
+        struct error ignored = ERROR_INIT;
+        podnet->lacks_queues = write_services_table(podnet, rule, &ignored) < 0;
+        if (!podnet->lacks_queues)
+            return 0;
+    }
+    int result = write_services_table(podnet, QUEUE_RULE_NONE, error);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         return error_set(
             error, ERROR_UNSUPPORTED,
@@ -423,4 +475,19 @@ bool podnet_is_frontends_table(const struct podnet *podnet, const char *table)
     char name[FRONTENDS_NAME_BYTES];
     podnet_name_frontends(podnet, name);
     return strcmp(name, table) == 0;
+}
+
+void podnet_set_hold_queue(struct podnet *podnet, uint16_t number)
+{
+    pthread_mutex_lock(&podnet->lock);
+    podnet->hold_queue = number;
+    pthread_mutex_unlock(&podnet->lock);
+}
+
+int podnet_check_holding(struct podnet *podnet, struct error *error)
+{
+    pthread_mutex_lock(&podnet->lock);
+    const bool fails = podnet->hold_queue != 0 && podnet->lacks_queues;
+    pthread_mutex_unlock(&podnet->lock);
+    return fails ? error_set(error, ERROR_UNSUPPORTED, "the kernel lacks the module nft_queue") : 0;
 }

@@ -62,7 +62,7 @@ enum container_stage {
     CONTAINER_DONE,
 };
 
-enum stop_stage { STOP_NOT, STOP_HOOK, STOP_TERM, STOP_KILL };
+enum stop_stage { STOP_NOT, STOP_REQUESTS, STOP_HOOK, STOP_TERM, STOP_KILL };
 
 /* A container's exit status, kept while a worker job checks its cgroup for OOM kills. */
 struct container_exit {
@@ -150,7 +150,8 @@ struct managed_pod {
     struct deadline timer;
     uint32_t retry_ms;
     uint64_t stop_began_ms; /* Event loop time; 0 if an earlier agent began stopping the pod. */
-    struct deadline transient_timer; /* Set while the status of a new pod may be transient. */
+    struct open_requests *open_requests; /* NULL until a stop waits for them. */
+    struct deadline transient_timer;     /* Set while the status of a new pod may be transient. */
     struct deadline active_deadline;
     boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];

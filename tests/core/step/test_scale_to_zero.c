@@ -157,9 +157,10 @@ static void fall_idle(void)
     ck_assert_uint_eq(pods_count(), 0);
 }
 
-static void note_on_demand(void *context, const char *key)
+static void note_on_demand(void *context, const char *key, const char *target_key)
 {
     ck_assert_str_eq(key, SERVICE);
+    ck_assert_str_eq(target_key, DEPLOYMENT);
     *(bool *)context = true;
 }
 
@@ -173,7 +174,7 @@ static bool holds_requests(void)
 static void setup(void)
 {
     char service[] = "{'apiVersion':'v1','kind':'Service','metadata':{'name':'web'},'spec':{"
-                     "'selector':{'app':'web'},'ports':[{'port':80}]}}";
+                     "'clusterIP':'10.96.1.1','selector':{'app':'web'},'ports':[{'port':80}]}}";
     memset(open_counts, 0, sizeof(open_counts));
     gauge_total = 0;
     cluster_init(&c, NODES, 1000);
@@ -461,6 +462,108 @@ START_TEST(replicas_follow_a_scraped_gauge)
 }
 END_TEST
 
+static void wake_with_slow_start(void)
+{
+    fall_idle();
+    c.pods_stay_unready = true;
+    request_arrives(0);
+    cluster_run(&c, 1000);
+    open_counts[0] = 0;
+}
+
+START_TEST(the_idle_window_starts_when_the_pod_is_ready)
+{
+    wake_with_slow_start();
+    const uint64_t stops = stops_count();
+    run(8);
+    cluster_run(&c, (uint64_t)_i * 7000);
+    c.pods_stay_unready = false;
+    c.peers[node_with_pod()].pods[0].told = false;
+    run(2); /* The shortest window. */
+    ck_assert_uint_eq(stops_count(), stops);
+    fall_idle();
+}
+END_TEST
+
+START_TEST(a_pod_that_never_becomes_ready_stops_after_the_progress_deadline)
+{
+    wake_with_slow_start();
+    run(39);
+    ck_assert_uint_eq(pods_count(), 1);
+    run(1);
+    fall_idle();
+}
+END_TEST
+
+static void keep_service(void *context, const struct service *service, const uint8_t *counted_uid,
+                         const char *target_key)
+{
+    const struct service **found = context;
+    (void)counted_uid;
+    ck_assert_str_eq(target_key, DEPLOYMENT);
+    ck_assert_ptr_null(*found);
+    *found = service;
+}
+
+static const struct service *on_demand_service(void)
+{
+    const struct service *found = NULL;
+    core_each_on_demand_service(c.peers[1].core, NULL, keep_service, &found);
+    return found;
+}
+
+START_TEST(an_autoscaler_of_an_ingress_counts_the_services_of_its_pods)
+{
+    char ingress[] =
+        "{'apiVersion':'networking.k8s.io/v1','kind':'Ingress','metadata':{'name':'web'},"
+        "'spec':{'defaultBackend':{'service':{'name':'web','port':{'number':80}}}}}";
+    char other[] = "{'apiVersion':'v1','kind':'Service','metadata':{'name':'other'},'spec':{"
+                   "'clusterIP':'10.96.1.2','selector':{'app':'other'},'ports':[{'port':80}]}}";
+    char headless[] = "{'apiVersion':'v1','kind':'Service','metadata':{'name':'peers'},'spec':{"
+                      "'clusterIP':'None','selector':{'app':'web'},'ports':[{'port':80}]}}";
+    put("ingresses.networking.k8s.io/default/web", ingress);
+    put("services/default/other", other);
+    put("services/default/peers", headless);
+    put_autoscaler(
+        0, 0,
+        "{'type':'Object','object':{'describedObject':{'apiVersion':'networking.k8s.io/v1',"
+        "'kind':'Ingress','name':'web'},'metric':{'name':'concurrent-requests'},"
+        "'target':{'type':'AverageValue','averageValue':'10'}}}");
+    ck_assert_str_eq(on_demand_service()->name, "web");
+    put_autoscaler(1, 0, CONCURRENCY);
+    ck_assert_ptr_null(on_demand_service());
+}
+END_TEST
+
+/* The client is 192.0.2.7, and its node is 198.51.100.1. */
+static const struct {
+    const char *app, *rules;
+    bool may_wake;
+} waking_policies[] = {
+    {"web", "", false},
+    {"other", "", true},
+    {"web", "{'from':[{'podSelector':{}}]}", false},
+    {"web", "{'from':[{'ipBlock':{'cidr':'192.0.2.0/24'}}]}", true},
+    {"web", "{'from':[{'ipBlock':{'cidr':'192.0.2.0/24','except':['192.0.2.7/32']}}]}", false},
+    {"web", "{'from':[{'ipBlock':{'cidr':'198.51.100.0/24'}}]}", true},
+    {"web", "{'ports':[{'port':80}]}", true},
+    {"web", "{'ports':[{'port':81}]}", false},
+};
+
+START_TEST(a_client_that_policies_deny_wakes_nothing)
+{
+    char text[500];
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'networking.k8s.io/v1','kind':'NetworkPolicy','metadata':{'name':"
+                   "'p'},'spec':{'podSelector':{'matchLabels':{'app':'%s'}},'ingress':[%s]}}",
+                   waking_policies[_i].app, waking_policies[_i].rules);
+    put("networkpolicies.networking.k8s.io/default/p", text);
+    const struct waking_connection connection = {on_demand_service(), 0, DEPLOYMENT, 0xc0000207,
+                                                 0xc6336401};
+    ck_assert(core_may_wake(c.peers[1].core, &connection) == waking_policies[_i].may_wake);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/scale_to_zero");
@@ -483,6 +586,11 @@ int main(void)
     tcase_add_loop_test(tcase, a_deployment_that_loses_its_autoscaler_runs_again, 0, 2);
     tcase_add_test(tcase, an_external_metric_scales_to_zero_and_back);
     tcase_add_test(tcase, replicas_follow_a_scraped_gauge);
+    tcase_add_loop_test(tcase, the_idle_window_starts_when_the_pod_is_ready, 0, 2);
+    tcase_add_test(tcase, a_pod_that_never_becomes_ready_stops_after_the_progress_deadline);
+    tcase_add_test(tcase, an_autoscaler_of_an_ingress_counts_the_services_of_its_pods);
+    tcase_add_loop_test(tcase, a_client_that_policies_deny_wakes_nothing, 0,
+                        sizeof(waking_policies) / sizeof(waking_policies[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

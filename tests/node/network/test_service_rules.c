@@ -9,7 +9,9 @@
 
 #include <netinet/in.h>
 
+#include "base/memory.h"
 #include "netns.h"
+#include "network/holding.h"
 
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
 #define PODS_COUNT 2
@@ -561,6 +563,112 @@ START_TEST(the_dns_server_keeps_its_port_when_the_gateway_moves)
 }
 END_TEST
 
+/* ---- Held and active connections */
+
+static int begin_connection(const struct fixture *fixture, int from, uint32_t ip, uint16_t port)
+{
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(ip)};
+    netns_enter(from);
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    netns_enter(fixture->node);
+    ck_assert(connect(fd, (const struct sockaddr *)&to, sizeof(to)) < 0 && errno == EINPROGRESS);
+    return fd;
+}
+
+static bool is_ready(int fd, short events, int wait_ms)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = events}, 1, wait_ms) == 1;
+}
+
+static struct held_packet next_held(struct hold_queue *queue)
+{
+    struct held_packet packet;
+    ck_assert(is_ready(hold_queue_fd(queue), POLLIN, 5000) && hold_queue_receive(queue, &packet));
+    return packet;
+}
+
+static struct hold_queue *open_hold_queue(struct fixture *fixture)
+{
+    struct error error = ERROR_INIT;
+    struct hold_queue *queue, *other;
+    ck_assert_msg(hold_queue_open(&other, &error) == 0 && hold_queue_open(&queue, &error) == 0,
+                  "%s", error.message);
+    ck_assert_uint_ne(hold_queue_number(queue), hold_queue_number(other));
+    hold_queue_close(other);
+    podnet_set_hold_queue(fixture->network, hold_queue_number(queue));
+    podnet_begin_frontends(fixture->network);
+    ck_assert_msg(podnet_sync_frontends(fixture->network, &error) == 0 &&
+                      podnet_check_holding(fixture->network, &error) == 0,
+                  "%s", error.message);
+    return queue;
+}
+
+/* From a pod and from the node to the cluster IP, and from outside to a node port. */
+START_TEST(a_held_connection_reaches_the_first_backend)
+{
+    struct fixture fixture;
+    struct address peer;
+    set_up(&fixture, SOCK_STREAM);
+    struct hold_queue *queue = open_hold_queue(&fixture);
+    const int from[] = {fixture.client, fixture.node, fixture.world};
+    const uint32_t ip = _i < 2 ? VIRTUAL_IP : number_of(&fixture.node_address);
+    struct podnet_frontend frontend = virtual_port(&fixture, 0);
+    frontend.ip = _i < 2 ? VIRTUAL_IP : 0;
+    frontend.held = true;
+    set(&fixture, 1, &frontend);
+    const int fd = begin_connection(&fixture, from[_i], ip, 8000);
+    struct held_packet packet = next_held(queue);
+    ck_assert(packet.destination_ip == ip && packet.destination_port == 8000);
+    ck_assert(packet.is_from_host == (_i == 1));
+    hold_queue_release(queue, packet.id); /* Too early, so it returns. */
+    packet = next_held(queue);
+    ck_assert(!is_ready(fd, POLLOUT, 0));
+
+    frontend.held = false;
+    frontend.backends_count = 1;
+    set(&fixture, 1, &frontend);
+    hold_queue_release(queue, packet.id);
+    ck_assert(is_ready(fixture.listeners[0], POLLIN, 500)); /* Before any retransmission. */
+    netns_accept(fixture.listeners[0], &peer);
+    ck_assert(_i == 1 || number_of(&peer) == packet.source_ip);
+    hold_queue_close(queue);
+    tear_down(&fixture);
+}
+END_TEST
+
+static size_t active_count(void)
+{
+    struct error error = ERROR_INIT;
+    struct active_destination *items;
+    size_t count;
+    ck_assert_msg(podnet_active_destinations(&items, &count, &error) == 0, "%s", error.message);
+    ck_assert(count == 0 || (items[0].ip == VIRTUAL_IP && items[0].port == 8000));
+    mem_free(items);
+    return count;
+}
+
+START_TEST(connections_to_frontends_are_active_until_they_are_long_silent)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    const struct address pod = address_of(fixture.backends[0].ip);
+    set(&fixture, 1, &frontend);
+    (void)netns_stream(fixture.client, &pod, 80);
+    ck_assert_uint_eq(active_count(), 0);
+    (void)netns_stream(fixture.client, &fixture.virtual_address, 8000);
+    (void)netns_stream(fixture.node, &fixture.virtual_address, 8000);
+    ck_assert_uint_eq(active_count(), 1);
+    /* A longer timeout makes the existing connections look older. */
+    ck_assert_int_eq(system("cd /proc/sys/net/netfilter && f=nf_conntrack_tcp_timeout_established "
+                            "&& echo $(($(cat $f) + 3700)) >$f"),
+                     0);
+    ck_assert_uint_eq(active_count(), 0);
+    tear_down(&fixture);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/network/service_rules");
@@ -584,6 +692,8 @@ int main(void)
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
     tcase_add_test(tcase, the_dns_server_is_closed_to_other_hosts);
     tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);
+    tcase_add_loop_test(tcase, a_held_connection_reaches_the_first_backend, 0, 3);
+    tcase_add_test(tcase, connections_to_frontends_are_active_until_they_are_long_silent);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -746,6 +746,37 @@ END_TEST
 
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
+static bool has_come(struct rig *r, void *until_ms)
+{
+    return uv_now(&r->loop) >= *(uint64_t *)until_ms;
+}
+
+/* The request ends, the grace period ends, or a second stop shortens it. */
+START_TEST(a_stop_waits_for_an_open_request)
+{
+    struct rig_spec spec;
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(8080)};
+    rig_script(&rig, &spec, 1,
+               "trap 'exit 6' TERM; httpd -f -p 8080 & while :; do sleep 0.02; done");
+    make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    spec.pod.idle_connection_ms = 1000;
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    memcpy(&to.sin_addr, rig_pod(&rig, 1)->status.ip.ip + 12, 4);
+    fd_auto_t fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0 && write(fd, "GET /", 5) == 5);
+    rig_stop(&rig, 1, _i == 1 ? 4500 : 10 * RIG_WAIT_MS);
+    rig_wait(&rig, has_come, &(uint64_t){uv_now(&rig.loop) + 500}, "a pause");
+    ck_assert(rig_has_processes(&rig) && rig_pod(&rig, 1)->containers[0].last.exit_code == 0);
+    if (_i == 0)
+        ck_assert_int_eq(shutdown(fd, SHUT_RDWR), 0);
+    if (_i == 2)
+        rig_stop(&rig, 1, 2000);
+    rig_wait_terminated(&rig, 1);
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].last.exit_code, 6);
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/network");
@@ -776,6 +807,7 @@ static Suite *suite(void)
     tcase_add_test(c, hooks_run_in_the_container);
     tcase_add_test(c, a_failed_post_start_kills_the_container);
     tcase_add_test(c, fifty_pods);
+    tcase_add_loop_test(c, a_stop_waits_for_an_open_request, 0, 3);
     suite_add_tcase(s, c);
     c = tcase_create("cgroup v1");
     tcase_set_timeout(c, 120);

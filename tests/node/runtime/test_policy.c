@@ -14,6 +14,7 @@
 #include "metrics/meter.h"
 #include "policy/backoff.h"
 #include "policy/capabilities.h"
+#include "policy/connection_use.h"
 #include "policy/evict.h"
 #include "policy/id_ranges.h"
 #include "policy/passwd.h"
@@ -838,6 +839,37 @@ START_TEST(id_ranges_are_limited)
 }
 END_TEST
 
+/* Each connection is measured every second for a minute, with an idle time of 15 s. */
+static const struct {
+    struct connection_counters first;
+    uint32_t probe_interval_s; /* 0 without keepalive probes. */
+    uint32_t busy_s;
+} connections[] = {
+    {{.received_bytes = 0}, 0, 5},                                      /* Never used. */
+    {{.received_bytes = 9}, 0, 60},                                     /* The first request. */
+    {{.received_bytes = 9, .sent_bytes = 9, .sent_ago_ms = 10}, 0, 60}, /* A later request. */
+    {{.received_bytes = 9, .sent_bytes = 9}, 0, 15},                    /* Just answered. */
+    {{.received_bytes = 9, .sent_bytes = 9}, 15, 15},                   /* In a client's pool. */
+    {{.received_bytes = 9, .sent_bytes = 9}, 1, 60},                    /* The ingress proxy's. */
+    {{.received_bytes = 9, .sent_bytes = 9, .queued_bytes = 1}, 0, 60}, /* A slow reader. */
+};
+
+START_TEST(open_requests_differ_from_idle_connections)
+{
+    struct connection_counters counters = connections[_i].first;
+    const uint32_t interval_s = connections[_i].probe_interval_s;
+    struct connection_use use = connection_use_update(NULL, &counters, 0);
+    for (uint32_t s = 1; s < 60; s++) {
+        counters.received_ago_ms += 1000;
+        counters.sent_ago_ms += 1000;
+        counters.segments_count += interval_s != 0 && s % interval_s == 0;
+        use = connection_use_update(&use, &counters, s * 1000);
+        ck_assert_msg(connection_has_request(&use, 15000, s * 1000) == (s < connections[_i].busy_s),
+                      "after %u s", s);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/policy");
@@ -873,6 +905,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_failed_probe_shows_the_line_that_says_why, 0,
                         COUNT(probe_outputs));
     tcase_add_test(tcase, one_hour_of_history_is_kept);
+    tcase_add_loop_test(tcase, open_requests_differ_from_idle_connections, 0, COUNT(connections));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -46,6 +46,16 @@ uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
     return limited(needed, 0, UINT32_MAX);
 }
 
+bool scaling_awaits_start(struct scaling_history *history, boot_ms_t now_boot_ms, bool is_starting,
+                          uint64_t start_ms_max)
+{
+    const bool was_starting = history->was_starting;
+    if (!was_starting)
+        history->starting_boot_ms = now_boot_ms;
+    history->was_starting = is_starting;
+    return (is_starting || was_starting) && now_boot_ms - history->starting_boot_ms < start_ms_max;
+}
+
 /* ---- Stabilization */
 
 static void note_proposal(struct scaling_history *history, boot_ms_t now_boot_ms, uint32_t replicas)

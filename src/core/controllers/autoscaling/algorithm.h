@@ -63,13 +63,19 @@ struct scaling_history {
         int64_t by;                 /* The change in replicas. */
     } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent scaling changes. */
     size_t changes_count, changes_next;
-    uint32_t decided; /* The last result of `scaling_decide`. */
+    uint32_t decided;  /* The last result of `scaling_decide`. */
+    bool was_starting; /* The last argument of `scaling_awaits_start`, and since when. */
+    boot_ms_t starting_boot_ms;
 };
 
 /* Returns the replica count that the load needs, or `current` if it is within the tolerance or
  * unmeasured. Without replicas, any load needs one. */
 uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
                          const struct scaling_spec *spec);
+/* Returns true if the target must not count as idle, because its pods are starting or were at the
+ * previous call. The idle window thus begins once they are Ready, or after `start_ms_max`. */
+bool scaling_awaits_start(struct scaling_history *history, boot_ms_t now_boot_ms, bool is_starting,
+                          uint64_t start_ms_max);
 /* Applies stabilization and rate limits to a proposal, and records any change in `history`. */
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal);

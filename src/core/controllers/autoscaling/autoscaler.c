@@ -17,6 +17,9 @@
 /* Minimum interval between writes of an unchanged scaling decision, which only refresh the
  * displayed metrics. Every write goes to all nodes. */
 #define SHOW_AGAIN_MS 60000
+/* How long pods may take to start in a workload without progressDeadlineSeconds. This is the
+ * default of that field. */
+#define START_SECONDS_MAX 600
 
 static const json_t *member(const json_t *json, const char *first, const char *second)
 {
@@ -319,11 +322,28 @@ json_t *autoscaler_document(const char *target_key, const struct decision *decis
                      decision->node != 0 ? node : NULL);
 }
 
-static bool note_ready_node(void *context, const struct store_assignment_brief *assignment)
+struct target_readiness {
+    uint64_t ready_node; /* The node of a Ready pod; 0 if there is none. */
+    bool has_unready;
+};
+
+static bool note_readiness(void *context, const struct store_assignment_brief *assignment)
 {
-    if (assignment->ready)
-        *(uint64_t *)context = pod_info_of(assignment).node;
-    return !assignment->ready;
+    struct target_readiness *readiness = context;
+    const struct pod_info pod_info = pod_info_of(assignment);
+    if (pod_info_is_finished(&pod_info) || assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+        return true;
+    if (!assignment->ready)
+        readiness->has_unready = true;
+    else if (readiness->ready_node == 0)
+        readiness->ready_node = pod_info.node;
+    return true;
+}
+
+static uint64_t start_ms_max_of(const struct model_workload *workload)
+{
+    const uint64_t seconds = workload->progress_deadline_seconds;
+    return (seconds > 0 ? seconds : START_SECONDS_MAX) * 1000;
 }
 
 static const char *reason_of(uint32_t replicas, uint32_t current)
@@ -356,12 +376,17 @@ static void decide(const struct object_view *view, const struct object_writer *w
         proposal = current; /* Any metrics that this node still has are out of date. */
     struct scaling_history *history =
         autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
+    struct target_readiness readiness = {.ready_node = 0};
+    scale_target_each_brief(target, view->store, note_readiness, &readiness);
+    const bool is_starting = current > 0 && (readiness.ready_node == 0 || readiness.has_unready);
+    if (scaling_awaits_start(history, view->now.boot_ms, is_starting, start_ms_max_of(workload)) &&
+        proposal == 0 && current > 0)
+        proposal = 1;
     decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
     if (decision.reason[0] == '\0')
         decision.reason = reason_of(decision.replicas, current);
     if (decision.replicas == 0)
-        store_each_assignment_brief_of(view->store, target->object->uid, note_ready_node,
-                                       &decision.node);
+        decision.node = readiness.ready_node;
     if (is_to_be_written(view, before, &decision, current))
         object_write(writer, autoscaler_document(target->object->key, &decision), false);
     json_decref(decision.metrics);

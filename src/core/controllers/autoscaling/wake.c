@@ -65,7 +65,7 @@ bool autoscaler_release(const struct object_view *view, const struct object_writ
 
 struct search {
     const struct store *store;
-    void (*visit)(void *context, const char *key);
+    void (*visit)(void *context, const char *key, const char *target_key);
     void *context;
 };
 
@@ -83,13 +83,14 @@ static bool visit_counted(void *context, const struct store_object *autoscaler)
         const struct store_object *counted =
             autoscaler_counted(search->store, autoscaler, json_array_get(metrics, i));
         if (counted != NULL)
-            search->visit(search->context, counted->key);
+            search->visit(search->context, counted->key, target->key);
     }
     return true;
 }
 
 void control_each_on_demand(const struct store *store, const char *namespace_name,
-                            void (*visit)(void *context, const char *key), void *context)
+                            void (*visit)(void *context, const char *key, const char *target_key),
+                            void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     store_each_object(store,

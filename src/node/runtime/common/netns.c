@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <linux/netlink.h>
 #include <sys/socket.h>
 
 #include "base/assert.h"
@@ -38,7 +39,10 @@ int netns_socket(int netns_fd, int family, struct error *error)
     if (setns(netns_fd, CLONE_NEWNET) < 0) {
         error_set_errno(error, errno, "cannot enter the pod's network namespace");
     } else {
-        fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        fd =
+            socket(family,
+                   (family == AF_NETLINK ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC,
+                   family == AF_NETLINK ? NETLINK_SOCK_DIAG : 0);
         if (fd < 0)
             error_set_errno(error, errno, "cannot create a socket");
         /* The thread must never stay in the pod's namespace. */

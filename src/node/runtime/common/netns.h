@@ -10,7 +10,8 @@
  * exited. */
 int netns_open(pid_t pause_pid, const char *pod_id, struct error *error);
 
-/* Creates a nonblocking, close-on-exec stream socket in the namespace. Only the calling thread
+/* Creates a nonblocking, close-on-exec socket in the namespace: one for sock_diag(7) if `family` is
+ * AF_NETLINK, and otherwise a stream. Only the calling thread
  * enters it, briefly. */
 int netns_socket(int netns_fd, int family, struct error *error);
 

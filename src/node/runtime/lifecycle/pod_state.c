@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "codecs.h"
+#include "lifecycle/open_requests.h"
 #include "os/clock.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
@@ -83,6 +84,7 @@ void managed_pod_free(struct managed_pod *pod)
     RB_REMOVE(pod_tree, &runtime->pods, pod);
     runtime->pods_count--;
     history_fini(&pod->history);
+    open_requests_free(pod->open_requests);
     mem_free(pod->containers);
     mem_free(pod->record.containers);
     buf_fini(&pod->tag);

@@ -1,11 +1,12 @@
-/* Stops a container: runs preStop, sends the stop signal, and sends SIGKILL after the grace
- * period. */
+/* Stops a container: waits for open requests if the pod asks for that, runs preStop, sends the stop
+ * signal, and sends SIGKILL after the grace period. */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "lifecycle/open_requests.h"
 #include "os/file.h"
 #include "runtime_internal.h"
 #include "storage/remote_abort.h"
@@ -27,6 +28,8 @@ static void arm(struct managed_container *container)
     uint64_t left_ms = container->stop_deadline_ms > now ? container->stop_deadline_ms - now : 0;
     if (container->stop == STOP_TERM && container->awaits_handler && left_ms > HANDLER_POLL_MS)
         left_ms = HANDLER_POLL_MS;
+    if (container->stop == STOP_REQUESTS && left_ms > OPEN_REQUESTS_POLL_MS)
+        left_ms = OPEN_REQUESTS_POLL_MS;
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
@@ -95,24 +98,45 @@ static void on_hook_done(void *user, const struct action_result *result)
     stop_after_hook(container);
 }
 
-static void begin(struct managed_container *container, uint32_t grace_ms)
+/* The last seconds of the grace period are left for the container to exit. A container that is
+ * only restarted, or whose pod is evicted for using up the node, does not wait. */
+static bool awaits_requests(struct managed_container *container)
+{
+    struct managed_pod *pod = container->pod;
+    return pod->spec.idle_connection_ms > 0 && pod->record.stopping &&
+           !container_spec(container)->sidecar &&
+           now_ms(container) + OPEN_REQUESTS_POLL_MS + AFTER_HOOK_MS_MIN <=
+               container->stop_deadline_ms &&
+           open_requests_remain(pod);
+}
+
+static void continue_stop(struct managed_container *container)
 {
     const struct runtime_action *hook = &container_spec(container)->pre_stop;
+    const uint64_t now = now_ms(container), deadline_ms = container->stop_deadline_ms;
+    if (awaits_requests(container)) {
+        container->stop = STOP_REQUESTS;
+    } else if (hook->kind == RUNTIME_ACTION_NONE || deadline_ms <= now) {
+        send_term(container);
+        return;
+    } else {
+        container->stop = STOP_HOOK;
+        container->hook = action_start(container, "preStop", hook, (uint32_t)(deadline_ms - now),
+                                       on_hook_done, container);
+    }
+    arm(container);
+}
+
+static void begin(struct managed_container *container, uint32_t grace_ms)
+{
     container->stop_deadline_ms = now_ms(container) + grace_ms;
     probes_stop(container);
     action_cancel(container->hook); /* Cancel any running postStart hook. */
     container->hook = NULL;
-    if (grace_ms == 0) {
+    if (grace_ms == 0)
         send_kill(container);
-        return;
-    }
-    if (hook->kind == RUNTIME_ACTION_NONE) {
-        send_term(container);
-        return;
-    }
-    container->stop = STOP_HOOK;
-    container->hook = action_start(container, "preStop", hook, grace_ms, on_hook_done, container);
-    arm(container);
+    else
+        continue_stop(container);
 }
 
 void container_stop(struct managed_container *container, uint32_t grace_ms)
@@ -134,11 +158,13 @@ void container_stop(struct managed_container *container, uint32_t grace_ms)
     case CONTAINER_RUN:
         if (container->stop == STOP_NOT) {
             begin(container, grace_ms);
-        } else if (grace_ms == 0 && container->stop == STOP_HOOK) {
+        } else if (grace_ms == 0 && container->stop < STOP_TERM) {
             send_kill(container);
         } else if (now_ms(container) + grace_ms < container->stop_deadline_ms) {
             container->stop_deadline_ms = now_ms(container) + grace_ms;
-            if (container->stop != STOP_KILL)
+            if (container->stop == STOP_REQUESTS)
+                continue_stop(container);
+            else if (container->stop != STOP_KILL)
                 arm(container);
         }
         return;
@@ -152,7 +178,9 @@ void container_stop_expired(struct managed_container *container)
 {
     bool polls = container->stop == STOP_TERM && container->awaits_handler &&
                  now_ms(container) < container->stop_deadline_ms;
-    if (container->stop == STOP_HOOK)
+    if (container->stop == STOP_REQUESTS)
+        continue_stop(container);
+    else if (container->stop == STOP_HOOK)
         stop_after_hook(container);
     else if (polls && lacks_handler(container))
         arm(container);

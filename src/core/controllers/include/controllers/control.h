@@ -217,7 +217,8 @@ void control_usage_received(struct control *control, uint64_t node, const struct
                             boot_ms_t now_boot_ms);
 /* Implements `core_each_on_demand`. */
 void control_each_on_demand(const struct store *store, const char *namespace_name,
-                            void (*visit)(void *context, const char *key), void *context);
+                            void (*visit)(void *context, const char *key, const char *target_key),
+                            void *context);
 /* Implements `core_each_scrape`. */
 void control_each_scrape(const struct control *control, const struct store *store,
                          void (*visit)(void *context, const uint8_t pod_uid[static 16],

@@ -189,6 +189,7 @@ struct podnet_frontend {
     bool masqueraded;
     const struct podnet_backend *backends; /* If empty, connections are refused. */
     size_t backends_count;
+    bool held;     /* New connections wait in the hold queue (network/holding.h). */
     bool rejected; /* Output: a host process already listens on this port. */
 };
 /* A group of frontends that are updated together, such as those of one Service. */

@@ -313,6 +313,9 @@ struct runtime_pod {
     /* Grace period for stops that the runtime initiates, such as after a failed liveness probe. 0
      * sends SIGKILL immediately. */
     uint32_t grace_ms;
+    /* If not 0, a stop waits for open requests first. A connection that is silent for this long
+     * after a response has none. */
+    uint32_t idle_connection_ms;
     /* Stop and fail the pod this long after it started on this node; 0 for no limit. */
     uint64_t active_ms_max;
     /* These rank the pod for eviction when memory is low. */
@@ -323,7 +326,7 @@ struct runtime_pod {
     const char *resolv_conf;
     const char *hosts_extra;
     bool extends_host_resolver;       /* `resolv_conf` is merged into the host's file. */
-    const struct runtime_port *ports; /* Host ports; empty with `host_network`. */
+    const struct runtime_port *ports; /* Host ports; not forwarded with `host_network`. */
     size_t ports_count;
     const struct runtime_volume *volumes;
     size_t volumes_count;

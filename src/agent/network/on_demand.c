@@ -1,0 +1,391 @@
+#include "on_demand.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "held_connections.h"
+#include "network_internal.h"
+#include "pool/pool.h"
+#include "shoal/autoscaling.h"
+#include "shoal/features.h"
+#include "state/step.h"
+
+/* The pause between searches for open connections. A connection that opens less than this before a
+ * decision to scale to zero does not prevent it. */
+#define SAMPLE_MS 2000
+/* Between early reports while connections wait (proto/placement.md 8.1). */
+#define WAKE_REPEAT_MS 1000
+/* Limits the work of one event loop iteration. */
+#define PACKETS_PER_POLL_MAX 16
+/* Further ports neither wake a workload nor report that it is idle. */
+#define NAMESPACE_PORTS_MAX 256
+#define ON_DEMAND_PORTS_MAX 4096
+
+/* One TCP port of a Service. */
+struct on_demand_port {
+    size_t port_index;
+    char *namespace_name, *name, *target_key;
+    uint8_t service_uid[16], counted_uid[16];
+    bool is_stale;      /* A refresh has not found it again. */
+    bool is_active;     /* It has had a connection since the last periodic report. */
+    bool was_reported;  /* The latest report said that it was active. */
+    bool needs_install; /* `held.awaits_listener` has changed since the frontends were built. */
+    uint64_t woken_ms, checked_ms;
+    struct held_connections held;
+};
+
+struct on_demand {
+    struct agent *agent;
+    void (*on_change)(struct agent *agent);
+    struct on_demand_port *ports;
+    size_t count, capacity;
+    json_t *changed; /* The namespaces to read again, as keys; NULL for all. */
+    /* During a refresh: */
+    bool has_new;
+    const char *visited_namespace;
+    size_t visited_count;     /* The ports of that namespace, including repeated ones. */
+    struct hold_queue *queue; /* Opened for the first Service. */
+    struct error queue_error;
+    uv_poll_t poll;
+    uv_timer_t tick_timer, sample_timer;
+    bool is_sampling, is_closed;
+    /* The result of the worker: */
+    struct active_destination *active;
+    size_t active_count;
+    bool has_failed;
+};
+
+/* Returns false while the core's table has too many changes for one event loop iteration. */
+static bool has_current_services(const struct on_demand *state)
+{
+    return core_refresh_services(state->agent->core, SERVICES_STEPS_PER_ITERATION);
+}
+
+/* Its `service` is NULL if the port was removed since the last refresh. */
+static struct held_context context_of(const struct on_demand *state,
+                                      const struct on_demand_port *entry)
+{
+    const struct services *services = core_services(state->agent->core);
+    const struct service *service = services_find(services, entry->namespace_name, entry->name);
+    if (service != NULL && entry->port_index >= service->spec->ports_count)
+        service = NULL;
+    return (struct held_context){state->agent, state->queue,      services,
+                                 service,      entry->port_index, entry->target_key};
+}
+
+static void report_at_once(struct on_demand *state, struct on_demand_port *entry)
+{
+    struct wire_request_rate rate = {.concurrent_milli = 1, .is_early = true};
+    const struct wire_usage usage = {.rates = &rate, .rates_count = 1};
+    memcpy(rate.object_uid, entry->counted_uid, sizeof(rate.object_uid));
+    entry->is_active = entry->was_reported = true;
+    if (!state->agent->closing && !state->agent->shut_down)
+        agent_step(state->agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+}
+
+/* ---- Held connections */
+
+/* Checking the policies is expensive, so each tick does it for only one port, in turn. */
+static void on_hold_tick(uv_timer_t *timer)
+{
+    struct on_demand *state = timer->data;
+    const uint64_t now_ms = uv_now(state->agent->loop);
+    struct on_demand_port *unchecked = NULL;
+    bool has_held = false;
+    if (!has_current_services(state))
+        return;
+    for (size_t i = 0; i < state->count; i++) {
+        struct on_demand_port *entry = &state->ports[i];
+        const struct held_context ctx = entry->held.count > 0 || entry->held.awaits_listener
+                                            ? context_of(state, entry)
+                                            : (struct held_context){0};
+        if (ctx.service == NULL)
+            continue;
+        has_held = true;
+        const bool awaited_listener = entry->held.awaits_listener;
+        held_advance(&entry->held, &ctx);
+        if (entry->held.awaits_listener != awaited_listener) {
+            entry->needs_install = true;
+            state->on_change(state->agent);
+        }
+        if (!held_has_allowed(&entry->held)) {
+            if (entry->held.count > 0 &&
+                (unchecked == NULL || entry->checked_ms < unchecked->checked_ms))
+                unchecked = entry;
+        } else if (now_ms >= entry->woken_ms + WAKE_REPEAT_MS) {
+            entry->woken_ms = now_ms;
+            report_at_once(state, entry);
+        }
+    }
+    if (unchecked != NULL) {
+        const struct held_context ctx = context_of(state, unchecked);
+        unchecked->checked_ms = now_ms;
+        if (ctx.service != NULL)
+            held_check_oldest(&unchecked->held, &ctx);
+    }
+    if (!has_held)
+        (void)uv_timer_stop(timer);
+}
+
+static void hold_packet(struct on_demand *state, const struct held_packet *packet)
+{
+    size_t total_count = 0;
+    for (size_t i = 0; i < state->count; i++)
+        total_count += state->ports[i].held.count;
+    for (size_t i = 0; i < state->count; i++) {
+        const struct held_context ctx = context_of(state, &state->ports[i]);
+        if (ctx.service != NULL &&
+            held_is_for(&ctx, packet->destination_ip, packet->destination_port)) {
+            held_add(&state->ports[i].held, &ctx, packet, total_count);
+            return;
+        }
+    }
+    hold_queue_drop(state->queue, packet->id);
+}
+
+static void on_queue_readable(uv_poll_t *poll, int status, int events)
+{
+    struct on_demand *state = poll->data;
+    struct held_packet packet;
+    (void)status, (void)events;
+    if (!has_current_services(state))
+        return;
+    for (size_t i = 0; i < PACKETS_PER_POLL_MAX && hold_queue_receive(state->queue, &packet); i++)
+        hold_packet(state, &packet);
+    if (!uv_is_active((uv_handle_t *)&state->tick_timer))
+        (void)uv_timer_start(&state->tick_timer, on_hold_tick, 0, HELD_TICK_MS);
+}
+
+/* ---- Open connections */
+
+static void find_active(void *context)
+{
+    struct on_demand *state = context;
+    struct error ignored = ERROR_INIT;
+    state->has_failed =
+        podnet_active_destinations(&state->active, &state->active_count, &ignored) < 0;
+}
+
+static bool has_connections(const struct on_demand *state, const struct on_demand_port *entry)
+{
+    const struct held_context ctx = context_of(state, entry);
+    for (size_t i = 0; i < state->active_count && ctx.service != NULL; i++)
+        if (held_is_for(&ctx, state->active[i].ip, state->active[i].port))
+            return ctx.service->endpoints_count > 0;
+    return state->has_failed; /* A workload that may be in use keeps running. */
+}
+
+static void on_active_found(void *context)
+{
+    struct on_demand *state = context;
+    state->is_sampling = false;
+    for (size_t i = 0; i < state->count && !state->is_closed; i++) {
+        struct on_demand_port *entry = &state->ports[i];
+        if (!has_connections(state, entry))
+            continue;
+        entry->is_active = true;
+        if (!entry->was_reported)
+            report_at_once(state, entry);
+    }
+    mem_free(state->active);
+    state->active = NULL;
+    state->active_count = 0;
+}
+
+static void on_sample_timer(uv_timer_t *timer)
+{
+    struct on_demand *state = timer->data;
+    if (!has_current_services(state))
+        return;
+    for (size_t i = 0; i < state->count && !state->is_sampling; i++) {
+        const struct service *service = context_of(state, &state->ports[i]).service;
+        state->is_sampling = service != NULL && service->endpoints_count > 0;
+        if (state->is_sampling)
+            pool_submit(state->agent->loop, POOL_NETWORK, find_active, on_active_found, state);
+    }
+}
+
+void on_demand_each_activity(struct agent *agent,
+                             void (*visit)(void *context, const uint8_t *counted_uid,
+                                           bool is_active),
+                             void *context)
+{
+    struct on_demand *state = agent->network->on_demand;
+    /* An older agent neither reports connections nor wakes a workload for them. */
+    const bool reports_idle = core_all_support(agent->core, CORE_FEATURE_WAKING_CONNECTIONS);
+    for (size_t i = 0; state != NULL && i < state->count; i++) {
+        struct on_demand_port *entry = &state->ports[i];
+        if (entry->is_active || reports_idle)
+            visit(context, entry->counted_uid, entry->is_active);
+        entry->was_reported = entry->is_active;
+        entry->is_active = false;
+    }
+}
+
+/* ---- The Services */
+
+static bool is_entry_of(const struct on_demand_port *entry, const struct service *service,
+                        size_t port_index)
+{
+    return entry->port_index == port_index &&
+           memcmp(entry->service_uid, service->uid, sizeof(service->uid)) == 0;
+}
+
+static void entry_fini(struct on_demand_port *entry, struct hold_queue *queue)
+{
+    held_fini(&entry->held, queue);
+    mem_free(entry->namespace_name);
+    mem_free(entry->name);
+    mem_free(entry->target_key);
+}
+
+static void note_port(struct on_demand *state, const struct service *service, size_t port_index,
+                      const uint8_t *counted_uid, const char *target_key)
+{
+    for (size_t i = 0; i < state->count; i++) {
+        struct on_demand_port *entry = &state->ports[i];
+        if (is_entry_of(entry, service, port_index) &&
+            memcmp(entry->counted_uid, counted_uid, sizeof(entry->counted_uid)) == 0 &&
+            strcmp(entry->target_key, target_key) == 0) {
+            entry->is_stale = false;
+            return;
+        }
+    }
+    if (state->count == ON_DEMAND_PORTS_MAX)
+        return;
+    MEM_GROW(state->ports, state->count, state->capacity);
+    struct on_demand_port *entry = &state->ports[state->count++];
+    *entry = (struct on_demand_port){.port_index = port_index,
+                                     .namespace_name = mem_strdup(service->namespace_name),
+                                     .name = mem_strdup(service->name),
+                                     .target_key = mem_strdup(target_key),
+                                     .held.probe_fd = -1};
+    memcpy(entry->service_uid, service->uid, sizeof(entry->service_uid));
+    memcpy(entry->counted_uid, counted_uid, sizeof(entry->counted_uid));
+    state->has_new = true;
+}
+
+static void note_service(void *context, const struct service *service, const uint8_t *counted_uid,
+                         const char *target_key)
+{
+    struct on_demand *state = context;
+    if (strcmp(state->visited_namespace, service->namespace_name) != 0)
+        state->visited_count = 0;
+    state->visited_namespace = service->namespace_name;
+    for (size_t i = 0; i < service->spec->ports_count && state->visited_count < NAMESPACE_PORTS_MAX;
+         i++, state->visited_count++)
+        if (service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP)
+            note_port(state, service, i, counted_uid, target_key);
+}
+
+static void start_watching(struct on_demand *state)
+{
+    (void)uv_timer_start(&state->sample_timer, on_sample_timer, SAMPLE_MS, SAMPLE_MS);
+    state->queue_error = ERROR_INIT;
+    if (hold_queue_open(&state->queue, &state->queue_error) < 0)
+        return;
+    ASSERT(uv_poll_init(state->agent->loop, &state->poll, hold_queue_fd(state->queue)) == 0);
+    state->poll.data = state;
+    (void)uv_poll_start(&state->poll, UV_READABLE, on_queue_readable);
+}
+
+bool on_demand_refresh(struct agent *agent)
+{
+    struct on_demand *state = agent->network->on_demand;
+    json_auto_t *changed = state->changed;
+    size_t kept_count = 0;
+    state->changed = json_object();
+    state->has_new = false;
+    state->visited_namespace = "";
+    for (size_t i = 0; i < state->count; i++)
+        state->ports[i].is_stale = json_object_get(changed, state->ports[i].namespace_name) != NULL;
+    if (changed == NULL)
+        core_each_on_demand_service(agent->core, NULL, note_service, state);
+    for (void *at = json_object_iter(changed); at != NULL; at = json_object_iter_next(changed, at))
+        core_each_on_demand_service(agent->core, json_object_iter_key(at), note_service, state);
+    for (size_t i = 0; i < state->count; i++)
+        if (state->ports[i].is_stale)
+            entry_fini(&state->ports[i], state->queue);
+        else
+            state->ports[kept_count++] = state->ports[i];
+    const bool has_changed = state->has_new || kept_count < state->count;
+    state->count = kept_count;
+    if (state->has_new && state->queue == NULL)
+        start_watching(state);
+    return has_changed;
+}
+
+void on_demand_changed(struct agent *agent, const char *namespace_name)
+{
+    json_t *changed = agent->network->on_demand->changed;
+    if (changed != NULL)
+        (void)json_object_set_new(changed, namespace_name, json_true());
+}
+
+bool on_demand_holds(struct agent *agent, const struct service *service, size_t port_index)
+{
+    struct on_demand *state = agent->network->on_demand;
+    bool holds = false;
+    for (size_t i = 0; i < state->count; i++) {
+        struct on_demand_port *entry = &state->ports[i];
+        if (!is_entry_of(entry, service, port_index))
+            continue;
+        entry->needs_install = false;
+        holds = holds || entry->held.awaits_listener ||
+                service_lasting_endpoint(service, port_index) == NULL;
+    }
+    return holds;
+}
+
+const struct service *on_demand_next_outdated(const struct agent *agent)
+{
+    const struct on_demand *state = agent->network->on_demand;
+    for (size_t i = 0; i < state->count; i++) {
+        const struct on_demand_port *entry = &state->ports[i];
+        const struct service *service =
+            entry->needs_install ? context_of(state, entry).service : NULL;
+        if (service != NULL && is_entry_of(entry, service, entry->port_index))
+            return service;
+    }
+    return NULL;
+}
+
+uint16_t on_demand_queue(const struct agent *agent, struct error *error)
+{
+    const struct on_demand *state = agent->network->on_demand;
+    *error = state->count > 0 ? state->queue_error : ERROR_INIT;
+    return state->count > 0 && state->queue != NULL ? hold_queue_number(state->queue) : 0;
+}
+
+void on_demand_open(struct agent *agent, void (*on_change)(struct agent *agent))
+{
+    struct on_demand *state = agent->network->on_demand = MEM_NEW(struct on_demand);
+    state->agent = agent;
+    state->on_change = on_change;
+    loop_timer_init(agent, &state->tick_timer, state);
+    loop_timer_init(agent, &state->sample_timer, state);
+}
+
+void on_demand_close(struct agent *agent)
+{
+    struct on_demand *state = agent->network->on_demand;
+    state->is_closed = true;
+    uv_close((uv_handle_t *)&state->tick_timer, NULL);
+    uv_close((uv_handle_t *)&state->sample_timer, NULL);
+    if (state->queue != NULL)
+        uv_close((uv_handle_t *)&state->poll, NULL);
+}
+
+void on_demand_free(struct agent *agent)
+{
+    struct on_demand *state = agent->network->on_demand;
+    for (size_t i = 0; i < state->count; i++)
+        entry_fini(&state->ports[i], NULL);
+    hold_queue_close(state->queue);
+    json_decref(state->changed);
+    mem_free(state->ports);
+    mem_free(state);
+    agent->network->on_demand = NULL;
+}

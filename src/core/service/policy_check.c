@@ -1,0 +1,91 @@
+#include "policy_check.h"
+
+#include <string.h>
+
+#include "base/ranges.h"
+#include "model/decode/workload.h"
+
+static bool is_in(uint32_t ip, struct model_subnet subnet)
+{
+    struct number_range range = ranges_of_subnet(subnet.network, subnet.prefix_bits);
+    return ip >= range.first && ip <= range.last;
+}
+
+/* A party without an address matches only a block that covers all addresses. */
+static bool block_matches(const struct model_policy_peer *peer, uint32_t ip)
+{
+    if (ip == 0)
+        return peer->block.prefix_bits == 0 && peer->except_count == 0;
+    for (size_t i = 0; i < peer->except_count; i++)
+        if (is_in(ip, peer->except[i]))
+            return false;
+    return is_in(ip, peer->block);
+}
+
+static bool peer_matches(const struct connection *connection, const struct model_policy_peer *peer,
+                         bool egress)
+{
+    const struct party *other = egress ? &connection->server : &connection->client;
+    if (peer->is_block)
+        return block_matches(peer, other->ip);
+    if (other->space == NULL || !model_selector_matches(&peer->pods, other->labels))
+        return false;
+    return peer->selects_namespaces
+               ? model_selector_matches(&peer->namespaces,
+                                        pod_index_labels(connection->index, other->space))
+               : strcmp(connection->client.space->name, connection->server.space->name) == 0;
+}
+
+static bool port_matches(const struct connection *connection, const struct model_policy_port *port)
+{
+    if (port->protocol != MODEL_PROTOCOL_TCP)
+        return false;
+    if (port->name[0] == '\0')
+        return connection->port >= port->first && connection->port <= port->last;
+    return connection->server.group != NULL &&
+           pod_group_port(connection->server.group, port) == connection->port;
+}
+
+static bool rule_matches(const struct connection *connection, const struct model_policy_rule *rule,
+                         bool egress)
+{
+    bool port = rule->ports_count == 0, peer = rule->all_peers;
+    for (size_t i = 0; i < rule->ports_count && !port; i++)
+        port = port_matches(connection, &rule->ports[i]);
+    for (size_t i = 0; i < rule->peers_count && port && !peer; i++)
+        peer = peer_matches(connection, &rule->peers[i], egress);
+    return port && peer;
+}
+
+bool policies_allow(const struct services *services, const struct connection *connection,
+                    enum model_policy_direction direction)
+{
+    bool egress = direction == MODEL_POLICY_EGRESS, selected = false;
+    const struct party *own = egress ? &connection->client : &connection->server;
+    size_t count;
+    const struct policy *policies = services_policies_of(services, own->space->name, &count);
+    if (services_unreadable_policy(policies, count) != NULL)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct model_policy_side *side = &policies[i].spec.sides[direction];
+        if (!side->enabled || !model_selector_matches(&policies[i].spec.pods, own->labels))
+            continue;
+        selected = true;
+        for (size_t j = 0; j < side->rules_count; j++)
+            if (rule_matches(connection, &side->rules[j], egress))
+                return true;
+    }
+    return !selected;
+}
+
+struct party party_at(struct pod_index *index, uint32_t ip)
+{
+    for (size_t i = 0; i < index->namespaces_count; i++) {
+        struct pod_namespace *space = &index->namespaces[i];
+        for (size_t j = space->groups_begin; j < space->groups_end; j++)
+            for (size_t k = index->groups[j].pods_begin; k < index->groups[j].pods_end; k++)
+                if (index->pods[k].ip == ip)
+                    return (struct party){space, &index->groups[j].labels, &index->groups[j], ip};
+    }
+    return (struct party){.ip = ip};
+}

@@ -1,0 +1,199 @@
+#include "lifecycle/open_requests.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include <linux/inet_diag.h>
+#include <linux/rtnetlink.h>
+#include <linux/sock_diag.h>
+
+#include "base/memory.h"
+#include "common/netns.h"
+#include "os/file.h"
+#include "policy/connection_use.h"
+#include "runtime_internal.h"
+
+/* Limits the time on the event loop. A pod with more sockets counts as busy. */
+#define DIAG_SOCKETS_MAX 4096
+#define DIAG_PART_BYTES  32768
+
+/* The TCP states in which data may still be sent. */
+#define STATES_SENDING                                                                             \
+    (1u << TCP_ESTABLISHED | 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSE_WAIT |     \
+     1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
+
+/* glibc's `struct tcp_info` lacks the later fields of <linux/tcp.h>, which conflicts with it. */
+union kernel_tcp_info {
+    struct tcp_info common;
+    struct {
+        uint8_t earlier_fields[offsetof(struct tcp_info, tcpi_total_retrans) + sizeof(uint32_t)];
+        uint64_t pacing_rate, max_pacing_rate, bytes_acked, bytes_received;
+        uint32_t segs_out, segs_in;
+    };
+};
+
+struct tracked_connection {
+    uint64_t cookie; /* The kernel's ID of the socket. */
+    struct connection_use use;
+};
+
+struct open_requests {
+    struct tracked_connection *items; /* Sorted by cookie. */
+    size_t count;
+    uint64_t measured_ms;
+    bool are_finished, has_failed;
+};
+
+struct socket_survey {
+    const struct managed_pod *pod;
+    uint8_t served_ports[65536 / 8]; /* A bit for each port. */
+    struct tracked_connection *items;
+    size_t count, capacity, sockets_count;
+};
+
+static int compare_cookies(const void *a, const void *b)
+{
+    const struct tracked_connection *x = a, *y = b;
+    return (x->cookie > y->cookie) - (x->cookie < y->cookie);
+}
+
+static struct connection_counters counters_of(struct nlmsghdr *header)
+{
+    struct inet_diag_msg *diag = NLMSG_DATA(header);
+    union kernel_tcp_info info = {.earlier_fields = {0}};
+    size_t rest_bytes = header->nlmsg_len - NLMSG_LENGTH(sizeof(*diag));
+    for (struct rtattr *at = (struct rtattr *)(diag + 1); RTA_OK(at, rest_bytes);
+         at = RTA_NEXT(at, rest_bytes))
+        if (at->rta_type == INET_DIAG_INFO)
+            memcpy(&info, RTA_DATA(at),
+                   RTA_PAYLOAD(at) < sizeof(info) ? RTA_PAYLOAD(at) : sizeof(info));
+    return (struct connection_counters){.received_bytes = info.bytes_received,
+                                        .sent_bytes = info.bytes_acked,
+                                        .queued_bytes = diag->idiag_rqueue + diag->idiag_wqueue,
+                                        .received_ago_ms = info.common.tcpi_last_data_recv,
+                                        .sent_ago_ms = info.common.tcpi_last_data_sent,
+                                        .segments_count = info.segs_in};
+}
+
+static void note_served_port(struct socket_survey *survey, uint16_t port)
+{
+    survey->served_ports[port / 8] |= (uint8_t)(1u << port % 8);
+}
+
+/* Connections between the pod's own containers serve a request that is counted already. */
+static bool is_from_client(const struct socket_survey *survey, const struct inet_diag_msg *diag)
+{
+    const uint16_t port = ntohs(diag->id.idiag_sport);
+    return (survey->served_ports[port / 8] >> port % 8 & 1) != 0 &&
+           (survey->pod->spec.host_network ||
+            memcmp(diag->id.idiag_src, diag->id.idiag_dst, sizeof(diag->id.idiag_src)) != 0);
+}
+
+static void note_socket(struct socket_survey *survey, struct nlmsghdr *header)
+{
+    const struct inet_diag_msg *diag = NLMSG_DATA(header);
+    const struct open_requests *requests = survey->pod->open_requests;
+    if (diag->idiag_state == TCP_LISTEN) {
+        note_served_port(survey, ntohs(diag->id.idiag_sport));
+    } else if (is_from_client(survey, diag)) {
+        const struct connection_counters counters = counters_of(header);
+        struct tracked_connection connection;
+        memcpy(&connection.cookie, diag->id.idiag_cookie, sizeof(connection.cookie));
+        const struct tracked_connection *before =
+            requests->count > 0 ? bsearch(&connection, requests->items, requests->count,
+                                          sizeof(connection), compare_cookies)
+                                : NULL;
+        connection.use = connection_use_update(before != NULL ? &before->use : NULL, &counters,
+                                               requests->measured_ms);
+        MEM_GROW(survey->items, survey->count, survey->capacity);
+        survey->items[survey->count++] = connection;
+    }
+}
+
+/* Each read makes the kernel queue the next part of the dump, so it never blocks. */
+static int dump_sockets(struct socket_survey *survey, int fd, uint8_t family, uint32_t states,
+                        struct error *error)
+{
+    _Alignas(struct nlmsghdr) uint8_t part[DIAG_PART_BYTES];
+    const struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 body;
+    } request = {{sizeof(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP, 0, 0},
+                 {family, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1), .idiag_states = states}};
+    ssize_t size_bytes = send(fd, &request, sizeof(request), 0);
+    while (size_bytes > 0 && survey->sockets_count <= DIAG_SOCKETS_MAX &&
+           (size_bytes = recv(fd, part, sizeof(part), 0)) > 0) {
+        size_t rest_bytes = (size_t)size_bytes;
+        for (struct nlmsghdr *header = (struct nlmsghdr *)(void *)part;
+             NLMSG_OK(header, rest_bytes); header = NLMSG_NEXT(header, rest_bytes)) {
+            if (header->nlmsg_type == NLMSG_DONE && *(int *)NLMSG_DATA(header) == 0)
+                return 0;
+            if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY)
+                return error_set(error, ERROR_UNSUPPORTED, "the kernel lacks the module tcp_diag");
+            survey->sockets_count++;
+            note_socket(survey, header);
+        }
+    }
+    return size_bytes > 0 ? 0 : error_set_errno(error, errno, "sock_diag");
+}
+
+static int survey_sockets(struct socket_survey *survey, struct error *error)
+{
+    const struct managed_pod *pod = survey->pod;
+    fd_auto_t netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
+    fd_auto_t fd = netns_fd >= 0 ? netns_socket(netns_fd, AF_NETLINK, error) : -1;
+    /* The listening sockets of the host belong to other programs too. A dump has them first. */
+    const uint32_t states = STATES_SENDING | (pod->spec.host_network ? 0 : 1u << TCP_LISTEN);
+    for (size_t i = 0; i < pod->spec.ports_count; i++)
+        note_served_port(survey, pod->spec.ports[i].pod_port);
+    return fd < 0 || dump_sockets(survey, fd, AF_INET, states, error) < 0 ||
+                   dump_sockets(survey, fd, AF_INET6, states, error) < 0
+               ? -1
+               : 0;
+}
+
+static void measure_requests(struct managed_pod *pod)
+{
+    struct open_requests *requests = pod->open_requests;
+    struct socket_survey survey = {.pod = pod};
+    struct error error = ERROR_INIT;
+    const bool has_failed = survey_sockets(&survey, &error) < 0;
+    if (has_failed && !requests->has_failed) {
+        (void)error_prefix(&error, "cannot see open requests, so waiting for the grace period");
+        runtime_problem(pod->runtime, pod->spec.id, &error);
+    }
+    requests->has_failed = has_failed;
+    requests->are_finished = !has_failed && survey.sockets_count <= DIAG_SOCKETS_MAX;
+    for (size_t i = 0; i < survey.count && requests->are_finished; i++)
+        requests->are_finished = !connection_has_request(
+            &survey.items[i].use, pod->spec.idle_connection_ms, requests->measured_ms);
+    if (survey.count > 1)
+        qsort(survey.items, survey.count, sizeof(survey.items[0]), compare_cookies);
+    mem_free(requests->items);
+    requests->items = survey.items;
+    requests->count = survey.count;
+}
+
+bool open_requests_remain(struct managed_pod *pod)
+{
+    const uint64_t now_ms = uv_now(pod->runtime->loop);
+    if (pod->open_requests == NULL)
+        pod->open_requests = MEM_NEW(struct open_requests);
+    struct open_requests *requests = pod->open_requests;
+    if (!requests->are_finished && now_ms >= requests->measured_ms + OPEN_REQUESTS_POLL_MS / 2) {
+        requests->measured_ms = now_ms;
+        measure_requests(pod);
+    }
+    return !requests->are_finished;
+}
+
+void open_requests_free(struct open_requests *requests)
+{
+    if (requests != NULL)
+        mem_free(requests->items);
+    mem_free(requests);
+}

@@ -1,0 +1,19 @@
+/* Finds out whether a terminating pod still has open requests, from the sockets in its network
+ * namespace. */
+#ifndef SHOAL_RUNTIME_LIFECYCLE_OPEN_REQUESTS_H
+#define SHOAL_RUNTIME_LIFECYCLE_OPEN_REQUESTS_H
+
+#include <stdbool.h>
+
+#define OPEN_REQUESTS_POLL_MS 1000
+
+struct managed_pod;
+struct open_requests;
+
+/* Call it every OPEN_REQUESTS_POLL_MS; the pod's containers share one measurement. Once it has
+ * returned false, it always does. If the sockets cannot be read, it reports that and returns
+ * true. */
+bool open_requests_remain(struct managed_pod *pod);
+void open_requests_free(struct open_requests *requests); /* Accepts NULL. */
+
+#endif

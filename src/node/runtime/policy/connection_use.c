@@ -1,0 +1,27 @@
+#include "policy/connection_use.h"
+
+#include <stddef.h>
+
+struct connection_use connection_use_update(const struct connection_use *before,
+                                            const struct connection_counters *counters,
+                                            uint64_t now_ms)
+{
+    if (before == NULL || before->counters.received_bytes != counters->received_bytes ||
+        before->counters.sent_bytes != counters->sent_bytes)
+        return (struct connection_use){*counters, now_ms};
+    /* The occasional probes of an ordinary client do not make a silent connection busy again. */
+    const bool is_probed = before->counters.segments_count != counters->segments_count &&
+                           now_ms - before->heard_ms < CONNECTION_PROBED_MS_MAX;
+    return (struct connection_use){*counters, is_probed ? now_ms : before->heard_ms};
+}
+
+bool connection_has_request(const struct connection_use *use, uint32_t idle_ms, uint64_t now_ms)
+{
+    const struct connection_counters *counters = &use->counters;
+    const bool awaits_response =
+        counters->received_bytes > 0 &&
+        (counters->sent_bytes == 0 || counters->received_ago_ms < counters->sent_ago_ms);
+    const bool is_streaming = counters->sent_bytes > 0 && counters->sent_ago_ms < idle_ms;
+    return awaits_response || is_streaming || counters->queued_bytes > 0 ||
+           now_ms - use->heard_ms < CONNECTION_PROBED_MS_MAX;
+}
