@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "builds/builds.h"
 #include "cluster/labels.h"
+#include "device_scan.h"
 #include "host_info.h"
 #include "images/images.h"
 #include "images/namespace_images.h"
@@ -23,7 +24,6 @@
 #include "pods/pod_object.h"
 #include "pods/pods.h"
 #include "pods/secret_dir.h"
-#include "podspec/devices.h"
 #include "service/service.h"
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
@@ -54,6 +54,7 @@ static void on_adoption_done(void *user)
     replica_tasks_open(agent);
     captures_open(agent);
     filesystems_watch(agent);
+    device_scan_start(agent);
 }
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)
@@ -102,8 +103,7 @@ static void on_unusable(void *user, const struct error *error)
 
 static void on_image_timer(uv_timer_t *timer)
 {
-    if (devices_rescan(timer->data))
-        labels_report(timer->data);
+    device_scan_start(timer->data);
     pods_try_waiting(timer->data);
     loaded_reconcile(timer->data);
     step_files_prune(timer->data);

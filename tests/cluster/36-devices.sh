@@ -69,21 +69,20 @@ case_each_pod_has_devices_of_its_own() {
     then_clean
 }
 
-# gpu_job NAME COMPLETIONS EXIT_STATUS: the pods' sidecars hold a lock on the node, and outlive the main container.
+# gpu_job NAME FAILURES: a Job whose first FAILURES pods fail. A sidecar, which outlives the main container, holds a lock on
+# the node. It takes its time in the Jobs that fail, so that their GPU is released late.
 gpu_job() {
     cat <<YAML
+---
 apiVersion: batch/v1
 kind: Job
 metadata: {name: $1}
 spec:
-  completions: $2
-  parallelism: $2
-  backoffLimit: 0
   template:
     spec:
       restartPolicy: Never
       runtimeClassName: nvidia
-      volumes: [{name: gpu, hostPath: {path: /run/gpu-test}}]
+      volumes: [{name: gpu, hostPath: {path: /run/gpu}}]
       initContainers:
       - name: lock
         image: shoal.example/busybox:1
@@ -92,7 +91,7 @@ spec:
         command: [sh, -c]
         args:
         - |
-          trap 'sleep 0.5; rmdir /gpu/lock; exit' TERM
+          trap 'sleep 0.$(($2 * 4))5; rmdir /gpu/lock; exit' TERM
           mkdir /gpu/lock || echo shared >>/gpu/uses
           touch /dev/shm/locked
           sleep 3600 & wait
@@ -104,35 +103,83 @@ spec:
         command: [sh, -c]
         args:
         - |
-          until [ -e /dev/shm/locked ]; do sleep 0.05; done
+          until [ -e /dev/shm/locked ]; do sleep 0.02; done
           echo $1 /dev/nvidia[0-9] \$NVIDIA_VISIBLE_DEVICES >>/gpu/uses
-          exit $3
+          while [ -e /gpu/hold-$1 ]; do sleep 0.05; done
+          [ \$(grep -c '^$1 ' /gpu/uses) -gt $2 ]
 YAML
 }
+gpu_uses() { machine_exec m2 cat /run/gpu/uses; }
 
-case_finished_pods_release_their_gpu() {
+case_twenty_jobs_use_one_gpu_in_turn() {
+    local n
     given_cluster
-    # The driver's files under /proc are all that discovery needs.
-    machine_exec m2 sh -ec 'mount -t tmpfs driver /proc/driver
-        mkdir -p /run/gpu-test /proc/driver/nvidia/gpus/0000:3b:00.0
-        printf "GPU UUID: GPU-a\nDevice Minor: 0\n" >/proc/driver/nvidia/gpus/0000:3b:00.0/information'
-    machine_signal m2 agent KILL
-    cluster_agent_start m2
-    cluster_await_members m2 "$CLUSTER_SIZE"
-    gpu_job fails 1 1 | machine_exec m2 shoal apply -f -
-    machine_exec m2 shoal wait job/fails --for=condition=Failed --timeout=60s
-    gpu_job twice 2 0 | machine_exec m2 shoal apply -f -
-    machine_exec m2 shoal wait job/twice --for=condition=Complete --timeout=60s
-    # The next agent adopts the finished pods, which must not hold the GPU again.
-    machine_signal m2 agent KILL
-    cluster_agent_start m2
-    cluster_await_members m2 "$CLUSTER_SIZE"
-    gpu_job later 1 0 | machine_exec m2 shoal apply -f -
-    machine_exec m2 shoal wait job/later --for=condition=Complete --timeout=60s
-    expect_equal "the uses of the GPU" "$(printf '%s /dev/nvidia0 GPU-a\n' fails twice twice later)" "$(machine_exec m2 cat /run/gpu-test/uses)"
-    machine_exec m2 shoal delete job fails twice later
+    gpu_install m2
+    gpu_plug m2 3b 0
+    gpu_rescan m2
+    # These are retried after 10 s, while the others run.
+    for n in 01 02; do gpu_job "job$n" 1; done | machine_exec m2 shoal apply -f -
+    expect_soon 20 "two failures" eval '[[ $(pods m2 "[.items[] | select(.status.phase == \"Failed\")] | length") -ge 2 ]]'
+    # The agent restarts while one pod holds the GPU, some have finished, and the others wait.
+    machine_exec m2 touch /run/gpu/hold-job03
+    gpu_job job03 0 | machine_exec m2 shoal apply -f -
+    expect_soon 20 "the third Job runs" eval '[[ $(gpu_uses) == *job03* ]]'
+    for n in {04..20}; do gpu_job "job$n" 0; done | machine_exec m2 shoal apply -f -
+    gpu_rescan m2
+    machine_exec m2 rm /run/gpu/hold-job03
+    machine_exec m2 shoal wait job/job{01..20} --for=condition=Complete --timeout=90s
+    expect_equal "the uses of the GPU" "$(printf 'job%s /dev/nvidia0 GPU-3b\n' 01 01 02 {02..20})" "$(gpu_uses | sort)"
+    machine_exec m2 shoal delete job job{01..20}
     then_clean
-    machine_exec m2 sh -ec 'umount /proc/driver; rm -r /run/gpu-test'
-    machine_signal m2 agent KILL
-    cluster_agent_start m2
+    gpu_uninstall m2
+}
+
+# gpu_pod NAME: a pod that prints its GPU, and keeps it.
+gpu_pod() {
+    machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sh, -c, 'echo /dev/nvidia[0-9] \$SOURCE \$(cat /hooked 2>/dev/null); sleep 3600']
+    resources: {limits: {nvidia.com/gpu: 1}}
+YAML
+}
+status_mentions() { [[ $(machine_exec m1 shoal status) == *"$1"* ]]; }
+
+# Each change takes up to 10 s to be noticed.
+case_gpus_keep_their_holders_through_changes() {
+    given_cluster
+    gpu_install m2
+    gpu_plug m2 3b 0
+    gpu_plug m2 4c 1
+    gpu_rescan m2
+    gpu_pod first
+    await_ready m1 1
+    # A CDI file takes over, and gives the GPUs other names.
+    jq -n '{cdiVersion: "0.6.0", kind: "nvidia.com/gpu",
+        containerEdits: {env: ["SOURCE=cdi"], hooks: [{hookName: "createContainer", path: "/bin/sh",
+            args: ["sh", "-c", "echo hooked >$(jq -r .root.path $(jq -r .bundle)/config.json)/hooked"]}]},
+        devices: [range(2) | {name: "\(.)", containerEdits: {deviceNodes: [{path: "/dev/nvidia\(.)", type: "c", major: 195, minor: .}]}}]}' |
+        machine_exec m2 sh -c 'mkdir -p /run/cdi && cat >/run/cdi/nvidia.json'
+    machine_exec m2 sh -c 'echo "Unable to determine the device handle for GPU0000:4C:00.0: Unknown Error" >/run/gpu/smi'
+    expect_soon 30 "status names the failed GPU" status_mentions "nvidia.com/gpu 1 is unavailable: nvidia-smi"
+    expect_soon 5 "one GPU is offered" eval '[[ $(gpu_count m1 m2) == 1 ]]'
+    gpu_pod second
+    machine_exec m2 rm /run/gpu/smi
+    await_ready m1 2
+    expect_equal "the first pod's GPU" /dev/nvidia0 "$(machine_exec m1 shoal logs first)"
+    expect_soon 5 "the second pod's GPU" eval '[[ $(machine_exec m1 shoal logs second) == "/dev/nvidia1 cdi hooked" ]]'
+    machine_exec m1 shoal delete pod first second
+    machine_exec m2 rm -r /run/cdi /proc/driver/nvidia/gpus/0000:3b:00.0
+    expect_soon 30 "status names the missing GPU" status_mentions "0000:3b:00.0 is unavailable: it has disappeared"
+    gpu_pod third
+    expect_soon 15 "the remaining GPU is used" eval '[[ $(machine_exec m1 shoal logs third) == /dev/nvidia1 ]]'
+    machine_exec m1 shoal delete pod third
+    then_clean
+    gpu_uninstall m2
 }

@@ -189,6 +189,7 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
     pulls_leave(pod);
     pod_logs_set_origin(agent, pod->uid, podspec);
     captures_note_pod(agent, &podspec->pod);
+    devices_assert_free(agent, &podspec->pod);
     if (writers_admit(agent, podspec, &error) < 0) {
         report_waiting(agent, pod, WRITERS_REASON, error.message);
     } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {

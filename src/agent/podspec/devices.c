@@ -1,48 +1,22 @@
 #include "podspec/devices.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory_auto.h"
 #include "device/shares.h"
 #include "images/pulls.h"
 #include "pod_table.h"
+#include "podspec/grant.h"
 #include "runtime/active_pods.h"
 
 _Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
-/* ---- Discovery */
-
-static bool same_devices(const struct device_table *a, const struct device_table *b)
-{
-    bool same = a->kinds_count == b->kinds_count &&
-                strcmp(buf_text(&a->problems), buf_text(&b->problems)) == 0;
-    for (size_t i = 0; i < a->kinds_count && same; i++) {
-        const struct device_kind *left = &a->kinds[i], *right = &b->kinds[i];
-        same = strcmp(left->name, right->name) == 0 && left->count == right->count;
-        for (size_t j = 0; j < left->count && same; j++)
-            same = strcmp(left->items[j].name, right->items[j].name) == 0 &&
-                   strcmp(left->items[j].listed_name, right->items[j].listed_name) == 0;
-    }
-    return same;
-}
-
-static void log_devices(struct agent *agent)
-{
-    const struct device_table *table = &agent->devices->table;
-    for (size_t i = 0; i < table->kinds_count; i++)
-        agent_log("this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
-    for (size_t i = 0; i < agent->options->shared_kinds_count; i++)
-        if (device_table_get(table, agent->options->shared_kinds[i].name) == NULL)
-            agent_warn("--time-slicing names %s, which this node does not have",
-                       agent->options->shared_kinds[i].name);
-    MEM_AUTO char *problems = mem_strdup(buf_text(&table->problems));
-    char *rest = NULL;
-    for (char *line = strtok_r(problems, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest))
-        agent_warn("devices: %s", line);
-}
+/* ---- The inventory */
 
 static uint32_t shares_of(const struct agent_options *options, const char *kind)
 {
@@ -53,24 +27,51 @@ static uint32_t shares_of(const struct agent_options *options, const char *kind)
     return shares;
 }
 
-static void install_table(struct agent *agent, struct devices *devices)
+static void count_devices(const struct agent *agent)
 {
+    struct devices *devices = agent->devices;
+    devices->counts_count = 0;
     for (size_t i = 0; i < devices->table.kinds_count; i++) {
         const struct device_kind *kind = &devices->table.kinds[i];
-        devices->shares[i] = shares_of(agent->options, kind->name);
-        devices->counts[i] =
-            (struct wire_device_count){.name = {(const uint8_t *)kind->name, strlen(kind->name)},
-                                       .count = (uint32_t)kind->count * devices->shares[i]};
+        if (device_table_get(&devices->table, kind->name) == kind)
+            devices->counts[devices->counts_count++] =
+                (struct wire_device_count){.name = bytes_of_string(kind->name),
+                                           .count = (uint32_t)device_kind_offered_count(kind) *
+                                                    shares_of(agent->options, kind->name)};
     }
-    agent->devices = devices;
-    log_devices(agent);
+}
+
+/* Appends the capacity and the problems, as lines for the log. */
+static void describe_devices(const struct agent *agent, struct buf *out)
+{
+    const struct devices *devices = agent->devices;
+    for (size_t i = 0; i < devices->counts_count; i++)
+        buf_printf(out, "this node offers %s: %" PRIu32 "\n",
+                   (const char *)devices->counts[i].name.data, devices->counts[i].count);
+    for (size_t i = 0; i < agent->options->shared_kinds_count; i++)
+        if (device_table_get(&devices->table, agent->options->shared_kinds[i].name) == NULL)
+            buf_printf(out, "--time-slicing names %s, which this node does not have\n",
+                       agent->options->shared_kinds[i].name);
+    device_table_explain(&devices->table, out);
+}
+
+static void log_devices(const struct buf *description)
+{
+    MEM_AUTO char *lines = mem_strdup(buf_text(description));
+    char *rest = NULL;
+    for (char *line = strtok_r(lines, "\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\n", &rest))
+        agent_log("devices: %s", line);
 }
 
 void devices_open(struct agent *agent)
 {
-    struct devices *devices = MEM_NEW(struct devices);
-    device_table_find("", &devices->table);
-    install_table(agent, devices);
+    buf_auto_t description = BUF_INIT;
+    agent->devices = MEM_NEW(struct devices);
+    device_table_find("", NULL, &agent->devices->table);
+    count_devices(agent);
+    describe_devices(agent, &description);
+    log_devices(&description);
 }
 
 void devices_close(struct agent *agent)
@@ -81,32 +82,33 @@ void devices_close(struct agent *agent)
     agent->devices = NULL;
 }
 
-bool devices_rescan(struct agent *agent)
+bool devices_replace(struct agent *agent, const struct device_table *table)
 {
-    struct devices *now = MEM_NEW(struct devices);
-    device_table_find("", &now->table);
-    if (same_devices(&agent->devices->table, &now->table)) {
-        device_table_fini(&now->table);
-        mem_free(now);
+    buf_auto_t before = BUF_INIT;
+    buf_auto_t after = BUF_INIT;
+    describe_devices(agent, &before);
+    device_table_fini(&agent->devices->table);
+    agent->devices->table = *table;
+    count_devices(agent);
+    describe_devices(agent, &after);
+    if (strcmp(buf_text(&before), buf_text(&after)) == 0)
         return false;
-    }
-    devices_close(agent);
-    install_table(agent, now);
+    log_devices(&after);
     return true;
 }
 
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity)
 {
     capacity->devices = agent->devices->counts;
-    capacity->devices_count = agent->devices->table.kinds_count;
+    capacity->devices_count = agent->devices->counts_count;
 }
 
 /* ---- Allocation */
 
-/* The runtime's limits on pods, containers and devices bound the size. */
+/* The runtime's limits on pods and containers bound the size. */
 struct held {
     const struct agent *agent;
-    const char **names; /* The strings are owned by the runtime. */
+    struct device_holder *holders; /* Their lists are owned by the runtime. */
     size_t count, capacity;
     bool has_terminating; /* One of the holders is about to release its devices. */
 };
@@ -125,15 +127,25 @@ static bool is_about_to_release(const struct agent *agent, const struct runtime_
 static bool add_held(void *user, const struct runtime_pod *pod)
 {
     struct held *held = user;
-    const size_t count_before = held->count;
-    for (size_t i = 0; i < pod->containers_count; i++)
-        for (size_t j = 0; j < pod->containers[i].allocated_devices_count; j++) {
-            MEM_GROW(held->names, held->count, held->capacity);
-            held->names[held->count++] = pod->containers[i].allocated_devices[j];
-        }
-    if (held->count > count_before && is_about_to_release(held->agent, pod))
-        held->has_terminating = true;
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        const struct runtime_container *container = &pod->containers[i];
+        if (container->allocated_devices_count == 0)
+            continue;
+        MEM_GROW(held->holders, held->count, held->capacity);
+        held->holders[held->count++] =
+            (struct device_holder){container->allocated_devices, container->allocated_devices_count,
+                                   container->devices, container->devices_count};
+        held->has_terminating = held->has_terminating || is_about_to_release(held->agent, pod);
+    }
     return true;
+}
+
+/* Lists everything that holds devices on this node. The caller frees `holders`. */
+static struct held find_held(const struct agent *agent)
+{
+    struct held held = {.agent = agent};
+    runtime_each_active_pod(agent->runtime, add_held, &held);
+    return held;
 }
 
 /* Returns the number of devices of this kind that the container requests. */
@@ -162,83 +174,92 @@ static size_t divide(const struct podspec *podspec, const char *kind,
     return needed;
 }
 
-static void add_edits(struct podspec *podspec, struct podspec_grant *grant,
-                      const struct device_edits *edits, const char *library_dir)
+/* Gives each new library a directory that suits the container's image. */
+static void place_libraries(struct podspec *podspec, size_t index, struct device_edits *edits)
 {
-    for (size_t i = 0; i < edits->nodes_count && grant->devices_count < RUNTIME_DEVICES_MAX; i++) {
-        const struct device_node *node = &edits->nodes[i];
-        grant->devices[grant->devices_count++] = (struct runtime_device){
-            .path = podspec_strdup(podspec, node->path),
-            .block = node->block,
-            .major = node->major,
-            .minor = node->minor,
-            .mode = node->mode,
-            .uid = node->uid,
-            .gid = node->gid,
-        };
-    }
-    for (size_t i = 0; i < edits->files_count && grant->files_count < RUNTIME_FILES_MAX; i++) {
-        const struct device_file *file = &edits->files[i];
+    const struct image *image = podspec->images[index];
+    const char *dir =
+        device_library_dir((const char *const *)image->lowerdirs.items, image->lowerdirs.count);
+    for (size_t i = 0; i < edits->files_count; i++) {
         buf_auto_t target = BUF_INIT;
-        buf_printf(&target, "%s%s%s", file->library ? library_dir : "", file->library ? "/" : "",
-                   file->target);
-        grant->files[grant->files_count++] =
-            (struct runtime_file){.source = podspec_strdup(podspec, file->source),
-                                  .target = podspec_strdup(podspec, buf_text(&target)),
-                                  .writable = file->writable};
+        buf_printf(&target, "%s/%s", dir, edits->files[i].target);
+        if (edits->files[i].target[0] != '/')
+            edits->files[i].target = podspec_strdup(podspec, buf_text(&target));
     }
-    for (size_t i = 0; i < edits->variables_count && grant->env_count < PODSPEC_GRANT_ENV_MAX; i++)
-        grant->env[grant->env_count++] =
-            (struct runtime_env){.name = podspec_strdup(podspec, edits->variables[i].name),
-                                 .value = podspec_strdup(podspec, edits->variables[i].value)};
 }
 
-static void grant_devices(struct podspec *podspec, size_t index, const struct device_kind *kind,
-                          const struct device_share *shares, size_t count)
+static int grant_shares(struct podspec *podspec, size_t index, const struct device_kind *kind,
+                        const struct device_share *shares, size_t count, struct error *error)
 {
     if (podspec->grants[index] == NULL)
         podspec->grants[index] = arena_alloc(&podspec->arena, 1, sizeof(*podspec->grants[index]));
     struct podspec_grant *grant = podspec->grants[index];
-    const struct image *image = podspec->images[index];
-    const char *library_dir =
-        device_library_dir((const char *const *)image->lowerdirs.items, image->lowerdirs.count);
-    buf_auto_t list = BUF_INIT;
-    for (size_t i = 0; i < count && grant->held_count < RUNTIME_DEVICES_MAX; i++) {
-        size_t first = 0;
+    if (grant->held_count + count > RUNTIME_DEVICES_MAX)
+        return error_set(error, ERROR_LIMIT, "a container can have at most %d devices",
+                         RUNTIME_DEVICES_MAX);
+    for (size_t i = 0; i < count; i++)
         grant->held[grant->held_count++] = shares[i].name;
-        while (shares[first].device != shares[i].device)
-            first++;
-        if (first < i)
-            continue; /* Another share of a device that the container already has. */
-        add_edits(podspec, grant, &shares[i].device->edits, library_dir);
-        buf_printf(&list, "%s%s", i > 0 ? "," : "", shares[i].device->listed_name);
-    }
-    add_edits(podspec, grant, &kind->common, library_dir);
-    if (kind->list_variable != NULL && grant->env_count < PODSPEC_GRANT_ENV_MAX)
-        grant->env[grant->env_count++] =
-            (struct runtime_env){.name = podspec_strdup(podspec, kind->list_variable),
-                                 .value = podspec_strdup(podspec, buf_text(&list))};
+    device_shares_edits(kind, shares, count, &podspec->arena, &grant->edits);
+    place_libraries(podspec, index, &grant->edits);
+    if (grant->edits.overflowed)
+        return error_set(error, ERROR_LIMIT,
+                         "a container's devices need more than %d mounts, variables or hooks",
+                         DEVICE_EDITS_MAX);
+    return 0;
 }
 
-static int grant_kind(const struct device_kind *kind, uint32_t shares, const struct held *held,
-                      struct podspec *podspec, struct error *error)
+static int grant_kind(const struct agent *agent, const struct device_kind *kind,
+                      struct podspec *podspec, struct pulls_wait *wait, struct error *error)
 {
     size_t begins[RUNTIME_CONTAINERS_MAX];
-    size_t needed = divide(podspec, kind->name, begins);
+    const size_t needed = divide(podspec, kind->name, begins);
+    const uint32_t shares = shares_of(agent->options, kind->name);
+    const size_t offered_count = device_kind_offered_count(kind) * shares;
     struct device_share *chosen = NULL;
     if (needed == 0)
         return 0;
-    size_t free_count =
-        device_choose(kind, shares, held->names, held->count, needed, &podspec->arena, &chosen);
+    const struct held held = find_held(agent);
+    const size_t free_count =
+        device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena, &chosen);
+    mem_free(held.holders);
+    if (needed > offered_count)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the pod needs %zu %s, but only %zu work on this node; see `shoal status`",
+                         needed, kind->name, offered_count);
+    if (needed > free_count && held.has_terminating)
+        (void)snprintf(wait->reason, sizeof(wait->reason), DEVICES_WAIT_REASON);
     if (needed > free_count)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the pod needs %zu %s, but only %zu of %zu are free; the rest are held by "
                          "pods that have not terminated",
-                         needed, kind->name, free_count, kind->count * shares);
+                         needed, kind->name, free_count, offered_count);
     for (size_t i = 0; i < podspec->images_count; i++) {
         size_t requested = requested_count(podspec_container(podspec, i), kind->name);
-        if (requested > 0)
-            grant_devices(podspec, i, kind, chosen + begins[i], requested);
+        if (requested > 0 &&
+            grant_shares(podspec, i, kind, chosen + begins[i], requested, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Fails if a resource has vanished since the pod was admitted, so that the pod does not start
+ * without its devices. Resources that clients add to the Node need no devices. */
+static int check_resources_exist(const struct agent *agent, const struct model_container *container,
+                                 struct error *error)
+{
+    struct core_member self;
+    if (container->resources.extended_count == 0 ||
+        !core_member(agent->core, agent->identity.id, &self))
+        return 0;
+    const struct wire_resources *capacity = &self.record->capacity;
+    for (size_t i = 0; i < container->resources.extended_count; i++) {
+        const struct model_resource *resource = &container->resources.extended[i];
+        bool exists = resource->count == 0;
+        for (size_t j = 0; j < capacity->devices_count && !exists; j++)
+            exists = bytes_equal_string(capacity->devices[j].name, resource->name);
+        if (!exists)
+            return error_set(error, ERROR_UNAVAILABLE, "this node no longer has %s",
+                             resource->name);
     }
     return 0;
 }
@@ -246,16 +267,27 @@ static int grant_kind(const struct device_kind *kind, uint32_t shares, const str
 int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
                   struct error *error)
 {
-    const struct devices *devices = agent->devices;
-    if (devices->table.kinds_count == 0)
-        return 0;
-    struct held held = {.agent = agent};
-    int result = 0;
-    runtime_each_active_pod(agent->runtime, add_held, &held);
-    for (size_t i = 0; i < devices->table.kinds_count && result == 0; i++)
-        result = grant_kind(&devices->table.kinds[i], devices->shares[i], &held, podspec, error);
-    mem_free(held.names);
-    if (result < 0 && held.has_terminating)
-        (void)snprintf(wait->reason, sizeof(wait->reason), DEVICES_WAIT_REASON);
-    return result;
+    const struct device_table *table = &agent->devices->table;
+    for (size_t i = 0; i < podspec->images_count; i++)
+        if (check_resources_exist(agent, podspec_container(podspec, i), error) < 0)
+            return -1;
+    for (size_t i = 0; i < table->kinds_count; i++)
+        if (device_table_get(table, table->kinds[i].name) == &table->kinds[i] &&
+            grant_kind(agent, &table->kinds[i], podspec, wait, error) < 0)
+            return -1;
+    return 0;
+}
+
+void devices_assert_free(const struct agent *agent, const struct runtime_pod *pod)
+{
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        const struct runtime_container *container = &pod->containers[i];
+        if (container->allocated_devices_count == 0)
+            continue;
+        const struct held held = find_held(agent);
+        for (size_t j = 0; j < container->allocated_devices_count; j++)
+            for (size_t k = 0; k < held.count; k++)
+                ASSERT(!device_holder_overlaps(&held.holders[k], container->allocated_devices[j]));
+        mem_free(held.holders);
+    }
 }

@@ -1,6 +1,7 @@
-/* Advertises this node's GPUs and other devices (device/device.h) and allocates them to pods. The
- * runtime stores each pod's devices with the pod, so there is no second record to keep
- * consistent. */
+/* Advertises this node's GPUs and other devices (device/device.h) and allocates them to pods.
+ *
+ * The runtime owns the allocations: it stores each pod's devices with the pod, and they are held
+ * while the pod is active (runtime/active_pods.h). There is no second record to keep consistent. */
 #ifndef SHOAL_AGENT_PODSPEC_DEVICES_H
 #define SHOAL_AGENT_PODSPEC_DEVICES_H
 
@@ -16,23 +17,28 @@ struct pulls_wait;
 
 struct devices {
     struct device_table table;
-    struct wire_device_count counts[DEVICE_KINDS_MAX]; /* Derived from `table`. */
-    uint32_t shares[DEVICE_KINDS_MAX]; /* For each kind, how many pods may use one device. */
+    /* What the kinds that are in effect offer. Derived from `table`. */
+    struct wire_device_count counts[DEVICE_KINDS_MAX];
+    size_t counts_count;
+    boot_ms_t scan_boot_ms; /* When the running scan began (device_scan.h); 0 if there is none. */
 };
 
 /* Discovers and logs the devices. Call it before creating the core. */
 void devices_open(struct agent *agent);
 void devices_close(struct agent *agent);
-/* Adds the devices to the node's capacity. The result is valid until the next scan. */
+/* Takes ownership of `table` as the new inventory. Returns true, and logs it, if the capacity or
+ * the problems have changed. */
+bool devices_replace(struct agent *agent, const struct device_table *table);
+/* Adds the devices to the node's capacity. The result is valid until the inventory is replaced. */
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity);
 
-/* Allocates free devices to the pod's containers, and fills in `podspec->grants`. A pod holds its
- * devices while it is active (runtime/active_pods.h). If too few are free, fails with
- * ERROR_UNAVAILABLE. If a holder is terminating, also sets the reason in `wait` to
+/* Chooses free devices for the pod's containers, and fills in `podspec->grants`. This reserves
+ * nothing, so the pod must go to the runtime before the event loop continues. If too few are free,
+ * fails with ERROR_UNAVAILABLE. If a holder is terminating, also sets the reason in `wait` to
  * DEVICES_WAIT_REASON, which does not move the pod to another node. */
 int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
                   struct error *error);
-/* Looks for devices again. Returns true if they have changed. */
-bool devices_rescan(struct agent *agent);
+/* Asserts that no active pod holds a device of `pod`. Call it just before the pod is started. */
+void devices_assert_free(const struct agent *agent, const struct runtime_pod *pod);
 
 #endif

@@ -14,6 +14,7 @@
 #include "model/pod/finish_requests.h"
 #include "model/pod/process.h"
 #include "model/pod/user.h"
+#include "podspec/grant.h"
 #include "podspec/pod_table.h"
 #include "podspec/resolv_conf.h"
 
@@ -227,19 +228,28 @@ static void set_variable(struct runtime_env *env, size_t *count, const struct ru
 static void build_devices(struct podspec *podspec, const struct podspec_grant *grant,
                           struct runtime_container *container)
 {
+    const struct device_edits *edits = &grant->edits;
     size_t count = container->env_count;
     struct runtime_env *env =
-        arena_alloc(&podspec->arena, count + grant->env_count + 1, sizeof(*env));
+        arena_alloc(&podspec->arena, count + edits->variables_count + 1, sizeof(*env));
+    uint32_t *groups = arena_alloc(
+        &podspec->arena, container->groups_count + edits->groups_count + 1, sizeof(*groups));
     for (size_t i = 0; i < count; i++)
         env[i] = container->env[i];
-    for (size_t i = 0; i < grant->env_count; i++)
-        set_variable(env, &count, &grant->env[i]);
+    for (size_t i = 0; i < edits->variables_count; i++)
+        set_variable(env, &count, &edits->variables[i]);
+    memcpy(groups, container->groups, container->groups_count * sizeof(*groups));
+    for (size_t i = 0; i < edits->groups_count; i++)
+        groups[container->groups_count++] = edits->groups[i];
     container->env = env;
     container->env_count = count;
-    container->devices = grant->devices;
-    container->devices_count = grant->devices_count;
-    container->files = grant->files;
-    container->files_count = grant->files_count;
+    container->groups = groups;
+    container->devices = edits->nodes;
+    container->devices_count = edits->nodes_count;
+    container->files = edits->files;
+    container->files_count = edits->files_count;
+    container->hooks = edits->hooks;
+    container->hooks_count = edits->hooks_count;
     container->allocated_devices = grant->held;
     container->allocated_devices_count = grant->held_count;
 }
@@ -307,9 +317,11 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
     if (build_process(podspec, spec, image, container, &process, error) < 0 ||
         check_sub_paths(spec, &process, error) < 0)
         return -1;
+    build_security(podspec, spec, container);
     if (podspec->grants[index] != NULL)
         build_devices(podspec, podspec->grants[index], container);
-    build_security(podspec, spec, container);
+    for (size_t i = 0; i < podspec->images_count; i++)
+        container->locks_memory = container->locks_memory || podspec->grants[i] != NULL;
     build_mounts(podspec, spec, &process, container);
     build_probe(podspec, &spec->startup, &process.startup, &container->startup_probe);
     build_probe(podspec, &spec->readiness, &process.readiness, &container->readiness_probe);

@@ -16,19 +16,7 @@
 /* Subdirectory of the data directory for ConfigMap files (configs.h). */
 #define PODSPEC_CONFIGS_NAME "configs"
 
-#define PODSPEC_GRANT_ENV_MAX 32
-
-/* The devices allocated to one container (devices.h). */
-struct podspec_grant {
-    struct runtime_device devices[RUNTIME_DEVICES_MAX];
-    size_t devices_count;
-    struct runtime_file files[RUNTIME_FILES_MAX];
-    size_t files_count;
-    struct runtime_env env[PODSPEC_GRANT_ENV_MAX];
-    size_t env_count;
-    const char *held[RUNTIME_DEVICES_MAX];
-    size_t held_count;
-};
+struct podspec_grant;
 
 struct podspec {
     struct model_pod spec;
@@ -38,7 +26,7 @@ struct podspec {
     /* One per container, init containers first. Owned. */
     struct image *images[RUNTIME_CONTAINERS_MAX];
     size_t images_count;
-    /* In the arena; NULL if there are no devices. */
+    /* In the arena; NULL for a container without devices (grant.h). */
     struct podspec_grant *grants[RUNTIME_CONTAINERS_MAX];
     /* Indexed by volume. Owned; NULL for other kinds of volume. */
     struct image *volume_images[RUNTIME_VOLUMES_MAX];

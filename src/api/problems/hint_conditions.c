@@ -57,6 +57,8 @@ static const struct {
                         "voters. This warning lasts an hour."},
     {"NoMajority", fix_voters},
     {"VolumeMoveStuck", fix_voters},
+    {"DevicesUnavailable",
+     "Follow the message. `journalctl -u shoal` on {name} lists every device that is unavailable."},
     {"DiskFull", fix_disk},
     {"DuplicateName",
      "Restart one of the agents with another --name. `shoal gossip status` shows their addresses."},

@@ -2,11 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -44,8 +46,19 @@ static int spawn_program(char *const *words, enum program_output output, int out
     return errnum;
 }
 
+/* Kills the child unless it exits within `timeout_ms`. */
+static void limit_program(pid_t child, int timeout_ms)
+{
+    struct pollfd exit = {.fd = pidfd_open(child, 0), .events = POLLIN};
+    if (exit.fd < 0)
+        return;
+    if (TEMP_FAILURE_RETRY(poll(&exit, 1, timeout_ms)) == 0)
+        (void)kill(child, SIGKILL);
+    (void)close(exit.fd);
+}
+
 static int run_program(const char *command, enum program_output output, int output_fd,
-                       struct error *error)
+                       int timeout_ms, struct error *error)
 {
     char text[COMMAND_BYTES_MAX];
     char *words[COMMAND_BYTES_MAX / 2 + 1] = {NULL}, *rest = NULL;
@@ -60,6 +73,8 @@ static int run_program(const char *command, enum program_output output, int outp
     int errnum = spawn_program(words, output, output_fd, &child);
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot run %s", words[0]);
+    if (timeout_ms >= 0)
+        limit_program(child, timeout_ms);
     if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) != child || !WIFEXITED(status))
         return 1;
     return WEXITSTATUS(status);
@@ -67,16 +82,22 @@ static int run_program(const char *command, enum program_output output, int outp
 
 int program_run(const char *command, enum program_output output, struct error *error)
 {
-    return run_program(command, output, -1, error);
+    return run_program(command, output, -1, -1, error);
 }
 
 int program_read(const char *command, struct buf *ret_output, struct error *error)
+{
+    return program_read_within(command, -1, ret_output, error);
+}
+
+int program_read_within(const char *command, int timeout_ms, struct buf *ret_output,
+                        struct error *error)
 {
     char block[4096];
     const int fd = memfd_create("output", MFD_CLOEXEC);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot run %s", command);
-    const int status = run_program(command, PROGRAM_SHOW_NOTHING, fd, error);
+    const int status = run_program(command, PROGRAM_SHOW_NOTHING, fd, timeout_ms, error);
     ssize_t count = 0;
     for (off_t at = 0; (count = pread(fd, block, sizeof(block), at)) > 0; at += count)
         buf_append(ret_output, block, (size_t)count);

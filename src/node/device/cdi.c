@@ -1,17 +1,12 @@
-/* Reads Container Device Interface specs. Each JSON or YAML file lists the devices of one kind and
- * their "containerEdits". Vendor hooks are not run. To get the effect of NVIDIA's hooks, every
- * shared library is mounted under all its names. */
+/* Reads Container Device Interface specs. Each JSON or YAML file lists devices of one kind. */
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 
+#include "base/ascii.h"
 #include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "base/memory_auto.h"
-#include "base/pod_rules.h"
 #include "internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
@@ -19,164 +14,151 @@
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define FILES_MAX      64
-#define PERMISSIONS    0666
+#define NAME_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:"
 
-static uint32_t number_of(const json_t *json, const char *key, uint32_t otherwise)
+/* ---- Aliases */
+
+/* Returns true if `part` has device files, and `whole` has all of them. */
+static bool has_nodes_of(const struct device *whole, const struct device *part)
 {
-    const json_t *value = json_object_get(json, key);
-    json_int_t number = json_integer_value(value);
-    return json_is_integer(value) && number >= 0 && number <= UINT32_MAX ? (uint32_t)number
-                                                                         : otherwise;
+    for (size_t i = 0; i < part->edits.nodes_count; i++)
+        if (!device_nodes_contain(whole->edits.nodes, whole->edits.nodes_count,
+                                  &part->edits.nodes[i]))
+            return false;
+    return part->edits.nodes_count > 0;
 }
 
-/* Adds a device node. A missing type or device number is taken from the host's device file. */
-static int add_node(struct device_table *table, struct device_edits *edits, const char *root,
-                    const json_t *json, struct error *error)
+static bool has_same_variables(const struct device_edits *a, const struct device_edits *b)
 {
-    char path[DEVICE_PATH_BYTES_MAX];
-    struct stat status = {.st_mode = 0};
-    const char *target = field_text(json, "path"), *host = field_text(json, "hostPath");
-    const char *type = field_text(json, "type");
-    if (strncmp(target, "/dev/", 5) != 0 || !podrules_is_mount_path(target))
-        return error_set(error, ERROR_INVALID, "device file \"%s\" is not under /dev", target);
-    (void)snprintf(path, sizeof(path), "%s%s", root, host[0] != '\0' ? host : target);
-    bool complete = type[0] != '\0' && json_object_get(json, "major") != NULL;
-    if (!complete &&
-        (stat(path, &status) < 0 || !(S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode))))
-        return error_set(error, ERROR_INVALID, "%s does not exist or is not a device file", path);
-    device_edits_node(table, edits,
-                      &(struct device_node){
-                          .path = target,
-                          .block = complete ? type[0] == 'b' : S_ISBLK(status.st_mode) != 0,
-                          .major = number_of(json, "major", major(status.st_rdev)),
-                          .minor = number_of(json, "minor", minor(status.st_rdev)),
-                          .mode = number_of(json, "fileMode", PERMISSIONS) & 0777,
-                          .uid = number_of(json, "uid", 0),
-                          .gid = number_of(json, "gid", 0),
-                      });
-    return 0;
+    bool same = a->variables_count == b->variables_count;
+    for (size_t i = 0; i < a->variables_count && same; i++)
+        same = strcmp(a->variables[i].name, b->variables[i].name) == 0 &&
+               strcmp(a->variables[i].value, b->variables[i].value) == 0;
+    return same;
 }
 
-static bool has_option(const json_t *json, const char *wanted)
+static bool is_mig_slice(const struct device *device)
 {
-    JSON_ARRAY_FOREACH (option, json_object_get(json, "options")) {
-        if (strcmp(json_text(option), wanted) == 0)
+    for (size_t i = 0; i < device->edits.nodes_count; i++)
+        if (string_has_prefix(device->edits.nodes[i].path, "/dev/nvidia-caps/"))
             return true;
-    }
     return false;
 }
 
-static int add_mount(struct device_table *table, struct device_edits *edits, const char *root,
-                     const json_t *json, struct error *error)
+/* Vendors list a device by its index and by its UUID. In one file, the longer name is the stable
+ * one. Otherwise the file that was read first wins. */
+static bool is_second_name(const struct device *device, const struct device *other)
 {
-    const char *source = field_text(json, "hostPath"), *target = field_text(json, "containerPath");
-    char path[DEVICE_PATH_BYTES_MAX], found[PATH_MAX];
-    if (!podrules_is_path(source) || !podrules_is_mount_path(target))
-        return error_set(error, ERROR_INVALID, "cannot mount \"%s\" on \"%s\": invalid path",
-                         source, target);
-    const char *library = strstr(strrchr(source, '/'), ".so");
-    if (library != NULL) {
-        MEM_AUTO char *dir = mem_strndup(source, (size_t)(strrchr(source, '/') - source));
-        MEM_AUTO char *stem =
-            mem_strndup(source + strlen(dir) + 1, (size_t)(library - source) - strlen(dir) - 1);
-        bool found_library = device_edits_library(table, edits, root, dir, stem);
-        if (found_library)
-            return 0;
+    const size_t chars = strlen(device->name), other_chars = strlen(other->name);
+    return has_nodes_of(device, other) && has_nodes_of(other, device) &&
+           has_same_variables(&device->edits, &other->edits) &&
+           (device->common == other->common && chars != other_chars ? chars < other_chars
+                                                                    : other < device);
+}
+
+/* Returns true if `device` is a whole GPU, and `other` is one of its MIG slices. */
+static bool is_parent(const struct device *device, const struct device *other)
+{
+    return !is_mig_slice(device) && is_mig_slice(other) &&
+           device_nodes_contain(device->edits.nodes, device->edits.nodes_count,
+                                &other->edits.nodes[0]);
+}
+
+static bool is_group(const struct device *device, const struct device *other)
+{
+    return has_nodes_of(device, other) && !has_nodes_of(other, device);
+}
+
+/* Marks the names that would hand out the same hardware again. */
+static void mark_aliases(struct device_kind *kind)
+{
+    static bool (*const rules[])(const struct device *,
+                                 const struct device *) = {is_second_name, is_parent, is_group};
+    const struct device *end = kind->items + kind->count;
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+        for (struct device *device = kind->items; device < end; device++)
+            for (const struct device *other = kind->items; other < end && !device->is_alias;
+                 other++)
+                device->is_alias = !other->is_alias && rules[i](device, other);
+}
+
+/* ---- Health */
+
+static const struct device_gpu *gpu_at(const struct device_table *table, const char *path)
+{
+    for (size_t i = 0; i < table->gpus_count; i++)
+        if (table->gpus[i].is_present && strcmp(table->gpus[i].node.path, path) == 0)
+            return &table->gpus[i];
+    return NULL;
+}
+
+/* Returns why a device's NVIDIA GPU cannot work, or NULL. A spec is a snapshot, and since it was
+ * generated, GPUs may have failed or have been renumbered. */
+static const char *check_gpu(struct device_table *table, const struct device *device,
+                             const char *file)
+{
+    for (size_t i = 0; i < device->edits.nodes_count && table->gpus_count > 0; i++) {
+        const char *path = device->edits.nodes[i].path;
+        if (!string_has_prefix(path, "/dev/nvidia") || !is_digit(path[strlen("/dev/nvidia")]))
+            continue;
+        const struct device_gpu *gpu = gpu_at(table, path);
+        if (gpu == NULL)
+            return device_format(table, "the driver has no %s; see `dmesg`, or generate %s again",
+                                 path, file);
+        if (gpu->problem != NULL)
+            return gpu->problem;
+        if ((string_has_prefix(device->name, "GPU-") && gpu->uuid[0] != '\0' &&
+             strcmp(gpu->uuid, device->name) != 0) ||
+            (gpu->has_mig && !is_mig_slice(device)))
+            return device_format(table, "%s is outdated; generate it again", file);
     }
-    (void)snprintf(path, sizeof(path), "%s%s", root, source);
-    if (realpath(path, found) == NULL)
-        return error_set(error, ERROR_INVALID, "%s does not exist", path);
-    device_edits_file(table, edits,
-                      &(struct device_file){
-                          .source = found, .target = target, .writable = has_option(json, "rw")});
-    return 0;
+    return NULL;
 }
 
-static int add_variable(struct device_table *table, struct device_edits *edits, const json_t *json,
-                        struct error *error)
+/* ---- Files */
+
+/* Returns what is wrong with the edits, or NULL. */
+static const char *load_edits(struct device_table *table, struct device_edits *edits,
+                              const char *root, const char *file, const json_t *parent)
 {
-    const char *text = json_text(json);
-    const char *equals = strchr(text, '=');
-    if (equals == NULL || equals == text)
-        return error_set(error, ERROR_INVALID, "invalid variable \"%s\": expected NAME=VALUE",
-                         text);
-    MEM_AUTO char *name = mem_strndup(text, (size_t)(equals - text));
-    device_edits_variable(table, edits, name, equals + 1);
-    return 0;
+    struct error error = ERROR_INIT;
+    const json_t *json = json_object_get(parent, "containerEdits");
+    return cdi_add_edits(&table->arena, edits, root, json, &error) == 0
+               ? NULL
+               : device_format(table, "%s: %s", file, error.message);
 }
 
-static int add_edits(struct device_table *table, struct device_edits *edits, const char *root,
-                     const json_t *json, struct error *error)
-{
-    int result = 0;
-    JSON_ARRAY_FOREACH (item, json_object_get(json, "deviceNodes"))
-        result = result < 0 ? result : add_node(table, edits, root, item, error);
-    JSON_ARRAY_FOREACH (item, json_object_get(json, "mounts"))
-        result = result < 0 ? result : add_mount(table, edits, root, item, error);
-    JSON_ARRAY_FOREACH (item, json_object_get(json, "env"))
-        result = result < 0 ? result : add_variable(table, edits, item, error);
-    return result;
-}
-
-/* Returns true if the device is named "all", or is a second name for a known device. CDI specs list
- * each GPU by both index and UUID. */
-static bool is_alias(const struct device_kind *kind, const struct device *device)
-{
-    const struct device_edits *own = &device->edits;
-    if (strcmp(device->name, "all") == 0)
-        return true;
-    for (size_t i = 0; i + 1 < kind->count; i++) {
-        const struct device_edits *other = &kind->items[i].edits;
-        if (strcmp(kind->items[i].name, device->name) == 0)
-            return true;
-        if (own->nodes_count > 0 && other->nodes_count > 0 &&
-            own->nodes[0].major == other->nodes[0].major &&
-            own->nodes[0].minor == other->nodes[0].minor &&
-            own->nodes[0].block == other->nodes[0].block)
-            return true;
-    }
-    return false;
-}
-
-static void drop_last(struct device_kind *kind)
-{
-    struct device *device = &kind->items[--kind->count];
-    mem_free(device->edits.nodes);
-    mem_free(device->edits.files);
-    mem_free(device->edits.variables);
-}
-
-static int add_devices(struct device_table *table, const char *root, const json_t *json,
-                       struct error *error)
+static int add_devices(struct device_table *table, const char *root, const char *file,
+                       const json_t *json, struct error *error)
 {
     const char *name = field_text(json, "kind");
-    if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
+    if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX ||
+        name[strspn(name, NAME_CHARS "/")] != '\0')
         return error_set(error, ERROR_INVALID, "invalid kind \"%s\": expected VENDOR/CLASS", name);
-    /* Ignore the spec if the kind was discovered from the driver, because the spec may be
-     * outdated. */
-    const struct device_kind *known = device_table_get(table, name);
-    if (known != NULL && !known->is_from_cdi)
-        return 0;
-    struct device_kind *kind = device_kind_add(table, name);
+    struct device_kind *kind = device_kind_add(table, name, DEVICE_SOURCE_CDI);
     if (kind == NULL)
         return error_set(error, ERROR_LIMIT, "this node has more than %d kinds of devices",
                          DEVICE_KINDS_MAX);
-    kind->is_from_cdi = true;
-    int result =
-        add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
+    struct device_edits *common = arena_alloc(&table->arena, 1, sizeof(*common));
+    const char *common_problem = load_edits(table, common, root, file, json);
     JSON_ARRAY_FOREACH (item, json_object_get(json, "devices")) {
-        if (result < 0)
-            break;
+        name = field_text(item, "name");
+        if (name[0] == '\0' || name[strspn(name, NAME_CHARS)] != '\0')
+            return error_set(error, ERROR_INVALID, "invalid device name \"%s\"", name);
+        if (device_find(kind, name) != NULL)
+            continue;
         if (kind->count == DEVICE_ITEMS_MAX)
             return error_set(error, ERROR_LIMIT, "only the first %d devices of a kind are used",
                              DEVICE_ITEMS_MAX);
-        struct device *device = device_add(table, kind, field_text(item, "name"));
-        result =
-            add_edits(table, &device->edits, root, json_object_get(item, "containerEdits"), error);
-        if (result < 0 || is_alias(kind, device))
-            drop_last(kind);
+        struct device *device = device_add(table, kind, name);
+        const char *own_problem = load_edits(table, &device->edits, root, file, item);
+        device->common = common;
+        device->is_alias = strcmp(name, "all") == 0;
+        device->problem = common_problem != NULL ? common_problem
+                          : own_problem != NULL  ? own_problem
+                                                 : check_gpu(table, device, file);
     }
-    return result;
+    return 0;
 }
 
 static int load_cdi_file(struct device_table *table, const char *root, const char *path,
@@ -190,7 +172,7 @@ static int load_cdi_file(struct device_table *table, const char *root, const cha
         result =
             model_documents_parse(buf_text(&text), text.size_bytes, &limits, &documents, error);
     for (size_t i = 0; i < documents.count && result == 0; i++)
-        result = add_devices(table, root, documents.items[i].json, error);
+        result = add_devices(table, root, path, documents.items[i].json, error);
     model_documents_fini(&documents);
     return result;
 }
@@ -222,4 +204,7 @@ void device_find_cdi(struct device_table *table, const char *root)
             free(entries[j]);
         }
     }
+    for (size_t i = 0; i < table->kinds_count; i++)
+        if (table->kinds[i].source == DEVICE_SOURCE_CDI)
+            mark_aliases(&table->kinds[i]);
 }

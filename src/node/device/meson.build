@@ -1,4 +1,14 @@
 device_inc = include_directories('include')
-device_lib = static_library('device', files('cdi.c', 'nvidia.c', 'shares.c', 'table.c'), include_directories: device_inc,
-  dependencies: [base_dep, os_dep, model_dep, jansson_dep], c_args: gnu_source)
-device_dep = declare_dependency(link_with: device_lib, include_directories: device_inc, dependencies: [base_dep])
+device_lib = static_library('device', files(
+    'cdi.c',
+    'cdi_edits.c',
+    'edits.c',
+    'nvidia.c',
+    'nvidia_files.c',
+    'nvidia_gpus.c',
+    'scan.c',
+    'shares.c',
+    'table.c',
+  ),
+  include_directories: device_inc, dependencies: [base_dep, os_dep, model_dep, runtime_dep, jansson_dep], c_args: gnu_source)
+device_dep = declare_dependency(link_with: device_lib, include_directories: device_inc, dependencies: [base_dep, runtime_dep])

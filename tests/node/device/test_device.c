@@ -15,7 +15,14 @@
 #include "device/shares.h"
 #include "dirtree/dirtree.h"
 
+#define GPU_3B       "/proc/driver/nvidia/gpus/0000:3b:00.0/information"
+#define GPU_0A       "/proc/driver/nvidia/gpus/0000:0a:00.0/information"
+#define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
+
 static char root[64];
+static struct device_table table;
+static bool has_table;
+static struct buf text;
 
 static void make_directories(char *path)
 {
@@ -26,14 +33,14 @@ static void make_directories(char *path)
     }
 }
 
-static void put(const char *path, const char *text)
+static void put(const char *path, const char *contents)
 {
     char full[512];
     (void)snprintf(full, sizeof(full), "%s%s", root, path);
     make_directories(full);
     FILE *file = fopen(full, "w");
     ck_assert_ptr_nonnull(file);
-    ck_assert(fputs(text, file) >= 0);
+    ck_assert(fputs(contents, file) >= 0);
     ck_assert_int_eq(fclose(file), 0);
 }
 
@@ -45,14 +52,37 @@ static void put_link(const char *path, const char *to)
     ck_assert_int_eq(symlink(to, full), 0);
 }
 
+static void put_script(const char *path, const char *body)
+{
+    char full[512];
+    buf_clear(&text);
+    buf_printf(&text, "#!/bin/sh\nPATH=/usr/bin:/bin; cd %s\n%s\n", root, body);
+    put(path, buf_text(&text));
+    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    ck_assert_int_eq(chmod(full, 0755), 0);
+}
+
+static void drop(const char *path)
+{
+    char full[512];
+    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    ck_assert_int_eq(unlink(full), 0);
+}
+
 static void setup(void)
 {
     (void)snprintf(root, sizeof(root), "/tmp/shoal-test-device-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(root));
+    put_script("/modprobe", "exit 1"); /* Never the real one. */
+    ck_assert_int_eq(setenv("PATH", root, 1), 0);
 }
 
 static void teardown(void)
 {
+    if (has_table)
+        device_table_fini(&table);
+    has_table = false;
+    buf_fini(&text);
     int dir_fd = open("/tmp", O_PATH | O_DIRECTORY);
     ck_assert_int_eq(dirtree_remove(dir_fd, root + strlen("/tmp/")), 0);
     ck_assert_int_eq(close(dir_fd), 0);
@@ -74,13 +104,15 @@ static void put_gpus(void)
         "Model: \t\t NVIDIA A100\nGPU UUID: \t GPU-????????\nDevice Minor: \t 0\n");
     put(ARCHITECTURE_LIBRARIES "/libcuda.so.550.54.14", "elf");
     put_link(ARCHITECTURE_LIBRARIES "/libcuda.so.1", "libcuda.so.550.54.14");
-    put_link(ARCHITECTURE_LIBRARIES "/libcuda.so", "libcuda.so.1");
     put(ARCHITECTURE_LIBRARIES "/libnvidia-ml.so.550.54.14", "elf");
     put(ARCHITECTURE_LIBRARIES "/libc.so.6", "elf");
-    put("/usr/bin/nvidia-smi", "elf");
+    put(ARCHITECTURE_LIBRARIES "/libnvidia-ml.so.535.1.2", "elf");
+    put("/lib/firmware/nvidia/550.54.14/gsp_ga10x.bin", "elf");
+    put("/lib/firmware/nvidia/535.1.2/gsp_ga10x.bin", "elf");
+    put_script("/usr/bin/nvidia-smi", "cat smi-output");
 }
 
-static const struct device_file *file_at(const struct device_edits *edits, const char *target)
+static const struct runtime_file *file_at(const struct device_edits *edits, const char *target)
 {
     for (size_t i = 0; i < edits->files_count; i++)
         if (strcmp(edits->files[i].target, target) == 0)
@@ -88,7 +120,7 @@ static const struct device_file *file_at(const struct device_edits *edits, const
     return NULL;
 }
 
-static const struct device_node *node_at(const struct device_edits *edits, const char *path)
+static const struct runtime_device *node_at(const struct device_edits *edits, const char *path)
 {
     for (size_t i = 0; i < edits->nodes_count; i++)
         if (strcmp(edits->nodes[i].path, path) == 0)
@@ -96,146 +128,337 @@ static const struct device_node *node_at(const struct device_edits *edits, const
     return NULL;
 }
 
+/* Scans the host, as the agent does at startup and then periodically. */
+static void scan(void)
+{
+    struct device_table next;
+    device_table_find(root, has_table ? &table : NULL, &next);
+    if (has_table)
+        device_table_fini(&table);
+    table = next;
+    has_table = true;
+}
+
+static const char *problems(void)
+{
+    buf_clear(&text);
+    device_table_explain(&table, &text);
+    return buf_text(&text);
+}
+
+#define assert_problem(part) ck_assert_msg(strstr(problems(), part) != NULL, "got: %s", problems())
+
+static const struct device_kind *gpus(void)
+{
+    return device_table_get(&table, "nvidia.com/gpu");
+}
+
+/* Returns the names of the devices that a pod can get. */
+static const char *free_names(const struct device_kind *kind, const struct device_holder *holder)
+{
+    struct device_share *chosen = NULL;
+    const size_t count = device_choose(kind, 1, holder, holder != NULL, 99, &table.arena, &chosen);
+    buf_clear(&text);
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&text, "%s%s", i > 0 ? " " : "", chosen[i].device->name);
+    return buf_text(&text);
+}
+
+/* Gives the first `count` devices to a container. The result lasts as long as `arena`. */
+static struct device_holder take(const struct device_kind *kind, size_t count, struct arena *arena,
+                                 struct device_edits *ret_edits)
+{
+    struct device_share *chosen = NULL;
+    const char **names = arena_alloc(arena, count, sizeof(*names));
+    ck_assert_uint_eq(device_choose(kind, 1, NULL, 0, count, arena, &chosen), count);
+    for (size_t i = 0; i < count; i++)
+        names[i] = chosen[i].name;
+    *ret_edits = (struct device_edits){.nodes = NULL};
+    device_shares_edits(kind, chosen, count, arena, ret_edits);
+    return (struct device_holder){names, count, ret_edits->nodes, ret_edits->nodes_count};
+}
+
 START_TEST(no_devices)
 {
-    struct device_table table;
-    device_table_find(root, &table);
+    scan();
     ck_assert_uint_eq(table.kinds_count, 0);
-    ck_assert_str_eq(buf_text(&table.problems), "");
-    device_table_fini(&table);
+    ck_assert_str_eq(problems(), "");
 }
 END_TEST
 
 START_TEST(nvidia_gpus_are_found)
 {
-    struct device_table table;
+    struct device_edits edits;
     put_gpus();
-    device_table_find(root, &table);
-    const struct device_kind *gpus = device_table_get(&table, "nvidia.com/gpu");
-    ck_assert_ptr_nonnull(gpus);
-    ck_assert_str_eq(buf_text(&table.problems), "");
-    ck_assert_uint_eq(gpus->count, 2);
-    ck_assert_str_eq(gpus->items[0].listed_name, "0000:3b:00.0"); /* Its UUID is not known yet. */
-    ck_assert_str_eq(gpus->items[1].listed_name, "GPU-bbbb");
-    ck_assert_str_eq(gpus->list_variable, "NVIDIA_VISIBLE_DEVICES");
-    /* Each GPU includes only its own device file. */
-    ck_assert_uint_eq(gpus->items[1].edits.nodes_count, 1);
-    const struct device_node *own = node_at(&gpus->items[1].edits, "/dev/nvidia1");
-    ck_assert(own != NULL && own->major == 195 && own->minor == 1 && !own->block);
-    const struct device_node *memory = node_at(&gpus->common, "/dev/nvidia-uvm");
+    put("/proc/driver/nvidia/gpus/0000:4c:00.0/information",
+        "Device Minor: 2\nGPU Excluded:\t Yes\n");
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_str_eq(free_names(gpus(), NULL), "0000:3b:00.0 0000:0a:00.0");
+    ck_assert_str_eq(table.gpus[0].model, "NVIDIA A100");
+    (void)take(gpus(), 2, &table.arena, &edits);
+    ck_assert_str_eq(edits.variables[0].name, "NVIDIA_VISIBLE_DEVICES");
+    ck_assert_str_eq(edits.variables[0].value, "0000:3b:00.0,GPU-bbbb"); /* One has no UUID yet. */
+    (void)take(gpus(), 1, &table.arena, &edits);
+    const struct runtime_device *own = node_at(&edits, "/dev/nvidia0");
+    ck_assert(own != NULL && own->major == 195 && own->minor == 0 && !own->block);
+    const struct runtime_device *memory = node_at(&edits, "/dev/nvidia-uvm");
     ck_assert(memory != NULL && memory->major == 511 && memory->minor == 0);
-    ck_assert_ptr_null(node_at(&gpus->common, "/dev/nvidia0"));
-    /* All names of the library resolve to the same file. */
+    ck_assert_ptr_null(node_at(&edits, "/dev/nvidia1"));
+    /* All names of the library resolve to the same file, although the host has no libcuda.so. */
     static const char *const names[] = {"libcuda.so", "libcuda.so.1", "libcuda.so.550.54.14"};
     for (size_t i = 0; i < 3; i++) {
-        const struct device_file *file = file_at(&gpus->common, names[i]);
-        ck_assert(file != NULL && file->library);
+        const struct runtime_file *file = file_at(&edits, names[i]);
+        ck_assert(file != NULL && file->is_library && !file->writable);
         ck_assert_ptr_nonnull(strstr(file->source, "/libcuda.so.550.54.14"));
     }
-    ck_assert_ptr_nonnull(file_at(&gpus->common, "libnvidia-ml.so.550.54.14"));
-    ck_assert_ptr_null(file_at(&gpus->common, "libc.so.6"));
-    ck_assert_ptr_nonnull(file_at(&gpus->common, "/usr/bin/nvidia-smi"));
-    device_table_fini(&table);
+    ck_assert_ptr_nonnull(file_at(&edits, "libnvidia-ml.so.550.54.14"));
+    ck_assert_ptr_nonnull(file_at(&edits, "/usr/bin/nvidia-smi"));
+    ck_assert_ptr_nonnull(file_at(&edits, "/lib/firmware/nvidia/550.54.14/gsp_ga10x.bin"));
+    ck_assert_uint_eq(edits.files_count, 6);
+    put("/run/nvidia-fabricmanager/socket", "");
+    scan();
+    ck_assert_ptr_nonnull(file_at(gpus()->items[0].common, "/run/nvidia-fabricmanager/socket"));
 }
 END_TEST
 
-START_TEST(a_gpu_stays_held_when_its_uuid_appears)
+#define NODE(path, major, minor)                                                                   \
+    "{path: /dev/" path ", type: c, major: " #major ", minor: " #minor "}"
+#define DEVICE(name, nodes) "- {name: '" name "', containerEdits: {deviceNodes: [" nodes "]}}\n"
+#define NVIDIA0             NODE("nvidia0", 195, 0)
+#define NVIDIA1             NODE("nvidia1", 195, 1)
+#define SLICE(name, cap)    DEVICE(name, NVIDIA0 "," NODE("nvidia-caps/nvidia-cap" #cap, 508, cap))
+#define NVIDIA_SPEC         "kind: nvidia.com/gpu\ndevices:\n"
+
+/* Each happens while a pod holds the GPU with minor number 0. */
+static const struct {
+    const char *path, *contents, *free;
+} renames[] = {
+    {GPU_3B, "GPU UUID: GPU-aaaa\nDevice Minor: 0\n", "0000:0a:00.0"},
+    {"/run/cdi/a.yaml", NVIDIA_SPEC DEVICE("0", NVIDIA1) DEVICE("1", NVIDIA0), "0"},
+    {"/run/cdi/a.yaml",
+     NVIDIA_SPEC DEVICE("GPU-aaaa", NVIDIA0 "," NODE("dri/card0", 226, 0))
+         DEVICE("GPU-bbbb", NVIDIA1),
+     "GPU-bbbb"},
+};
+
+START_TEST(a_gpu_stays_held_under_another_name)
 {
-    struct device_table before, after;
-    struct device_share *first = NULL, *second = NULL;
+    struct arena arena;
+    struct device_edits edits;
+    arena_init(&arena, 0);
     put_gpus();
-    device_table_find(root, &before);
-    ck_assert_uint_eq(device_choose(&before.kinds[0], 1, NULL, 0, 1, &before.arena, &first), 1);
-    put("/proc/driver/nvidia/gpus/0000:3b:00.0/information",
-        "GPU UUID: \t GPU-aaaa\nDevice Minor: \t 0\n");
-    device_table_find(root, &after);
-    ck_assert_uint_eq(device_choose(&after.kinds[0], 1, &first->name, 1, 2, &after.arena, &second),
-                      1);
-    ck_assert_str_eq(first->device->edits.nodes[0].path, "/dev/nvidia0");
-    ck_assert_str_eq(second->device->edits.nodes[0].path, "/dev/nvidia1");
-    device_table_fini(&before);
-    device_table_fini(&after);
+    scan();
+    const struct device_holder holder = take(gpus(), 1, &arena, &edits);
+    put(renames[_i].path, renames[_i].contents);
+    scan();
+    ck_assert_uint_eq(device_kind_offered_count(gpus()), 2);
+    ck_assert_str_eq(free_names(gpus(), &holder), renames[_i].free);
+    arena_fini(&arena);
 }
 END_TEST
 
-START_TEST(missing_components_are_reported)
+#define SMI_ROW ", 1, 2, 3, Disabled\n"
+
+/* Each happens after a scan that found two healthy GPUs. NULL contents remove the file. */
+static const struct {
+    const char *path, *contents, *free, *problem;
+} faults[] = {
+    {"/proc/devices", "Character devices:\n195 nvidia-frontend\n", "",
+     "2 nvidia.com/gpu are unavailable: CUDA needs the kernel module nvidia-uvm"},
+    {"/proc/driver/nvidia/version", "NVRM version: NVIDIA UNIX x86_64 Kernel Module  535.1.2\n", "",
+     "running driver (535.1.2)"},
+    {ARCHITECTURE_LIBRARIES "/libcuda.so.550.54.14", NULL, "", "are not installed"},
+    {GPU_3B, NULL, "0000:0a:00.0",
+     "nvidia.com/gpu 0000:3b:00.0 is unavailable: it has disappeared"},
+    {"/smi-output",
+     "Unable to determine the device handle for GPU0000:3B:00.0: Unknown "
+     "Error\n00000000:0A:00.0" SMI_ROW,
+     "0000:0a:00.0", "0000:3b:00.0 is unavailable: nvidia-smi reports"},
+    {"/smi-output", "00000000:0A:00.0, [GPU requires reset], 2, 3, Disabled\n", "0000:3b:00.0",
+     "0000:0a:00.0 is unavailable: nvidia-smi reports"},
+    {"/smi-output", "00000000:0A:00.0, [N/A], 2, 3, Enabled\n", "0000:3b:00.0", "MIG mode"},
+    {"/run/cdi/a.yaml", NVIDIA_SPEC DEVICE("GPU-aaaa", NVIDIA1) DEVICE("0", NVIDIA0), "0",
+     "a.yaml is outdated"},
+    {"/run/cdi/a.yaml", NVIDIA_SPEC DEVICE("0", NVIDIA0) DEVICE("2", NODE("nvidia2", 195, 2)), "0",
+     "the driver has no /dev/nvidia2"},
+    {"/run/cdi/a.yaml",
+     NVIDIA_SPEC DEVICE(
+         "0", NVIDIA0) "containerEdits: {mounts: [{hostPath: /old.so, containerPath: /old.so}]}",
+     "", "/old.so does not exist"},
+};
+
+START_TEST(a_gpu_that_cannot_work_is_unavailable)
 {
-    struct device_table table;
     put_gpus();
-    put("/proc/driver/nvidia/version", "NVRM version: NVIDIA UNIX x86_64 Kernel Module  535.1.2\n");
-    put("/proc/devices", "Character devices:\n195 nvidia-frontend\n");
-    device_table_find(root, &table);
-    ck_assert_uint_eq(device_table_get(&table, "nvidia.com/gpu")->count, 2);
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "modprobe nvidia-uvm"));
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "running driver (535.1.2)"));
-    device_table_fini(&table);
+    scan();
+    if (faults[_i].contents != NULL)
+        put(faults[_i].path, faults[_i].contents);
+    else
+        drop(faults[_i].path);
+    for (int i = 0; i < 2; i++) {
+        scan();
+        ck_assert_str_eq(free_names(gpus(), NULL), faults[_i].free);
+        assert_problem(faults[_i].problem);
+    }
 }
 END_TEST
 
-START_TEST(cdi_devices_are_found)
+START_TEST(a_gpu_that_returns_is_offered_again)
 {
-    struct device_table table;
+    put_gpus();
+    scan();
+    drop(GPU_0A);
+    scan();
+    put(GPU_0A, "Device Minor: 7\n");
+    put("/smi-output",
+        "00000000:0A:00.0, 45, 1024, 81920, Disabled\n00000000:3B:00.0, [N/A], 0, 8, [N/A]\n");
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_ptr_nonnull(node_at(&device_find(gpus(), "0000:0a:00.0")->edits, "/dev/nvidia7"));
+    ck_assert_int_eq(table.gpus[0].utilization_percent, -1);
+    ck_assert_int_eq(table.gpus[1].utilization_percent, 45);
+    ck_assert_int_eq(table.gpus[1].memory_used_bytes, INT64_C(1) << 30);
+    ck_assert_int_eq(table.gpus[1].memory_total_bytes, INT64_C(80) << 30);
+}
+END_TEST
+
+START_TEST(the_memory_module_is_loaded)
+{
+    put_gpus();
+    put("/proc/devices", "Character devices:\n195 nvidia\n");
+    put_script("/modprobe", "echo 509 $1 >>proc/devices");
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_uint_eq(node_at(gpus()->items[0].common, "/dev/nvidia-uvm")->major, 509);
+}
+END_TEST
+
+START_TEST(a_gpu_without_a_driver_is_reported)
+{
+    put("/sys/bus/pci/devices/0000:3b:00.0/vendor", "0x10de\n");
+    put("/sys/bus/pci/devices/0000:3b:00.0/class", "0x030200\n");
+    scan();
+    ck_assert_str_eq(problems(), ""); /* Nobody has installed the libraries. */
+    put("/usr/lib64/libcuda.so.1", "elf");
+    scan();
+    assert_problem("0000:3b:00.0 is unavailable: it has no driver");
+    put_link("/sys/bus/pci/devices/0000:3b:00.0/driver", "."); /* Such as vfio-pci. */
+    scan();
+    ck_assert_str_eq(problems(), "");
+}
+END_TEST
+
+static const struct {
+    const char *spec, *offered;
+} namings[] = {
+    {NVIDIA_SPEC DEVICE("0", NVIDIA0) DEVICE("1", NVIDIA1) DEVICE("GPU-a", NVIDIA0)
+         DEVICE("GPU-b", NVIDIA1) DEVICE("all", NVIDIA0 "," NVIDIA1),
+     "GPU-a GPU-b"},
+    {NVIDIA_SPEC DEVICE("all", NVIDIA0) DEVICE("0", NVIDIA0) DEVICE("1", NVIDIA0), "0"},
+    {NVIDIA_SPEC DEVICE("pair", NVIDIA0 "," NVIDIA1) DEVICE("0", NVIDIA0) DEVICE("1", NVIDIA1),
+     "0 1"},
+    {NVIDIA_SPEC DEVICE("0", NVIDIA0) SLICE("0:0", 10) SLICE("0:1", 11) SLICE("MIG-a", 10)
+         DEVICE("1", NVIDIA1),
+     "0:1 MIG-a 1"},
+};
+
+START_TEST(hardware_is_offered_under_one_name)
+{
+    put("/etc/cdi/a.yaml", namings[_i].spec);
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_str_eq(free_names(gpus(), NULL), namings[_i].offered);
+}
+END_TEST
+
+START_TEST(slices_share_their_gpu_file)
+{
+    struct device_edits edits;
+    put_gpus();
+    put("/etc/cdi/a.yaml", NVIDIA_SPEC SLICE("0:0", 10) SLICE("0:1", 11) SLICE("0:2", 12));
+    put("/smi-output", "00000000:3B:00.0, [N/A], 2, 3, Enabled\n");
+    scan();
+    scan();
+    ck_assert_str_eq(problems(), "");
+    const struct device_holder holder = take(gpus(), 2, &table.arena, &edits);
+    ck_assert_uint_eq(edits.nodes_count, 3);
+    ck_assert_str_eq(free_names(gpus(), &holder), "0:2");
+}
+END_TEST
+
+START_TEST(cdi_edits_are_read)
+{
+    struct device_edits edits;
     put("/usr/lib/libexample.so.2", "elf");
+    put("/run/example.sock", "");
+    put_script("/usr/bin/hook", "");
+    put_link("/dev/control", "/dev/zero");
     put("/etc/cdi/example.yaml",
-        "cdiVersion: 0.6.0\nkind: example.com/fpga\ncontainerEdits:\n  env: [EXAMPLE=yes]\n"
-        "  deviceNodes: [{path: /dev/control, type: c, major: 240, minor: 9}]\n"
-        "  mounts: [{hostPath: /usr/lib/libexample.so.2, containerPath: "
-        "/usr/lib/libexample.so.2}]\n"
-        "devices:\n"
-        "- name: '0'\n  containerEdits: {deviceNodes: [{path: /dev/f0, type: c, major: 240, minor: "
-        "0}]}\n"
-        "- name: '1'\n  containerEdits: {deviceNodes: [{path: /dev/f1, type: b, major: 240, minor: "
-        "1,"
-        " fileMode: 0640, gid: 44}]}\n"
-        "- name: uuid-of-1\n  containerEdits: {deviceNodes: [{path: /dev/f1, type: b, major: 240,"
-        " minor: 1}]}\n"
-        "- name: all\n  containerEdits: {deviceNodes: [{path: /dev/f0, type: c, major: 240, minor: "
-        "0},"
-        " {path: /dev/f1, type: b, major: 240, minor: 1}]}\n");
-    put("/run/cdi/more.json",
-        "{\"cdiVersion\": \"0.6.0\", \"kind\": \"example.com/fpga\", \"devices\": [{\"name\": "
-        "\"2\","
-        " \"containerEdits\": {\"deviceNodes\": [{\"path\": \"/dev/f2\", \"type\": \"c\","
-        " \"major\": 240, \"minor\": 2}]}}]}");
-    device_table_find(root, &table);
-    ck_assert_str_eq(buf_text(&table.problems), "");
-    ck_assert_uint_eq(table.kinds_count, 1);
-    const struct device_kind *fpgas = device_table_get(&table, "example.com/fpga");
-    ck_assert(fpgas != NULL && fpgas->count == 3);
-    ck_assert_str_eq(fpgas->items[0].name, "2");
-    ck_assert_str_eq(fpgas->items[2].name, "1");
-    const struct device_node *second = &fpgas->items[2].edits.nodes[0];
-    ck_assert(second->block && second->gid == 44 && second->mode == 0640);
-    ck_assert_str_eq(fpgas->common.variables[0].value, "yes");
-    ck_assert(file_at(&fpgas->common, "libexample.so.2")->library);
-    device_table_fini(&table);
+        "cdiVersion: 0.7.0\nkind: example.com/fpga\ncontainerEdits:\n  env: [EXAMPLE=yes, "
+        "A=common]\n"
+        "  deviceNodes: [{path: /dev/control, major: 240, minor: 9, permissions: r}]\n"
+        "  additionalGids: [0, 44]\n"
+        "  hooks: [{hookName: createContainer, path: /usr/bin/hook, args: [hook, -x], env: [B=1], "
+        "timeout: 3}]\n"
+        "  mounts:\n"
+        "  - {hostPath: /usr/lib/libexample.so.2, containerPath: /lib/libexample.so.2, options: "
+        "[ro]}\n"
+        "  - {hostPath: /run/example.sock, containerPath: /run/example.sock}\n"
+        "devices:\n" DEVICE(
+            "0", NODE("f0", 240,
+                      0)) "- name: '1'\n  containerEdits: {env: [A=own], deviceNodes: [{path: "
+                          "/dev/f1, type: b, major: 240, minor: 1, fileMode: 0640, gid: 44}]}\n");
+    put("/etc/cdi/more.json",
+        "{\"kind\": \"example.com/fpga\", \"containerEdits\": {\"env\": [\"MORE=1\"]}, "
+        "\"devices\": [{\"name\": \"2\"}, {\"name\": \"0\"}]}");
+    scan();
+    ck_assert_str_eq(problems(), "");
+    ck_assert_str_eq(free_names(&table.kinds[0], NULL), "0 1 2");
+    (void)take(&table.kinds[0], 2, &table.arena, &edits);
+    const struct runtime_device *own = node_at(&edits, "/dev/f1"),
+                                *control = node_at(&edits, "/dev/control");
+    ck_assert(own->block && own->gid == 44 && own->mode == 0640 && !own->read_only);
+    ck_assert(control->major == 1 && control->minor == 5 && control->read_only);
+    ck_assert_uint_eq(edits.variables_count, 2);
+    ck_assert_str_eq(edits.variables[1].value, "own");
+    ck_assert(!file_at(&edits, "/lib/libexample.so.2")->writable);
+    ck_assert(file_at(&edits, "/run/example.sock")->writable);
+    ck_assert(edits.groups_count == 1 && edits.groups[0] == 44);
+    ck_assert(edits.hooks_count == 1 && edits.hooks[0].stage == RUNTIME_HOOK_CREATE_CONTAINER &&
+              edits.hooks[0].timeout_ms == 3000);
+    ck_assert_str_eq(edits.hooks[0].args[1], "-x");
+    ck_assert_str_eq(edits.hooks[0].env[0].name, "B");
 }
 END_TEST
+
+#define BAD_EDITS(edits) "kind: example.com/x\ndevices: [{name: a}]\ncontainerEdits: {" edits "}\n"
 
 static const char *const bad_files[] = {
     "kind: example.com/x\ndevices: [", /* Invalid YAML. */
     "kind: nonsense\n",
-    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /etc/passwd}]}\n",
-    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /dev/../etc/x, type: c, major: "
-    "1}]}\n",
-    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /dev/missing}]}\n",
-    "kind: example.com/x\ncontainerEdits: {mounts: [{hostPath: relative, containerPath: /x}]}\n",
-    "kind: example.com/x\ncontainerEdits: {mounts: [{hostPath: /missing, containerPath: /x}]}\n",
-    "kind: example.com/x\ncontainerEdits: {env: [NOTHING]}\n",
+    "kind: example.com/x\ndevices: [{name: 'a,b'}]\n",
+    BAD_EDITS("deviceNodes: [{path: /etc/passwd}]"),
+    BAD_EDITS("deviceNodes: [{path: /dev/../etc/x, type: c, major: 1}]"),
+    BAD_EDITS("deviceNodes: [{path: /dev/missing}]"),
+    BAD_EDITS("mounts: [{hostPath: relative, containerPath: /x}]"),
+    BAD_EDITS("mounts: [{hostPath: /missing, containerPath: /x}]"),
+    BAD_EDITS("env: [NOTHING]"),
+    BAD_EDITS("hooks: [{hookName: never, path: /modprobe}]"),
+    BAD_EDITS("hooks: [{hookName: poststop, path: /missing}]"),
+    BAD_EDITS("netDevices: [{hostInterfaceName: eth1, name: net1}]"),
 };
 
 START_TEST(a_bad_file_affects_only_its_own_devices)
 {
-    struct device_table table;
     put("/etc/cdi/bad.yaml", bad_files[_i]);
     put("/etc/cdi/good.yaml",
         "kind: example.com/good\ndevices: [{name: a, containerEdits: {env: [A=1]}}]\n");
-    device_table_find(root, &table);
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.problems), "/etc/cdi/bad.yaml: "));
-    ck_assert_uint_eq(device_table_get(&table, "example.com/good")->count, 1);
+    scan();
+    assert_problem("/etc/cdi/bad.yaml: ");
+    ck_assert_str_eq(free_names(device_table_get(&table, "example.com/good"), NULL), "a");
     const struct device_kind *bad = device_table_get(&table, "example.com/x");
-    ck_assert(bad == NULL || bad->count == 0);
-    device_table_fini(&table);
+    ck_assert(bad == NULL || device_kind_offered_count(bad) == 0);
 }
 END_TEST
 
@@ -254,9 +477,8 @@ END_TEST
 
 START_TEST(exceeded_limits_are_reported)
 {
-    struct device_table table;
-    struct buf text = BUF_INIT;
     char path[64];
+    buf_clear(&text);
     buf_append_text(&text, "kind: example.com/x\ncontainerEdits:\n  env:\n");
     for (int i = 0; i < DEVICE_EDITS_MAX + 2; i++)
         buf_printf(&text, "  - V%d=1\n", i);
@@ -268,14 +490,11 @@ START_TEST(exceeded_limits_are_reported)
         (void)snprintf(path, sizeof(path), "/etc/cdi/b%d.yaml", i);
         put(path, "kind: example.com/y\n");
     }
-    device_table_find(root, &table);
-    const char *problems = buf_text(&table.problems);
-    ck_assert_ptr_nonnull(strstr(problems, "first 128 environment variables"));
-    ck_assert_ptr_nonnull(strstr(problems, "a.yaml: only the first 256 devices"));
-    ck_assert_ptr_nonnull(strstr(problems, "/etc/cdi: only the first 64 files"));
+    scan();
+    assert_problem("a list in containerEdits has more than 256 entries");
+    assert_problem("a.yaml: only the first 256 devices");
+    assert_problem("/etc/cdi: only the first 64 files");
     ck_assert_uint_eq(device_table_get(&table, "example.com/x")->count, DEVICE_ITEMS_MAX);
-    device_table_fini(&table);
-    buf_fini(&text);
 }
 END_TEST
 
@@ -301,17 +520,30 @@ START_TEST(shares_come_from_the_least_used_device)
     struct device_share *chosen = NULL;
     struct buf names = BUF_INIT;
     struct arena arena;
-    size_t held_count = 0;
-    while (held_count < 3 && choices[_i].held[held_count] != NULL)
-        held_count++;
+    struct device_holder holder = {.names = choices[_i].held};
+    while (holder.names_count < 3 && holder.names[holder.names_count] != NULL)
+        holder.names_count++;
     arena_init(&arena, 0);
-    const size_t count = device_choose(&kind, choices[_i].shares, choices[_i].held, held_count,
-                                       choices[_i].needed, &arena, &chosen);
-    for (size_t i = 0; i < count; i++)
+    const size_t count =
+        device_choose(&kind, choices[_i].shares, &holder, 1, choices[_i].needed, &arena, &chosen);
+    for (size_t i = 0; i < count; i++) {
+        ck_assert(!device_holder_overlaps(&holder, chosen[i].name));
         buf_printf(&names, "%s ", chosen[i].name);
+    }
     ck_assert_str_eq(buf_text(&names), choices[_i].chosen);
     buf_fini(&names);
     arena_fini(&arena);
+}
+END_TEST
+
+START_TEST(a_device_overlaps_its_shares)
+{
+    const struct device_holder holder = {(const char *[]){"x/gpu=a", "x/gpu=b::1"}, 2, NULL, 0};
+    ck_assert(device_holder_overlaps(&holder, "x/gpu=a"));
+    ck_assert(device_holder_overlaps(&holder, "x/gpu=a::0"));
+    ck_assert(device_holder_overlaps(&holder, "x/gpu=b"));
+    ck_assert(!device_holder_overlaps(&holder, "x/gpu=b::10"));
+    ck_assert(!device_holder_overlaps(&holder, "x/gpu=ab"));
 }
 END_TEST
 
@@ -322,9 +554,15 @@ int main(void)
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, no_devices);
     tcase_add_test(cases, nvidia_gpus_are_found);
-    tcase_add_test(cases, a_gpu_stays_held_when_its_uuid_appears);
-    tcase_add_test(cases, missing_components_are_reported);
-    tcase_add_test(cases, cdi_devices_are_found);
+    tcase_add_loop_test(cases, a_gpu_stays_held_under_another_name, 0, COUNT(renames));
+    tcase_add_loop_test(cases, a_gpu_that_cannot_work_is_unavailable, 0, COUNT(faults));
+    tcase_add_test(cases, a_gpu_that_returns_is_offered_again);
+    tcase_add_test(cases, the_memory_module_is_loaded);
+    tcase_add_test(cases, a_gpu_without_a_driver_is_reported);
+    tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, COUNT(namings));
+    tcase_add_test(cases, slices_share_their_gpu_file);
+    tcase_add_test(cases, cdi_edits_are_read);
+    tcase_add_test(cases, a_device_overlaps_its_shares);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);

@@ -31,7 +31,9 @@ size_t device_rules_of(const struct runtime_container *container, struct device_
         ret_rules[count++] = common[i];
     for (size_t i = 0; i < container->devices_count; i++) {
         const struct runtime_device *device = &container->devices[i];
-        ret_rules[count++] = (struct device_rule){device->block, device->major, device->minor, ALL};
+        ret_rules[count++] = (struct device_rule){
+            device->block, device->major, device->minor,
+            device->read_only ? BPF_DEVCG_ACC_MKNOD | BPF_DEVCG_ACC_READ : ALL};
     }
     return count;
 }

@@ -6,11 +6,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <linux/capability.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "hooks.h"
 #include "mount_tree.h"
 #include "os/file.h"
 #include "propagation.h"
@@ -126,7 +129,7 @@ static int confine(const struct runtime_container *container, const struct confi
     struct passwd_identity identity;
     if (setup_user(container, &identity, failure) < 0 ||
         chown_streams(confinement->users_base + identity.uid, failure) < 0 ||
-        setup_limits(failure) < 0 || setup_keyring(confinement->pod_id, failure) < 0 ||
+        setup_limits(container, failure) < 0 || setup_keyring(confinement->pod_id, failure) < 0 ||
         enter_users(confinement, fds->users_fd, failure) < 0)
         return -1;
     /* Install seccomp before dropping capabilities, because it needs CAP_SYS_ADMIN unless
@@ -173,9 +176,11 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
     return 0;
 }
 
-static int create_root(const struct launch_container *launch, int users_fd,
+static int create_root(const struct launch_container *launch, const struct child_fds *fds,
                        struct setup_binds *binds, struct step_failure *failure)
 {
+    const struct hook_caller hooks = {.launch = launch, .pid = getpid()};
+    const int users_fd = fds->users_fd;
     int root_fd;
     if (setup_open_binds(launch, RUNTIME_PROPAGATION_NONE, users_fd, binds, failure) < 0 ||
         setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
@@ -184,12 +189,15 @@ static int create_root(const struct launch_container *launch, int users_fd,
     if (users_set_fs_ids(launch->users_base) < 0)
         return step_fail(failure, STEP_IDENTITY, errno,
                          "cannot set the file system user and group IDs");
-    if (setup_writable_dirs(&launch->container, root_fd, failure) < 0 ||
+    if (setup_libraries(&launch->container, root_fd, failure) < 0 ||
+        setup_writable_dirs(&launch->container, root_fd, failure) < 0 ||
         setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
         setup_dev(launch, root_fd, failure) < 0 ||
         setup_attach_binds(launch, root_fd, binds, failure) < 0)
         return -1;
-    if (setup_pivot(root_fd, failure) < 0)
+    if (hooks_report_created(fds->hooks_fd, failure) < 0 ||
+        hooks_run(&hooks, RUNTIME_HOOK_CREATE_CONTAINER, failure) < 0 ||
+        setup_pivot(root_fd, failure) < 0)
         return -1;
     return launch->container.privileged ? 0 : setup_masks(failure);
 }
@@ -205,28 +213,62 @@ static int freeze_root(bool read_only, struct step_failure *failure)
     return 0;
 }
 
+static struct confinement confinement_of(const struct launch_container *launch)
+{
+    return (struct confinement){.pod_id = launch->pod_id,
+                                .users_base = launch->users_base,
+                                .creates_mounts = true,
+                                .caps_mask = launch->caps_mask,
+                                .bpf = launch->bpf,
+                                .bpf_bytes = launch->bpf_bytes,
+                                .bpf_last = launch->bpf_last};
+}
+
+/* Executes a startContainer hook, which the image may have replaced. It is confined like the
+ * container, and cannot trace its parent, which still has descriptors of the host. */
+static void execute_in_container(const struct hook_caller *caller, const struct runtime_hook *hook,
+                                 struct step_failure *failure)
+{
+    const struct child_fds *inherited = caller->context;
+    const struct child_fds fds = {.error_fd = memfd_create("unread", MFD_CLOEXEC),
+                                  .pause_image_fd = inherited->pause_image_fd,
+                                  .users_fd = inherited->users_fd};
+    struct confinement confinement = confinement_of(caller->launch);
+    struct runtime_container container = caller->launch->container;
+    struct passwd_identity identity;
+    confinement.caps_mask &= ~(UINT64_C(1) << CAP_SYS_PTRACE);
+    container.argv = hook->args_count > 0 ? hook->args : &hook->path;
+    container.argv_count = hook->args_count > 0 ? hook->args_count : 1;
+    container.env = hook->env;
+    container.env_count = hook->env_count;
+    setup_close_others(&fds);
+    if (confine(&container, &confinement, &fds, &identity, failure) == 0)
+        run_program(&container, &confinement,
+                    &(struct setup_program){.path = hook->path,
+                                            .hostname = caller->launch->hostname,
+                                            .home = identity.home},
+                    &fds, failure);
+}
+
 void child_container(const struct launch_container *launch, const struct child_fds *fds)
 {
     struct step_failure failure;
     struct setup_binds binds;
     const struct runtime_container *container = &launch->container;
-    const struct confinement confinement = {.pod_id = launch->pod_id,
-                                            .users_base = launch->users_base,
-                                            .creates_mounts = true,
-                                            .caps_mask = launch->caps_mask,
-                                            .bpf = launch->bpf,
-                                            .bpf_bytes = launch->bpf_bytes,
-                                            .bpf_last = launch->bpf_last};
+    const struct confinement confinement = confinement_of(launch);
+    const struct hook_caller hooks = {launch, getpid(), execute_in_container, fds};
     struct passwd_identity identity;
-    if (begin(&launch->cgroups, fds, &failure) == 0 &&
-        setup_oom_score(container->oom_score_adj, &failure) == 0 &&
-        enter_pod(launch, fds->target_pidfd, &binds, &failure) == 0 &&
-        create_root(launch, fds->users_fd, &binds, &failure) == 0 &&
-        setup_cwd(container->cwd, &failure) == 0 &&
-        freeze_root(container->read_only_rootfs, &failure) == 0 &&
-        (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) ==
-            0 &&
-        confine(container, &confinement, fds, &identity, &failure) == 0)
+    if (begin(&launch->cgroups, fds, &failure) < 0 ||
+        setup_oom_score(container->oom_score_adj, &failure) < 0 ||
+        enter_pod(launch, fds->target_pidfd, &binds, &failure) < 0 ||
+        create_root(launch, fds, &binds, &failure) < 0 || setup_cwd(container->cwd, &failure) < 0 ||
+        freeze_root(container->read_only_rootfs, &failure) < 0 ||
+        hooks_run(&hooks, RUNTIME_HOOK_START_CONTAINER, &failure) < 0 ||
+        (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) <
+            0)
+        exit_with_failure(fds->error_fd, &failure);
+    hooks_report_starting(fds->hooks_fd);
+    if (confine(container, &confinement, fds, &identity, &failure) == 0)
         run_program(container, &confinement,
                     &(struct setup_program){.hostname = launch->hostname,
                                             .home = identity.home,

@@ -18,6 +18,7 @@ struct child_fds {
     int node_net_fd; /* The host network namespace, if remote volumes need it; otherwise -1. */
     int channel_fd;  /* Socket for sending the standard streams; -1 if pipes are provided. */
     int users_fd;    /* The pod's user namespace; -1 if it has none or none exists yet. */
+    int hooks_fd;    /* Socket between a container and its hook runner (hooks.h); otherwise -1. */
 };
 
 #define CHILD_READY '+'

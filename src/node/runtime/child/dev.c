@@ -120,8 +120,11 @@ static int copy_nodes(int dev_fd, struct nodes *nodes, struct step_failure *fail
 static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failure *failure)
 {
     for (size_t i = 0; i < nodes->count; i++) {
-        const char *name = name_in(dev_fd, nodes->items[i]);
-        if (mknodat(dev_fd, name, S_IFREG | 0666, 0) < 0)
+        const struct runtime_device *node = nodes->items[i];
+        const char *name = name_in(dev_fd, node);
+        /* readdir(3) reports the mount point's type, by which NVIDIA's hooks find devices. */
+        if (mknodat(dev_fd, name, node->block ? S_IFBLK : S_IFCHR,
+                    makedev(node->major, node->minor)) < 0)
             return step_fail(failure, STEP_DEV, errno, "%s", nodes->items[i]->path);
         int fd = openat(dev_fd, name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
         if (fd < 0 || tree_attach(nodes->tree_fds[i], fd, 0) < 0)

@@ -34,8 +34,9 @@ int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
 
 void setup_close_others(const struct child_fds *fds)
 {
-    int keep[] = {fds->error_fd,       fds->stdout_fd,  fds->stderr_fd, fds->target_pidfd,
-                  fds->pause_image_fd, fds->channel_fd, fds->users_fd,  fds->node_net_fd};
+    int keep[] = {fds->error_fd,     fds->stdout_fd,      fds->stderr_fd,
+                  fds->target_pidfd, fds->pause_image_fd, fds->channel_fd,
+                  fds->users_fd,     fds->node_net_fd,    fds->hooks_fd};
     unsigned next = 3;
     for (;;) {
         /* Find the lowest descriptor to keep that is at least `next`. */

@@ -79,9 +79,21 @@ int setup_user(const struct runtime_container *container, struct passwd_identity
     return result;
 }
 
-int setup_limits(struct step_failure *failure)
+/* A node that is itself a container may lack CAP_SYS_RESOURCE. Its hard limit then applies. */
+static void lift_memory_lock_limit(void)
+{
+    struct rlimit locked = {RLIM_INFINITY, RLIM_INFINITY};
+    if (setrlimit(RLIMIT_MEMLOCK, &locked) == 0 || getrlimit(RLIMIT_MEMLOCK, &locked) < 0)
+        return;
+    locked.rlim_cur = locked.rlim_max;
+    (void)setrlimit(RLIMIT_MEMLOCK, &locked);
+}
+
+int setup_limits(const struct runtime_container *container, struct step_failure *failure)
 {
     struct rlimit files;
+    if (container->locks_memory)
+        lift_memory_lock_limit();
     if (getrlimit(RLIMIT_NOFILE, &files) < 0)
         return step_fail(failure, STEP_LIMITS, errno, "getrlimit");
     if (files.rlim_max > OPEN_FILES_HARD)

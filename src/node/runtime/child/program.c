@@ -17,7 +17,7 @@
 #define PATH_DEFAULT "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define PATHS_MAX    256 /* Maximum number of $PATH entries to search. */
 
-static char *joined(const char *name, const char *value)
+char *program_variable(const char *name, const char *value)
 {
     size_t name_bytes = strlen(name);
     size_t value_bytes = strlen(value);
@@ -71,18 +71,19 @@ static char **build_environment(const struct runtime_container *container, const
     size_t count = 0;
     for (size_t i = 0; i < container->env_count; i++)
         if (!shadowed[i] && (has_home || strcmp(container->env[i].name, "HOME") != 0))
-            environment[count++] = joined(container->env[i].name, container->env[i].value);
+            environment[count++] =
+                program_variable(container->env[i].name, container->env[i].value);
     mem_free(shadowed);
     if (value_of(container, "PATH") == NULL)
-        environment[count++] = joined("PATH", PATH_DEFAULT);
+        environment[count++] = program_variable("PATH", PATH_DEFAULT);
     if (!has_home)
-        environment[count++] = joined("HOME", home);
+        environment[count++] = program_variable("HOME", home);
     if (value_of(container, "HOSTNAME") == NULL)
-        environment[count++] = joined("HOSTNAME", hostname);
+        environment[count++] = program_variable("HOSTNAME", hostname);
     return environment;
 }
 
-static void reset_signals(void)
+void program_reset_signals(void)
 {
     sigset_t none;
     struct sigaction action = {.sa_handler = SIG_DFL};
@@ -94,9 +95,9 @@ static void reset_signals(void)
 }
 
 /* Lists the paths that execvp(3) would try and returns their number. */
-static size_t list_paths(const struct runtime_container *container, char *paths[static PATHS_MAX])
+static size_t list_paths(const struct runtime_container *container, const char *program,
+                         char *paths[static PATHS_MAX])
 {
-    const char *program = container->argv[0];
     const char *path_list = value_of(container, "PATH");
     size_t count = 0;
     if (program[0] == 0 || strchr(program, '/') != NULL) {
@@ -157,7 +158,7 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
     char error_fd[16], filter[16], paths_count[16];
     char *paths[PATHS_MAX];
     char **environment = build_environment(container, how->hostname, how->home);
-    size_t count = list_paths(container, paths);
+    size_t count = list_paths(container, how->path != NULL ? how->path : container->argv[0], paths);
     char **argv = MEM_NEW_ARRAY(char *, container->argv_count + count + 5);
     size_t at = 0;
     int filter_fd = write_filter(how);
@@ -175,7 +176,7 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
         argv[at++] = paths[i];
     for (size_t i = 0; i < container->argv_count; i++)
         argv[at++] = mem_strdup(container->argv[i]);
-    reset_signals();
+    program_reset_signals();
     (void)fcntl(fds->error_fd, F_SETFD, 0); /* Keep `error_fd` open for the helper (pause.c). */
     sys_execveat(fds->pause_image_fd, argv, environment, AT_EMPTY_PATH);
     int errnum = errno;

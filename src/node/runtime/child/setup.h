@@ -21,6 +21,10 @@ int setup_rootfs(const struct launch_container *launch, int users_fd, int *ret_r
 int setup_writable_dirs(const struct runtime_container *container, int root_fd,
                         struct step_failure *failure);
 int setup_pivot(int root_fd, struct step_failure *failure);
+/* child/libraries.c: call before anything else is mounted on the root, so that a link in the image
+ * cannot redirect the write to a volume or to /proc. */
+int setup_libraries(const struct runtime_container *container, int root_fd,
+                    struct step_failure *failure);
 /* child/binds.c: bind sources are opened while they are still visible, and attached later. Each
  * setup_open_binds() call handles one propagation mode, in the host's, the pod's or the container's
  * mount namespace. */
@@ -48,7 +52,7 @@ int setup_masks(struct step_failure *failure);
 /* child/identity.c: call after setup_pivot(). */
 int setup_user(const struct runtime_container *container, struct passwd_identity *ret_identity,
                struct step_failure *failure);
-int setup_limits(struct step_failure *failure);
+int setup_limits(const struct runtime_container *container, struct step_failure *failure);
 int setup_keyring(const char *pod_id, struct step_failure *failure);
 int setup_cwd(const char *cwd, struct step_failure *failure);
 int setup_seccomp(const uint8_t *bpf, size_t bpf_bytes, struct step_failure *failure);
@@ -63,12 +67,16 @@ int setup_streams(int channel_fd, const struct launch_streams *streams,
 _Noreturn void child_copy(const struct launch_exec *launch);
 
 struct setup_program {
+    const char *path; /* The program to execute; NULL to search for argv[0]. */
     const char *hostname, *home;
     bool with_init; /* Run under an init process that reaps zombies and forwards signals. */
     /* A seccomp filter to install just before the command starts; may be NULL. */
     const uint8_t *bpf;
     size_t bpf_bytes;
 };
+/* Returns "NAME=VALUE" in new memory. */
+char *program_variable(const char *name, const char *value);
+void program_reset_signals(void);
 /* child/program.c: returns only on failure. */
 int setup_exec(const struct runtime_container *container, const struct setup_program *how,
                const struct child_fds *fds, struct step_failure *failure);

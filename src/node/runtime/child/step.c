@@ -32,6 +32,8 @@ const char *step_name(uint32_t step)
         [STEP_EXEC] = "exec",
         [STEP_LOG] = "open log",
         [STEP_PROGRAM] = "exec",
+        [STEP_HOOK] = "run device hook",
+        [STEP_LIBRARIES] = "update linker cache",
     };
     return step < STEP_COUNT ? names[step] : "unknown step";
 }

@@ -35,6 +35,8 @@ enum step {
     /* execve() failed in pause.c; the text is the program name. The shim converts this to STEP_EXEC
      * with program_explain(). */
     STEP_PROGRAM,
+    STEP_HOOK,
+    STEP_LIBRARIES,
     STEP_COUNT,
 };
 

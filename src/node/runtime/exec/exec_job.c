@@ -53,7 +53,7 @@ static void run_exec(struct worker_job *worker_job)
     launch.container = *job->container;
     launch.container.argv = job->action->argv;
     launch.container.argv_count = job->action->argv_count;
-    launch.container.mounts_count = 0;
+    launch.container.mounts_count = launch.container.hooks_count = 0;
     launch_substitute_pod_ip(job->pod, &arena, &launch.container);
     launch_clear_seccomp(&launch.container);
     if (launch.streams.terminal)

@@ -13,6 +13,7 @@
 #define LAUNCH_CGROUP_DIRS_MAX 16
 #define LAUNCH_BINDS_MAX       (RUNTIME_MOUNTS_MAX + RUNTIME_FILES_MAX + 8)
 #define LAUNCH_BPF_BYTES_MAX   (4096 * 8)
+#define LAUNCH_OCI_VERSION     "1.2.0" /* Of the runtime specification that hooks are told. */
 
 /* The cgroups to join, as absolute directory paths. */
 struct launch_cgroups {
@@ -73,6 +74,7 @@ struct launch_container {
     const char *upper_dir;
     const char *work_dir;
     const char *root_dir;            /* Mount point of the container's root filesystem. */
+    const char *bundle_dir;          /* For hooks (storage/bundle.h); NULL if there are none. */
     const struct launch_bind *binds; /* In mount order. */
     size_t binds_count;
     struct launch_cgroups cgroups;

@@ -8,6 +8,7 @@
 #include "os/file.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
+#include "storage/bundle.h"
 #include "storage/volumes.h"
 
 struct finish_job {
@@ -144,7 +145,8 @@ static void run_clear(struct worker_job *worker_job)
 {
     struct clear_job *job = WORKER_JOB_OWNER(worker_job, struct clear_job);
     const struct runtime *runtime = job->pod->runtime;
-    job->busy = groups_destroy(&runtime->groups, job->pod->spec.id, NULL) != 0;
+    job->busy = groups_destroy(&runtime->groups, job->pod->spec.id, NULL) != 0 ||
+                bundles_are_locked(job->pod);
     if (job->busy)
         return;
     struct address *address = &job->pod->worker_address;

@@ -16,6 +16,7 @@
 #include "os/file.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
+#include "storage/bundle.h"
 #include "storage/volumes.h"
 
 struct prepare_pod_job {
@@ -272,10 +273,11 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
     }
     arena_init(&arena, 0);
     launch_build_container(pod, job->container->index, job->attempt, &filter, &arena, &launch);
+    const int result = bundle_create(pod, &arena, &launch, error);
     launch_container_encode(&launch, &job->launch);
     arena_fini(&arena);
     filter_fini(&filter);
-    return launch_check_size(&job->launch, error);
+    return result < 0 ? -1 : launch_check_size(&job->launch, error);
 }
 
 static void write_prepare_container(struct worker_job *worker_job)

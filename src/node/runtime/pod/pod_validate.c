@@ -137,14 +137,24 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
     return 0;
 }
 
+const char *runtime_hook_stage_name(enum runtime_hook_stage stage)
+{
+    static const char *const names[RUNTIME_HOOK_STAGES_COUNT] = {
+        "prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop"};
+    return names[stage];
+}
+
 static int validate_devices(const struct runtime_container *container, struct error *error)
 {
     if (container->devices_count > RUNTIME_DEVICES_MAX ||
         container->allocated_devices_count > RUNTIME_DEVICES_MAX ||
-        container->files_count > RUNTIME_FILES_MAX)
+        container->files_count > RUNTIME_FILES_MAX || container->hooks_count > RUNTIME_HOOKS_MAX)
         return error_set(error, ERROR_LIMIT,
-                         "a container can have at most %d devices and %d device mounts",
-                         RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX);
+                         "a container can have at most %d devices, %d device mounts and %d hooks",
+                         RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX, RUNTIME_HOOKS_MAX);
+    for (size_t i = 0; i < container->hooks_count; i++)
+        if (!podrules_is_path(container->hooks[i].path))
+            return error_set(error, ERROR_INVALID, "the path of a hook is not absolute");
     for (size_t i = 0; i < container->devices_count; i++)
         if (strncmp(container->devices[i].path, "/dev/", 5) != 0 ||
             !podrules_is_mount_path(container->devices[i].path))

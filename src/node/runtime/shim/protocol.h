@@ -39,6 +39,8 @@ enum shim_message_type {
     SHIM_LIMIT, /* pod_id, until_boot_ms. Sets or extends the pod's kill deadline. */
     /* pod_id, name (the path of its cgroup), until_boot_ms. Freezes the pod until that time. */
     SHIM_FREEZE,
+    /* Like SHIM_START_CONTAINER. A shim that would ignore the hooks rejects it. */
+    SHIM_START_WITH_HOOKS,
 
     SHIM_REPLY = 100, /* Sets error_code and failure if the call failed. */
     /* A container exited. Fields: pod_id, name, attempt, wait_status, wall_ms, failure. */

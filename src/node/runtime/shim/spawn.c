@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "child/child.h"
+#include "child/hooks.h"
 #include "child/sys.h"
 #include "launch/launch.h"
 #include "os/clock.h"
@@ -27,6 +28,7 @@ struct pipes {
     int error[2];
     int output[2][2];
     int channel[2]; /* The socket over which the child sends its streams. */
+    int hooks[2];   /* From the hook runner to the container. The shim keeps neither end. */
     int users_fd;   /* The user namespace for the child to enter; -1 for the shim's. */
 };
 
@@ -36,6 +38,7 @@ static void close_end(struct pipes *pipes, int end)
     for (int i = 0; i < 2; i++)
         fd_close(pipes->output[i][end]);
     fd_close(pipes->channel[end]);
+    fd_close(pipes->hooks[end]);
     if (end == 1 && pipes->users_fd >= 0)
         close(pipes->users_fd);
 }
@@ -45,7 +48,7 @@ enum output { OUTPUT_NONE, OUTPUT_PIPES, OUTPUT_CHANNEL };
 static int open_pipes(struct pipes *pipes, enum output output, struct step_failure *failure)
 {
     bool with_output = output == OUTPUT_PIPES;
-    *pipes = (struct pipes){{-1, -1}, {{-1, -1}, {-1, -1}}, {-1, -1}, -1};
+    *pipes = (struct pipes){{-1, -1}, {{-1, -1}, {-1, -1}}, {-1, -1}, {-1, -1}, -1};
     bool opened = pipe2(pipes->error, O_CLOEXEC) == 0;
     for (int i = 0; opened && with_output && i < 2; i++)
         opened = pipe2(pipes->output[i], O_CLOEXEC) == 0;
@@ -135,7 +138,8 @@ static struct child_fds fds_for_child(const struct shim *shim, const struct pipe
                               .pause_image_fd = shim->pause_image_fd,
                               .node_net_fd = -1,
                               .channel_fd = pipes->channel[1],
-                              .users_fd = pipes->users_fd};
+                              .users_fd = pipes->users_fd,
+                              .hooks_fd = pipes->hooks[1]};
 }
 
 int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
@@ -181,6 +185,28 @@ static pid_t clone_in_pid_namespace(const struct launch_cgroups *cgroups, int pi
     return pid;
 }
 
+static int open_hooks(struct pipes *pipes, struct step_failure *failure)
+{
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pipes->hooks) == 0)
+        return 0;
+    step_fail(failure, STEP_HOOK, errno, "socketpair");
+    close_end(pipes, 0);
+    close_end(pipes, 1);
+    return -1;
+}
+
+/* The runner stays in the shim's cgroup, because it outlives the container's. If it cannot be
+ * started, the container finds its socket closed, and fails. */
+static void spawn_hook_runner(const struct launch_container *launch,
+                              const struct process *container, int hooks_fd)
+{
+    if (sys_clone3(&(struct clone_args){.exit_signal = SIGCHLD}) == 0)
+        child_hook_runner(
+            launch, container->pid,
+            &(struct child_fds){.target_pidfd = container->pidfd, .hooks_fd = hooks_fd});
+    close(hooks_fd);
+}
+
 int spawn_container(struct shim *shim, const struct launch_container *launch,
                     const struct process *pause, int target_pidfd, struct process *process,
                     struct spawn_fds *ret_fds, struct step_failure *failure)
@@ -188,7 +214,8 @@ int spawn_container(struct shim *shim, const struct launch_container *launch,
     struct pipes pipes;
     bool is_interactive = launch->container.input || launch->container.terminal;
     if (open_pipes(&pipes, is_interactive ? OUTPUT_CHANNEL : OUTPUT_PIPES, failure) < 0 ||
-        (launch->users_base != 0 && open_users(pause, &pipes, failure) < 0))
+        (launch->users_base != 0 && open_users(pause, &pipes, failure) < 0) ||
+        (hooks_need_runner(&launch->container) && open_hooks(&pipes, failure) < 0))
         return -1;
     enum runtime_pids pids = launch->container.pids;
     int namespace_pidfd = target_pidfd >= 0          ? target_pidfd
@@ -202,6 +229,8 @@ int spawn_container(struct shim *shim, const struct launch_container *launch,
         struct child_fds fds = fds_for_child(shim, &pipes, pause->pidfd);
         child_container(launch, &fds);
     }
+    if (pid > 0 && pipes.hooks[0] >= 0)
+        spawn_hook_runner(launch, process, pipes.hooks[0]);
     return finish_spawn(pid, &pipes, ret_fds);
 }
 

@@ -81,7 +81,9 @@ static void on_container_reply(void *user, const struct shim_message *reply,
 
 void call_start_container(struct managed_container *container, const struct buf *launch)
 {
-    const struct shim_message call = {.type = SHIM_START_CONTAINER,
+    const struct shim_message call = {.type = container_spec(container)->hooks_count > 0
+                                                  ? SHIM_START_WITH_HOOKS
+                                                  : SHIM_START_CONTAINER,
                                       .body = {launch->data, launch->size_bytes}};
     send_call(container->pod, &call, on_container_reply, container);
 }

@@ -13,5 +13,9 @@ enum program_output { PROGRAM_SHOW_ALL, PROGRAM_SHOW_ERRORS, PROGRAM_SHOW_NOTHIN
 int program_run(const char *command, enum program_output output, struct error *error);
 /* Like `program_run`, but appends the program's output to `ret_output` and discards its errors. */
 int program_read(const char *command, struct buf *ret_output, struct error *error);
+/* Like `program_read`, but kills the program after `timeout_ms`, unless that is -1. It still waits
+ * for a program that is stuck in the kernel. */
+int program_read_within(const char *command, int timeout_ms, struct buf *ret_output,
+                        struct error *error);
 
 #endif

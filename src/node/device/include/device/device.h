@@ -1,88 +1,92 @@
-/* Discovers the devices that pods request by name (`nvidia.com/gpu: 1`), and what a container needs
- * to use each one. There are two sources:
- * - The NVIDIA driver: /proc/driver/nvidia, /proc/devices and its libraries. No NVIDIA toolkit or
- *   configuration is needed.
- * - Container Device Interface (CDI) specs in /etc/cdi and /run/cdi, versions 0.3 to 1.0
- *   (https://github.com/cncf-tags/container-device-interface, SPEC.md). */
+/* The inventory of the devices that pods request by name (`nvidia.com/gpu: 1`): their identity,
+ * their health, and what a container needs to use each one (docs/adr/0197). */
 #ifndef SHOAL_DEVICE_H
 #define SHOAL_DEVICE_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include "base/arena.h"
 #include "base/buf.h"
+#include "device/edits.h"
 
 #define DEVICE_KINDS_MAX      32  /* Maximum device kinds, as many as a node's record can hold. */
-#define DEVICE_ITEMS_MAX      256 /* Maximum devices per kind. */
-#define DEVICE_EDITS_MAX      128 /* Maximum device nodes, files or variables per device. */
+#define DEVICE_ITEMS_MAX      256 /* Maximum devices per kind, including aliases. */
 #define DEVICE_KIND_CHARS_MAX 253
 
-/* A device file for the container's /dev. */
-struct device_node {
-    const char *path; /* Such as "/dev/nvidia0". */
-    bool block;
-    uint32_t major, minor;
-    uint32_t mode; /* Permission bits. */
-    uint32_t uid, gid;
-};
-
-/* A host file or directory to mount in the container. */
-struct device_file {
-    const char *source; /* Absolute path on the host. */
-    /* Absolute path in the container. For a library, only the file name, because the directory
-     * depends on the image (device_library_dir()). */
-    const char *target;
-    bool library;
-    bool writable;
-};
-
-struct device_variable {
-    const char *name, *value;
-};
-
-struct device_edits {
-    struct device_node *nodes;
-    size_t nodes_count, nodes_capacity;
-    struct device_file *files;
-    size_t files_count, files_capacity;
-    struct device_variable *variables;
-    size_t variables_count, variables_capacity;
+/* If several sources define a kind, only the last one in this list is in effect. */
+enum device_source {
+    DEVICE_SOURCE_DRIVER, /* The NVIDIA driver's files. Needs no toolkit or configuration. */
+    /* Container Device Interface specs in /etc/cdi and /run/cdi, versions 0.3 to 1.0
+     * (https://github.com/cncf-tags/container-device-interface, SPEC.md). */
+    DEVICE_SOURCE_CDI,
 };
 
 struct device {
-    /* Unique within its kind. Allocations refer to it, so it must not change until a reboot. */
+    /* Unique within its kind. Allocations refer to it, so it is not an index if there is a
+     * choice. */
     const char *name;
     const char *listed_name; /* The device's entry in `list_variable`, which may change. */
+    const char *problem;     /* Why it cannot work, and what to do; NULL if it is healthy. */
+    /* Another name for one or several devices of the kind, such as "all". It is never offered. */
+    bool is_alias;
+    /* Applied first, and once to a container whose devices share it. May be NULL. */
+    const struct device_edits *common;
     struct device_edits edits;
 };
 
 struct device_kind {
-    const char *name;           /* Such as "nvidia.com/gpu". */
-    struct device_edits common; /* Applies to every container that has a device of this kind. */
-    const char *list_variable;  /* Variable that lists the container's devices; may be NULL. */
-    bool is_from_cdi;           /* Defined by a CDI spec. */
+    const char *name; /* Such as "nvidia.com/gpu". */
+    enum device_source source;
+    const char *list_variable; /* Variable that lists the container's devices; may be NULL. */
     struct device *items;
-    size_t count, capacity;
+    size_t count;
+};
+
+/* A physical NVIDIA GPU. The devices of any source may refer to it, through its device file. */
+struct device_gpu {
+    char bus[32];  /* The PCI address. */
+    char uuid[64]; /* "" until the GPU is first used. */
+    char model[96];
+    const char *problem; /* As in `struct device`. */
+    bool is_present;     /* The driver manages it, and `node` is valid. */
+    struct runtime_device node;
+    bool has_mig; /* It is partitioned, so that only its slices can be used. */
+    /* As nvidia-smi reports them; -1 if it does not. */
+    int64_t utilization_percent, memory_used_bytes, memory_total_bytes;
 };
 
 struct device_table {
-    struct arena arena; /* Backs all strings. */
+    struct arena arena; /* Backs all strings and lists. */
     struct device_kind kinds[DEVICE_KINDS_MAX];
     size_t kinds_count;
-    struct buf problems; /* One line per discovery problem, with advice for the user. */
+    struct device_gpu *gpus;
+    size_t gpus_count;
+    char driver_version[32]; /* Of the NVIDIA kernel module; "" if it is not loaded. */
+    struct buf problems;     /* One line for each problem that belongs to no device. */
 };
 
-/* Scans the host under `root` ("" except in tests). Takes a few milliseconds. Free the result with
- * device_table_fini(). */
-void device_table_find(const char *root, struct device_table *ret_table);
+/* Scans the host under `root` ("" except in tests), and loads nvidia-uvm if a GPU needs it. Without
+ * a `previous` table, that is all. With one, it also runs nvidia-smi, which can take many seconds,
+ * and reports the GPUs that have disappeared. Free the result with device_table_fini(). */
+void device_table_find(const char *root, const struct device_table *previous,
+                       struct device_table *ret_table);
 void device_table_fini(struct device_table *table);
-/* Returns the device kind `name`, or NULL if the host has none. */
+/* Returns the kind that is in effect under `name`, or NULL if the host has none. */
 const struct device_kind *device_table_get(const struct device_table *table, const char *name);
+/* Appends one line for each reason why devices are unavailable, with advice for the user. */
+void device_table_explain(const struct device_table *table, struct buf *out);
 
-/* Returns a directory in which the image's dynamic loader finds libraries without ldconfig
- * (ld.so(8), "default path"). `layers` are the image's layer directories, topmost first. */
-const char *device_library_dir(const char *const *layers, size_t count);
+/* Finds or adds a kind. Returns NULL if the table is full. */
+struct device_kind *device_kind_add(struct device_table *table, const char *name,
+                                    enum device_source source);
+/* Adds a healthy device, which moves the others. The kind must have fewer than DEVICE_ITEMS_MAX,
+ * and none of this name. */
+struct device *device_add(struct device_table *table, struct device_kind *kind, const char *name);
+/* Returns the device or alias `name`, or NULL. */
+const struct device *device_find(const struct device_kind *kind, const char *name);
+
+static inline bool device_is_offered(const struct device *device)
+{
+    return device->problem == NULL && !device->is_alias;
+}
+
+size_t device_kind_offered_count(const struct device_kind *kind);
 
 #endif

@@ -13,12 +13,27 @@ struct device_share {
     const char *name;
 };
 
-/* Chooses up to `needed` shares, each from the device that has the fewest in use, and returns their
- * number. `shares` is the number per device, from 1 to DEVICE_SHARES_MAX. `held` lists the names in
- * use, which may date from another value of `shares`. The result is allocated in `arena`.
- * O(devices * (held + needed)). */
-size_t device_choose(const struct device_kind *kind, uint32_t shares, const char *const *held,
-                     size_t held_count, size_t needed, struct arena *arena,
-                     struct device_share **ret_chosen);
+/* What one container was given. The names may date from another number of shares, and from another
+ * source that named the devices differently. The device files then show which ones it has. */
+struct device_holder {
+    const char *const *names;
+    size_t names_count;
+    const struct runtime_device *nodes;
+    size_t nodes_count;
+};
+
+/* Chooses up to `needed` shares of offered devices, each from the device that has the fewest in
+ * use, and returns their number. None overlaps with a holder's. `shares` is the number per device,
+ * from 1 to DEVICE_SHARES_MAX. The result is allocated in `arena`. */
+size_t device_choose(const struct device_kind *kind, uint32_t shares,
+                     const struct device_holder *holders, size_t holders_count, size_t needed,
+                     struct arena *arena, struct device_share **ret_chosen);
+
+/* Returns true if the holder has the share `name`, a part of it, or the device that contains it. */
+bool device_holder_overlaps(const struct device_holder *holder, const char *name);
+
+/* Adds the edits that a container needs for `shares`, which are of `kind`. */
+void device_shares_edits(const struct device_kind *kind, const struct device_share *shares,
+                         size_t count, struct arena *arena, struct device_edits *edits);
 
 #endif

@@ -33,6 +33,8 @@
 #define RUNTIME_HEADERS_MAX       POD_HEADERS_MAX
 #define RUNTIME_DEVICES_MAX       64 /* Limits both the device files and the allocated device names. */
 #define RUNTIME_FILES_MAX         256 /* Maximum host files per container. */
+#define RUNTIME_HOOKS_MAX         128
+#define RUNTIME_HOOK_STRINGS_MAX  256 /* Limits both the arguments and the variables of a hook. */
 #define RUNTIME_WRITABLE_DIRS_MAX 64
 #define RUNTIME_USERS_COUNT       65536u /* Number of IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
@@ -186,6 +188,7 @@ struct runtime_device {
     uint32_t major, minor;
     uint32_t mode; /* Permission bits. */
     uint32_t uid, gid;
+    bool read_only;
 };
 
 /* A host file or directory that a device needs, such as a driver library. */
@@ -193,6 +196,35 @@ struct runtime_file {
     const char *source; /* Absolute path on the host. */
     const char *target; /* Absolute path in the container. */
     bool writable;
+    bool is_library; /* The container's linker cache lists it, in place of the image's. */
+};
+
+/* When an OCI hook runs, in this order (runtime-spec, config.md). */
+enum runtime_hook_stage {
+    /* On the host, once the container's mounts exist. */
+    RUNTIME_HOOK_PRESTART = 0,
+    RUNTIME_HOOK_CREATE_RUNTIME,
+    /* A program of the host, in the container's namespaces before its root is changed. */
+    RUNTIME_HOOK_CREATE_CONTAINER,
+    RUNTIME_HOOK_START_CONTAINER, /* A program in the container, with its user and confinement. */
+    /* On the host. A failure is only logged. The pod is active until its hooks have ended. */
+    RUNTIME_HOOK_POSTSTART,
+    RUNTIME_HOOK_POSTSTOP,
+    RUNTIME_HOOK_STAGES_COUNT,
+};
+
+/* Returns the specification's name, such as "createContainer". */
+const char *runtime_hook_stage_name(enum runtime_hook_stage stage);
+
+/* A program that a device's vendor wants to run for each attempt of a container. */
+struct runtime_hook {
+    enum runtime_hook_stage stage;
+    const char *path;        /* Absolute. */
+    const char *const *args; /* Includes argv[0]; may be empty. */
+    size_t args_count;
+    const struct runtime_env *env;
+    size_t env_count;
+    uint32_t timeout_ms; /* 0 for one minute. */
 };
 
 /* The PID namespace that a container runs in. */
@@ -264,6 +296,9 @@ struct runtime_container {
     size_t devices_count;
     const struct runtime_file *files;
     size_t files_count;
+    const struct runtime_hook *hooks;
+    size_t hooks_count;
+    bool locks_memory; /* RLIMIT_MEMLOCK is lifted, as RDMA and GPUDirect require. */
     /* Names of the devices allocated exclusively to this container, such as
      * "nvidia.com/gpu=GPU-8f6e". The runtime only stores them for the caller. */
     const char *const *allocated_devices;

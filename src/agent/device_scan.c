@@ -1,0 +1,75 @@
+#include "device_scan.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "cluster/labels.h"
+#include "jobs.h"
+#include "pods/pods.h"
+#include "podspec/devices.h"
+#include "state/problems.h"
+
+#define PROBLEM_REASON "DevicesUnavailable"
+/* Longer than the timeouts of the programs that a scan runs. Only the kernel can delay it more. */
+#define SCAN_MS_MAX 60000
+
+struct device_scan {
+    struct agent *agent;
+    const struct device_table *previous; /* Only the end of the scan replaces it. */
+    struct device_table found;
+};
+
+/* A node's problem has space for about one line. */
+static void report_device_problems(struct agent *agent)
+{
+    buf_auto_t all = BUF_INIT;
+    buf_auto_t message = BUF_INIT;
+    device_table_explain(&agent->devices->table, &all);
+    const size_t first_bytes = strcspn(buf_text(&all), "\n");
+    buf_append(&message, all.data, first_bytes);
+    if (first_bytes + 1 < all.size_bytes)
+        buf_append_text(&message, " (the agent's log has more)");
+    agent_problem(agent, PROBLEM_REASON, PROBLEM_ERROR, buf_text(&message));
+}
+
+static void run_device_scan(void *context)
+{
+    struct device_scan *scan = context;
+    device_table_find("", scan->previous, &scan->found);
+}
+
+static void on_device_scan_ended(void *context)
+{
+    struct device_scan *scan = context;
+    struct agent *agent = scan->agent;
+    const bool has_changed = devices_replace(agent, &scan->found);
+    mem_free(scan);
+    agent->devices->scan_boot_ms = 0;
+    if (agent->closing)
+        return;
+    report_device_problems(agent);
+    if (has_changed) {
+        labels_report(agent);
+        pods_try_waiting(agent);
+    }
+}
+
+void device_scan_start(struct agent *agent)
+{
+    struct devices *devices = agent->devices;
+    const boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (devices->scan_boot_ms != 0 && now_boot_ms - devices->scan_boot_ms > SCAN_MS_MAX)
+        agent_problem(
+            agent, PROBLEM_REASON, PROBLEM_ERROR,
+            "the GPU driver does not respond; see `dmesg`, and drain and reboot the node");
+    if (devices->scan_boot_ms != 0 || agent->closing)
+        return;
+    struct device_scan *scan = MEM_NEW(struct device_scan);
+    scan->agent = agent;
+    scan->previous = &devices->table;
+    if (jobs_start(agent->jobs, run_device_scan, on_device_scan_ended, scan))
+        devices->scan_boot_ms = now_boot_ms;
+    else
+        mem_free(scan);
+}
