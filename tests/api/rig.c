@@ -571,6 +571,16 @@ static struct usage usage_node(void *context)
                           .memory_bytes = 1 << 30};
 }
 
+static json_t *usage_gpus(void *context, const char *pod_id, const char *container)
+{
+    const struct rig *rig = context;
+    (void)pod_id;
+    (void)container;
+    return !rig->has_gpu ? json_array()
+                         : json_pack("[{s:s, s:s, s:i, s:i}]", "id", "0000:3b:00.0", "model",
+                                     "A100", "utilizationPercent", 45, "memoryUsedBytes", 1024);
+}
+
 /* ---- lifecycle */
 
 struct rig_options {
@@ -658,6 +668,7 @@ static const struct rig_host fakes = {
              .usage = log_usage},
     .usage = {.each_pod = usage_each,
               .node = usage_node,
+              .gpus = usage_gpus,
               .history = usage_hour,
               .report_metric = report_metric},
     .metrics = {.measure_limits = measure_limits,

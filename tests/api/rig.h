@@ -78,6 +78,7 @@ struct rig {
     bool log_is_empty;
     void (*on_more)(void *user);
     void *on_more_user;
+    bool has_gpu;               /* The node and every container have one. */
     const char *const *metered; /* Names of the pods in the default namespace that have metrics. */
     size_t metered_count;
     /* Status that the runtime reports for each new pod; NULL means Ready. */

@@ -297,6 +297,15 @@ static const struct {
     {"/metrics", 200,
      "\ncontainer_network_transmit_bytes_total{namespace=\"default\",pod=\"b\",interface=\"eth0\"} "
      "20\n"},
+    {METERED "/namespaces/default/pods/b", 200, "\"gpus\":[{\"id\":\"0000:3b:00.0\""},
+    {METERED "/nodes/n1", 200, "\"utilizationPercent\":45"},
+    {"/metrics", 200,
+     "\ncontainer_accelerator_duty_cycle{namespace=\"default\",pod=\"a\",container=\"main\",make="
+     "\"nvidia\",model=\"A100\",acc_id=\"0000:3b:00.0\"} 45\n"},
+    {"/metrics", 200,
+     "\nnode_accelerator_memory_used_bytes{make=\"nvidia\",model=\"A100\",acc_id=\"0000:3b:00.0\"} "
+     "1024\n"},
+    {"/metrics", 200, "# TYPE node_accelerator_memory_total_bytes gauge\n#"}, /* It is unknown. */
 };
 
 START_TEST(requests_are_reported_per_node)
@@ -322,6 +331,7 @@ START_TEST(usage_is_reported)
     struct response response;
     rig.metered = pods;
     rig.metered_count = 2;
+    rig.has_gpu = true;
     EXPECT(&rig, "GET", metered[_i].url, NULL, metered[_i].status, &response);
     if (metered[_i].has != NULL)
         ck_assert_msg(strstr(response.text, metered[_i].has) != NULL, "%s", response.text);

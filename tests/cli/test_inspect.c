@@ -385,6 +385,24 @@ START_TEST(test_gossip_trace)
 }
 END_TEST
 
+START_TEST(test_top_shows_gpus)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /apis/metrics.k8s.io/v1beta1/nodes",
+         .status = 200,
+         .body =
+             "{\"items\":[{\"metadata\":{\"name\":\"a\"},\"gpus\":[{\"utilizationPercent\":90,"
+             "\"memoryUsedBytes\":1048576,\"memoryTotalBytes\":4194304},{\"utilizationPercent\":10}"
+             ",{\"memoryTotalBytes\":4194304}]},{\"metadata\":{\"name\":\"b\"}}]}"},
+        {.request = "GET /api/v1/nodes", .status = 200, .body = "{\"items\":[]}"}};
+    struct fake_run run = FAKE_RUN(script, "top", "nodes");
+    EXPECT_HAS(run.out, "GPUS   GPU%   GPU-MEMORY\n");
+    EXPECT_HAS(run.out, " 3      50%    1Mi/8Mi\n");
+    EXPECT_HAS(run.out, " 0      -      -\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_top_of_the_last_hour)
 {
     static const struct fake_exchange script[] = {
@@ -693,6 +711,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);
+    tcase_add_test(tcase, test_top_shows_gpus);
     tcase_add_test(tcase, test_top_of_the_last_hour);
     tcase_add_test(tcase, test_logs);
     tcase_add_test(tcase, test_logs_of_a_deleted_workload);

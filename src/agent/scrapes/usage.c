@@ -1,12 +1,16 @@
 #include "scrapes/usage.h"
 
+#include <string.h>
+
 #include "agent_internal.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "ingress_proxy/request_rates.h"
 #include "network/on_demand.h"
+#include "podspec/devices.h"
 #include "podspec/pod_table.h"
+#include "runtime/active_pods.h"
 #include "runtime/runtime.h"
 #include "scrapes/scrapes.h"
 #include "state/step.h"
@@ -86,6 +90,51 @@ static size_t host_usage_hour(void *context, const char *namespace_name, const c
     return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
 }
 
+struct container_search {
+    const char *pod_id, *name;
+    const struct runtime_container *found;
+};
+
+static bool find_gpu_container(void *context, const struct runtime_pod *pod)
+{
+    struct container_search *search = context;
+    if (strcmp(pod->id, search->pod_id) != 0)
+        return true;
+    for (size_t i = 0; i < pod->containers_count; i++)
+        if (strcmp(pod->containers[i].name, search->name) == 0)
+            search->found = &pod->containers[i];
+    return false;
+}
+
+static json_t *measured(int64_t value)
+{
+    return value >= 0 ? json_integer(value) : NULL;
+}
+
+static json_t *host_usage_gpus(void *context, const char *pod_id, const char *container)
+{
+    const struct agent *agent = context;
+    const struct device_table *table = &agent->devices->table;
+    struct container_search search = {pod_id, container, NULL};
+    json_t *gpus = json_array();
+    if (pod_id != NULL && table->gpus_count > 0)
+        runtime_each_active_pod(agent->runtime, find_gpu_container, &search);
+    for (size_t i = 0; i < table->gpus_count; i++) {
+        const struct device_gpu *gpu = &table->gpus[i];
+        if (!gpu->is_present ||
+            (pod_id != NULL && (search.found == NULL ||
+                                !device_nodes_contain(search.found->devices,
+                                                      search.found->devices_count, &gpu->node))))
+            continue;
+        (void)json_array_append_new(
+            gpus, json_pack("{s:s, s:s, s:o*, s:o*, s:o*}", "id", gpu->bus, "model", gpu->model,
+                            "utilizationPercent", measured(gpu->utilization_percent),
+                            "memoryUsedBytes", measured(gpu->memory_used_bytes), "memoryTotalBytes",
+                            measured(gpu->memory_total_bytes)));
+    }
+    return gpus;
+}
+
 static void host_report_metric(void *context, const json_t *report)
 {
     agent_step(context, &(struct event){.kind = EVENT_METRIC, .metric = report});
@@ -95,5 +144,6 @@ const struct api_host_usage host_usage = {
     .each_pod = host_usage_each,
     .node = host_usage_node,
     .history = host_usage_hour,
+    .gpus = host_usage_gpus,
     .report_metric = host_report_metric,
 };

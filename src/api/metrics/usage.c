@@ -44,6 +44,13 @@ static void add_window(json_t *item, const struct usage *usage)
     (void)json_object_set_new(item, "window", json_string(window));
 }
 
+/* Returns the GPUs of a container or of the node, or NULL if there are none. */
+static json_t *gpus_of(const struct api_host *host, const char *pod_id, const char *container)
+{
+    json_auto_t *gpus = host->usage->gpus(host->context, pod_id, container);
+    return json_array_size(gpus) > 0 ? json_incref(gpus) : NULL;
+}
+
 /* Selects the pod or node whose usage history is returned with the current usage. */
 struct history {
     uint64_t seconds;                 /* How far back the history goes; 0 for no history. */
@@ -86,9 +93,10 @@ static void add_pod(void *user, const struct pod_usage *usage)
                   (json_int_t)usage->received_bytes, "sentBytes", (json_int_t)usage->sent_bytes);
     for (size_t i = 0; i < usage->containers_count; i++) {
         const struct usage *container = &usage->containers[i];
-        (void)json_array_append_new(containers,
-                                    json_pack("{s:s, s:o, s:o}", "name", container->name, "usage",
-                                              amounts(container), "peak", peak(container)));
+        (void)json_array_append_new(
+            containers, json_pack("{s:s, s:o, s:o, s:o*}", "name", container->name, "usage",
+                                  amounts(container), "peak", peak(container), "gpus",
+                                  gpus_of(own->host, usage->id, container->name)));
     }
     add_window(item, &usage->containers[0]);
     (void)json_object_set_new(item, "containers", containers);
@@ -107,8 +115,9 @@ static json_t *usage_local(const struct api *api, const struct history *history)
     json_t *json = json_pack("{s:o}", "pods", own.pods);
     host->usage->each_pod(host->context, add_pod, &own);
     if (node_usage.window_ms > 0) {
-        json_t *node = json_pack("{s:{s:s}, s:o, s:o}", "metadata", "name", host->node_name,
-                                 "usage", amounts(&node_usage), "peak", peak(&node_usage));
+        json_t *node = json_pack("{s:{s:s}, s:o, s:o, s:o*}", "metadata", "name", host->node_name,
+                                 "usage", amounts(&node_usage), "peak", peak(&node_usage), "gpus",
+                                 gpus_of(host, NULL, NULL));
         add_window(node, &node_usage);
         if (history->seconds > 0 && history->node != NULL &&
             strcmp(history->node, host->node_name) == 0)

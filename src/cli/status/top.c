@@ -1,4 +1,4 @@
-/* shoal top: shows the CPU and memory usage of pods and nodes. */
+/* shoal top: shows the CPU, memory and GPU usage of pods and nodes. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,9 +35,15 @@ struct amount {
     uint64_t cpu_milli, memory_bytes;
 };
 
+/* Sums over GPUs. A GPU in MIG mode reports its memory, but no utilization. */
+struct gpu_sum {
+    uint64_t count, measured_count, utilization_percent, used_bytes, total_bytes;
+};
+
 struct row {
     const char *namespace_name, *name, *container; /* These point into the responses. */
     struct amount used, peak, wanted; /* `wanted` is a pod's request or a node's capacity. */
+    struct gpu_sum gpus;
 };
 
 struct top {
@@ -49,6 +55,7 @@ struct top {
     const char *selector, *sort_by;
     uint64_t since_ms; /* 0 for current usage. */
     bool containers, headers;
+    bool has_gpus; /* Some row has, so the table gets their columns. */
     json_t *metrics, *objects;
     struct row *rows;
     size_t rows_count, rows_capacity;
@@ -97,12 +104,25 @@ static struct row *add_row(struct top *top, const json_t *item)
     return &top->rows[top->rows_count++];
 }
 
+static void add_gpus(struct top *top, struct gpu_sum *sum, const json_t *item)
+{
+    JSON_ARRAY_FOREACH (gpu, field_at(item, "gpus")) {
+        top->has_gpus = true;
+        sum->count++;
+        sum->measured_count += field_at(gpu, "utilizationPercent") != NULL;
+        sum->utilization_percent += (uint64_t)field_number(gpu, "utilizationPercent", 0);
+        sum->used_bytes += (uint64_t)field_number(gpu, "memoryUsedBytes", 0);
+        sum->total_bytes += (uint64_t)field_number(gpu, "memoryTotalBytes", 0);
+    }
+}
+
 static void add_node(struct top *top, const json_t *item)
 {
     struct row *row = add_row(top, item);
     add(&row->used, field_at(item, "usage"));
     add(&row->peak, field_at(item, "peak"));
     add(&row->wanted, field_at(find_object(top, item), "status.capacity"));
+    add_gpus(top, &row->gpus, item);
 }
 
 static void add_pod(struct top *top, const json_t *item)
@@ -118,6 +138,7 @@ static void add_pod(struct top *top, const json_t *item)
         add(&row->used, field_at(container, "usage"));
         add(&row->peak, field_at(container, "peak"));
         add(&row->wanted, field_at(field_find(specs, "name", name), "resources.requests"));
+        add_gpus(top, &row->gpus, container);
     }
 }
 
@@ -156,10 +177,34 @@ static void put_percent(struct table *table, uint64_t used, uint64_t whole)
                    used * 100 / whole);
 }
 
+static void put_gpu_columns(const struct top *top, struct table *table)
+{
+    if (top->has_gpus)
+        TABLE_COLUMNS(table, "GPUs", "GPU%", "GPU-memory");
+}
+
+static void put_gpu_cells(const struct top *top, struct table *table, const struct gpu_sum *sum)
+{
+    if (!top->has_gpus)
+        return;
+    table_cell(table, TONE_NONE, "%" PRIu64, sum->count);
+    if (sum->measured_count == 0)
+        table_cell(table, TONE_DIM, "-");
+    else
+        table_cell(table, TONE_NONE, "%" PRIu64 "%%",
+                   sum->utilization_percent / sum->measured_count);
+    if (sum->total_bytes == 0)
+        table_cell(table, TONE_DIM, "-");
+    else
+        table_cell(table, TONE_NONE, "%" PRIu64 "Mi/%" PRIu64 "Mi", sum->used_bytes >> 20,
+                   sum->total_bytes >> 20);
+}
+
 static void print_nodes(const struct top *top, struct table *table)
 {
     TABLE_COLUMNS(table, "Name", "CPU(cores)", "CPU%", "Memory(bytes)", "Memory%", "CPU-peak",
                   "Memory-peak");
+    put_gpu_columns(top, table);
     for (size_t i = 0; i < top->rows_count; i++) {
         const struct row *row = &top->rows[i];
         table_cell(table, TONE_NONE, "%s", row->name);
@@ -169,6 +214,7 @@ static void print_nodes(const struct top *top, struct table *table)
         put_percent(table, row->used.memory_bytes, row->wanted.memory_bytes);
         put_cpu(table, row->peak.cpu_milli);
         put_memory(table, row->peak.memory_bytes);
+        put_gpu_cells(top, table, &row->gpus);
     }
 }
 
@@ -181,6 +227,7 @@ static void print_pods(const struct top *top, struct table *table)
         table_column(table, "Name");
     TABLE_COLUMNS(table, "CPU(cores)", "CPU-request", "Memory(bytes)", "Memory-request", "CPU-peak",
                   "Memory-peak");
+    put_gpu_columns(top, table);
     for (size_t i = 0; i < top->rows_count; i++) {
         const struct row *row = &top->rows[i];
         if (top->namespace_name == NULL)
@@ -194,6 +241,7 @@ static void print_pods(const struct top *top, struct table *table)
         put_memory(table, row->wanted.memory_bytes);
         put_cpu(table, row->peak.cpu_milli);
         put_memory(table, row->peak.memory_bytes);
+        put_gpu_cells(top, table, &row->gpus);
     }
 }
 
@@ -304,10 +352,11 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_top = {
     .name = "top",
     .synopsis = "pods|nodes [NAME]",
-    .summary = "Display CPU and memory usage",
+    .summary = "Display CPU, memory and GPU usage",
     .description =
         "Shows current usage (measured over 15 s), the containers' requests, and the peaks of\n"
-        "the last hour.",
+        "the last hour. GPU% is the average of the GPUs. The GPU columns describe whole cards,\n"
+        "even if pods share them.",
     .examples = "shoal top nodes\n"
                 "shoal top pods -A --sort-by memory\n"
                 "shoal top pod web-0 --containers\n"

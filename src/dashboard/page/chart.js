@@ -1,10 +1,10 @@
 import uPlot from 'uplot';
 import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { Panel } from './components.js';
-import { html, known, unavailable } from './known.js';
+import { Bar, Panel } from './components.js';
+import { html, known, orElse, unavailable } from './known.js';
 import { bytes, cores } from './model.js';
-import { NOT_SAMPLED, historyOf, requestsOf, samplesOf, total } from './usage.js';
+import { NOT_SAMPLED, historyOf, latestOf, requestsOf, samplesOf, total } from './usage.js';
 
 const WINDOW_S = 300; // The minimum time range of a chart.
 const HEIGHT_PX = 150;
@@ -55,6 +55,15 @@ export const Usage = ({ read, children }) => html`<${Panel} title="Usage"><div c
   const series = measured.map(measured.length > HISTORY_OBJECTS_MAX ? samplesOf : historyOf);
   return html`<${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} /><${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />${children}`;
 })}</div><//>`;
+
+// Shows the current usage of each GPU of a pod or node, if it has any.
+export function Gpus({ object }) {
+  const gpus = orElse(() => latestOf(object)[3], []);
+  const meter = (used, capacity) => () => (used === undefined || capacity === undefined ? unavailable('nvidia-smi does not report this.') : { used, capacity });
+  return gpus.length > 0 && html`<${Panel} title="GPUs" description="The bars describe whole cards, even if pods share them.">${gpus.map((gpu) => html`
+    <${Bar} name=${`${gpu.model} at ${gpu.id}`} format=${(percent) => `${percent}%`} read=${meter(gpu.utilizationPercent, 100)} />
+    <${Bar} name="GPU memory" format=${bytes} read=${meter(gpu.memoryUsedBytes, gpu.memoryTotalBytes)} />`)}<//>`;
+}
 
 // Charts the requests that Services receive through Ingresses.
 export function Requests({ services }) {

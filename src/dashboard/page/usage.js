@@ -16,9 +16,10 @@ const extended = (series, values) => [...(series ?? []), [Date.now() / 1000, ...
 
 // Returns [cores, bytes] for a node, or for all containers of a pod.
 const sum = (item) => (item.containers ?? [item]).reduce(([cpu, memory], { usage }) => [cpu + quantity(usage.cpu), memory + quantity(usage.memory)], [0, 0]);
-const addUsage = ({ items }, before) => new Map(items.map((item) => [nameOf(item), extended(before?.get(nameOf(item)), sum(item))]));
+const gpus = (item) => [...new Map((item.containers ?? [item]).flatMap((part) => part.gpus ?? []).map((gpu) => [gpu.id, gpu])).values()];
+const addUsage = ({ items }, before) => new Map(items.map((item) => [nameOf(item), extended(before?.get(nameOf(item)), [...sum(item), gpus(item)])]));
 
-// Returns the series of [seconds, cores, bytes] of all pods or nodes, by name.
+// Returns the series of [seconds, cores, bytes, GPUs] of all pods or nodes, by name.
 export const seriesIn = (resource, namespace) => poll(apiPath(METRICS, namespace, resource), POLL_MS, { reduce: addUsage });
 export const samplesOf = (object) => seriesIn(resourceOf(object.kind), scope.value && object.metadata.namespace).get(nameOf(object)) ?? [];
 export const latestOf = (object) => samplesOf(object).at(-1) ?? unavailable(NOT_SAMPLED);

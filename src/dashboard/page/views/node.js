@@ -1,6 +1,6 @@
 // Details of a node: capacity, usage, pods, volumes, labels and events.
 import { Action, canChange, patch } from '../actions.js';
-import { Usage } from '../chart.js';
+import { Gpus, Usage } from '../chart.js';
 import { Bar, NotFound, Panel, Status, Title } from '../components.js';
 import { html, orElse, unavailable } from '../known.js';
 import { Pods, RelatedEvents } from '../lists.js';
@@ -52,6 +52,7 @@ export function NodeDetails({ name }) {
       <${NodeStatus} node=${node} /><//>
     <${Panel} title="Capacity" description="The solid bar shows current usage. The light bar shows what pods have requested."><${Capacity} node=${node} /><//>
     <${Usage} read=${() => [node]} />
+    <${Gpus} object=${node} />
     <${Pods} title=${scope.value && `Pods in ${scope.value}`} read=${() => podsOn(name)} place=${['Namespace', 1.4, ({ metadata }) => metadata.namespace]} />
     ${hasClaims(name) && html`<${Claims} read=${() => claimsOn(name)} />`}
     <${Panel} title="Labels" description="Pods can select nodes by label."><p class="labels">${Object.entries(node.metadata.labels ?? {}).map(([key, value]) => html`<code>${key}=${value}</code>`)}</p><//>

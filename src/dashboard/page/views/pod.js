@@ -1,7 +1,7 @@
 // Details of a pod: containers, a shell, usage, logs and events.
 import { useState } from 'preact/hooks';
 import { Delete, canChange } from '../actions.js';
-import { Usage } from '../chart.js';
+import { Gpus, Usage } from '../chart.js';
 import { Images, NotFound, Panel, Status, Title, nodeLink } from '../components.js';
 import { html } from '../known.js';
 import { RelatedEvents, podStatus } from '../lists.js';
@@ -36,7 +36,7 @@ export function Pod({ namespace, name }) {
     <${Containers} pod=${pod} onShell=${openShell} />
     ${shell && html`<${Panel} title=${`Shell in ${shell.container}`} actions=${html`<button type="button" onClick=${() => setShell(null)}>Close</button>`}>
       <${shell.Shell} key=${shell.container} namespace=${namespace} name=${name} container=${shell.container} /><//>`}
-    ${pod.status?.phase === 'Running' && html`<${Usage} read=${() => [pod]} />`}
+    ${pod.status?.phase === 'Running' && html`<${Usage} read=${() => [pod]} /><${Gpus} object=${pod} />`}
     <${Logs} namespace=${namespace} subject=${{ pod: name }} read=${() => [pod]} />
     <${RelatedEvents} object=${pod} />`;
 }

@@ -49,6 +49,10 @@ struct api_host_usage {
      * USAGE_POINTS_MAX points after `since_s` (wall clock) and returns their number. */
     size_t (*history)(void *context, const char *namespace_name, const char *name, uint32_t since_s,
                       struct usage_point *ret_points);
+    /* Returns a new array with the GPUs of a container, or of the node if `pod_id` is NULL. Each is
+     * {"id", "model"} with whichever of "utilizationPercent", "memoryUsedBytes" and
+     * "memoryTotalBytes" are known. They describe the whole card, even if pods share it. */
+    json_t *(*gpus)(void *context, const char *pod_id, const char *container);
     /* Passes what a metrics adapter reported to the core, as an EVENT_METRIC. */
     void (*report_metric)(void *context, const json_t *report);
 };
