@@ -10,6 +10,10 @@ extern const struct cli_command command_doctor, command_install, command_shutdow
     command_uninstall;
 extern const struct cli_command command_agent, command_token, command_sim;
 
+#define DOCTOR_IMAGE_DEFAULT "python:3.12-slim"
+/* Implements `shoal doctor --gpu`, and returns the exit code. */
+int doctor_check_gpu(struct cli *cli, const struct cli_arguments *arguments);
+
 /* Parses the value of a port option, in which "none" is 0. Does nothing if `text` is NULL. */
 int agent_parse_port(const char *option, const char *text, uint16_t *ret_port, struct error *error);
 

@@ -288,12 +288,15 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
     static const char *const prefixes[] = {"ok", "warn", "FAIL"};
     struct error error = ERROR_INIT;
     enum finding worst = FINDING_OK;
-    (void)arguments;
+    if (cli_value(arguments, "image") != NULL && !cli_flag(arguments, "gpu", false))
+        return cli_usage_error(cli, arguments, "--image requires --gpu");
     if (geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED,
                         "the host checks require root: run `sudo shoal doctor`");
         return cli_fail(cli, &error);
     }
+    if (cli_flag(arguments, "gpu", false))
+        return doctor_check_gpu(cli, arguments);
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
         struct report report = {.text = BUF_INIT, .advice = BUF_INIT};
         buf_auto_t line = BUF_INIT;
@@ -317,11 +320,26 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
     return worst == FINDING_FAILURE ? CLI_FAILURE : CLI_OK;
 }
 
+static const struct cli_option doctor_options[] = {
+    {.name = "gpu", .help = "Check that a pod can compute on an NVIDIA GPU of this node"},
+    {.name = "image",
+     .value = "IMAGE",
+     .help = "Image with glibc and python3 for --gpu (default: " DOCTOR_IMAGE_DEFAULT ")"},
+    {.name = NULL},
+};
+
 const struct cli_command command_doctor = {
     .name = "doctor",
     .synopsis = "",
     .summary = "Check whether this host can run an agent",
     .description =
-        "Checks the kernel, network, disk and clock, and suggests fixes. Changes nothing.",
+        "Checks the kernel, network, disk and clock, and suggests fixes. Changes nothing.\n\n"
+        "With --gpu, it instead has this host's agent run a short pod on a free GPU, and prints\n"
+        "a report that you can attach to an issue.",
+    .examples = "shoal doctor\n"
+                "shoal doctor --gpu --image trainer:1   # with the libraries of your own image",
+    .options = doctor_options,
+    .remote = true,
+    .acts_on_one_node = true,
     .run = run_doctor,
 };

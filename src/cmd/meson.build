@@ -1,16 +1,19 @@
 # The shoal executable. Everything except main() is in a library, so that tests/cmd can link it.
 cmd_inc = include_directories('.')
-cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
+cmd_deps = [base_dep, os_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, device_dep, build_dep, registry_dep, agent_dep, cli_dep, sim_dep, uv_dep]
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]
 service = custom_target('service.h', input: 'shoal.service', output: 'service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_service'])
 pods_service = custom_target('pods_service.h', input: 'shoal-pods.service', output: 'pods_service.h',
   command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'shoal_pods_service'])
+doctor_gpu_script = custom_target('doctor_gpu_script.h', input: 'doctor_gpu.py', output: 'doctor_gpu_script.h',
+  command: [import('python').find_installation(), files('../node/runtime/child/embed.py'), '@INPUT@', '@OUTPUT@', 'doctor_gpu_script'])
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
-cmd_lib = static_library('cmd', service, pods_service, files(
+cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'agent.c',
     'doctor.c',
+    'doctor_gpu.c',
     'firewall_firewalld.c',
     'firewall_ufw.c',
     'firewalls.c',

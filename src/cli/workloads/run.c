@@ -4,6 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "cli/run.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -136,7 +139,7 @@ static int build_pod(const struct running *running, json_t **ret_pod, struct err
 static int show_output(struct running *running, struct error *error)
 {
     buf_auto_t path = BUF_INIT;
-    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments),
+    resource_path(model_kind_info(MODEL_KIND_POD), running->pod.namespace_name,
                   buf_text(&running->pod.name), &path);
     buf_append_text(&path, "/log?follow=true");
     return client_follow(running->pod.client, buf_text(&path), output_body, running->pod.cli,
@@ -148,7 +151,7 @@ static int interact(struct running *running, struct error *error)
 {
     buf_auto_t path = BUF_INIT;
     int ignored = 0; /* Unused: the exit code comes from the pod's status. */
-    session_path(resource_namespace(running->arguments), buf_text(&running->pod.name), "attach",
+    session_path(running->pod.namespace_name, buf_text(&running->pod.name), "attach",
                  running->input, running->terminal, NULL, &path);
     return session_run(running->pod.cli, running->pod.client, buf_text(&path), running->input,
                        running->terminal, &ignored, error);
@@ -205,10 +208,27 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
     }
 }
 
-static int run_pod(struct running *running)
+/* Follows the created pod to its end, and returns its exit code. */
+static int finish_pod(struct running *running, bool deletes)
 {
     struct error error = ERROR_INIT;
     int code = CODE_NOT_RUN;
+    client_catch_signals(running->pod.client);
+    if (own_pod_await_start(&running->pod, 0, &error) < 0 || follow(running, &error) < 0 ||
+        await_exit(running, &code, &error) < 0) {
+        if (client_is_interrupted(running->pod.client))
+            code = CODE_INTERRUPTED;
+        else
+            (void)cli_fail(running->pod.cli, &error);
+    }
+    if (deletes && own_pod_delete(&running->pod, &error) < 0)
+        (void)cli_fail(running->pod.cli, &error);
+    return code;
+}
+
+static int run_pod(struct running *running)
+{
+    struct error error = ERROR_INIT;
     json_t *manifest = NULL;
     if (build_pod(running, &manifest, &error) < 0 ||
         own_pod_create(&running->pod, manifest, &error) < 0) {
@@ -219,16 +239,67 @@ static int run_pod(struct running *running)
         (void)fprintf(running->pod.cli->io.out, "%s\n", buf_text(&running->pod.name));
         return CLI_OK;
     }
-    client_catch_signals(running->pod.client);
-    if (own_pod_await_start(&running->pod, 0, &error) < 0 || follow(running, &error) < 0 ||
-        await_exit(running, &code, &error) < 0) {
-        if (client_is_interrupted(running->pod.client))
-            code = CODE_INTERRUPTED;
-        else
-            (void)cli_fail(running->pod.cli, &error);
+    return finish_pod(running, cli_flag(running->arguments, "rm", true));
+}
+
+static long long count_of(const json_t *quantity)
+{
+    return strtoll(json_text(quantity), NULL, 10);
+}
+
+/* Fails if the pod would wait for the node's other pods, or forever. */
+static int check_node_has(const json_t *node, json_t *limits, struct error *error)
+{
+    JSON_OBJECT_FOREACH (name, limit, limits) {
+        const long long total =
+            count_of(json_object_get(field_at(node, "status.allocatable"), name));
+        const long long used =
+            count_of(json_object_get(field_at(node, "status.shoal.allocated"), name));
+        if (total - used < count_of(limit))
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "this node offers %lld %s, and pods have requested %lld", total, name,
+                             used);
     }
-    if (cli_flag(running->arguments, "rm", true) && own_pod_delete(&running->pod, &error) < 0)
-        (void)cli_fail(running->pod.cli, &error);
+    return 0;
+}
+
+static int create_on_own_node(struct own_pod *pod, json_t *container, struct error *error)
+{
+    json_auto_t *nodes = NULL;
+    if (resource_select(pod->client, &model_kind_node, NULL, "", &nodes, error) < 0)
+        return -1;
+    JSON_ARRAY_FOREACH (node, nodes) {
+        if (!field_true(node, "status.shoal.self"))
+            continue;
+        if (check_node_has(node, field_at(container, "resources.limits"), error) < 0)
+            return -1;
+        return own_pod_create(
+            pod,
+            json_pack("{s:s, s:s, s:{s:s+}, s:{s:s, s:s, s:i, s:b, s:[{s:s}], s:[O]}}",
+                      "apiVersion", "v1", "kind", "Pod", "metadata", "generateName",
+                      field_text(container, "name"), "-", "spec", "nodeName",
+                      field_text(node, "metadata.name"), "restartPolicy", "Never",
+                      "terminationGracePeriodSeconds", 0, "automountServiceAccountToken", false,
+                      "tolerations", "operator", "Exists", "containers", container),
+            error);
+    }
+    return error_set(error, ERROR_NOT_FOUND, "the agent does not list its own node");
+}
+
+int cli_run_on_node(struct cli *cli, const struct cli_arguments *arguments, json_t *container)
+{
+    json_auto_t *owned = container;
+    struct error error = ERROR_INIT;
+    struct running running = {.pod = {.cli = cli, .namespace_name = "default"}};
+    if (owned == NULL)
+        return cli_usage_error(cli, arguments, "the command line is not valid UTF-8");
+    if (!cli_target_is_local(cli))
+        return cli_usage_error(cli, arguments, "this check needs the agent of this host");
+    const int code = cli_connect(cli, arguments, &running.pod.client, &error) < 0 ||
+                             create_on_own_node(&running.pod, owned, &error) < 0
+                         ? cli_fail(cli, &error)
+                         : finish_pod(&running, true);
+    buf_fini(&running.pod.name);
     return code;
 }
 
