@@ -69,7 +69,7 @@ modules = [
   'core/controllers', 'core/alerts', 'core/acme', 'core/step',
   'node/pool', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/runtime', 'node/image',
   'node/network', 'node/http',
-  'node/registry', 'node/build', 'node/device', 'node/repository', 'node/volume',
+  'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/volume',
   'ingress/routing', 'ingress',
   'dashboard', 'api',
   'agent',

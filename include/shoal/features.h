@@ -12,5 +12,7 @@
 #define CORE_FEATURE_LEASE_EXTENSIONS 13
 /* Every node reports the connections to Services that scale to zero (docs/adr/0203). */
 #define CORE_FEATURE_WAKING_CONNECTIONS 13
+/* Source volumes (docs/adr/0201). */
+#define CORE_FEATURE_SOURCE_VOLUMES 13
 
 #endif

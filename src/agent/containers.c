@@ -10,6 +10,7 @@
 #include "images/images.h"
 #include "images/namespace_images.h"
 #include "images/prune.h"
+#include "images/sources/expiry.h"
 #include "images/tenant_tags.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
@@ -108,6 +109,7 @@ static void on_image_timer(uv_timer_t *timer)
     loaded_reconcile(timer->data);
     step_files_prune(timer->data);
     namespace_gc_run(timer->data);
+    source_expiry_run(timer->data);
     builds_sweep(timer->data);
     tenant_tags_sweep(timer->data);
     volume_clone_reconcile(timer->data);

@@ -144,6 +144,8 @@ static json_t *special_text(struct prng *prng, const char *type, const char *fie
     static const char *const servers[] = {"files.example", "192.0.2.1", "2001:db8::1"};
     if (strcmp(type, "NFSVolumeSource") == 0 && strcmp(field, "server") == 0)
         return PICK(prng, servers);
+    if (strcmp(type, "CSIVolumeSource") == 0 && strcmp(field, "driver") == 0)
+        return json_string("source.shoal.dev");
     if (strcmp(field, "kind") == 0 && strstr(type, "ObjectReference") != NULL)
         return json_string("PersistentVolumeClaim");
     if (strcmp(type, "OwnerReference") == 0 && strcmp(field, "uid") == 0)
@@ -290,6 +292,8 @@ static json_t *object(struct prng *prng, const struct model_schema_object *schem
     for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++)
         if (strcmp(choices[i].type, schema->name) == 0)
             keep_one(prng, made, choices[i].fields);
+    if (strcmp(schema->name, "CSIVolumeSource") == 0)
+        json_object_set_new(made, "volumeAttributes", json_pack("{s:s}", "url", "hf://org/model"));
     return made;
 }
 

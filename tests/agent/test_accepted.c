@@ -79,7 +79,8 @@ static void check_runs(const struct model_object *object, bool may_fail)
         else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_REMOTE)
             json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
                                 json_string("192.0.2.1"));
-        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_IMAGE)
+        else if (podspec->spec.volumes[i].kind == MODEL_VOLUME_IMAGE ||
+                 podspec->spec.volumes[i].kind == MODEL_VOLUME_SOURCE)
             podspec->volume_images[i] = make_image();
     int result = podspec_translate(podspec, &place, &error);
     if (result == 0)

@@ -5,7 +5,7 @@
 #include "format/key_file.h"
 #include "format/pack.h"
 #include "format/tree.h"
-#include "storage/s3_protocol.h"
+#include "repository/s3.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,19 +1,13 @@
 /* Starts a builder, and serves its requests for images (build/builder.h). */
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/json_text.h"
 #include "build/builder.h"
 #include "builds_internal.h"
@@ -21,7 +15,6 @@
 #include "images/image_scope.h"
 #include "images/namespace_images.h"
 #include "jobs.h"
-#include "model/pod/build_pod.h"
 #include "podspec/pod_table.h"
 #include "runtime/join.h"
 
@@ -35,88 +28,36 @@ static json_t *array_of(const char *const *strings, size_t count)
     return array;
 }
 
-/* Returns the agent's proxy variables. A namespace gets none that contains a password. */
-static json_t *proxies_for(const struct agent_build *build)
-{
-    static const char *const names[] = {MODEL_BUILD_PROXY_VARIABLES};
-    json_t *proxies = json_object();
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        const char *value = getenv(names[i]);
-        if (value != NULL && (build->namespace_name == NULL || strchr(value, '@') == NULL))
-            (void)json_object_set_new(proxies, names[i], json_string(value));
-    }
-    return proxies;
-}
-
 static json_t *setup_of(const struct agent_build *build, const struct runtime_join *join)
 {
     const struct model_security *security = &build->podspec->spec.containers[0].security;
-    return json_pack("{s:s*, s:s+, s:s, s:s, s:s, s:s*, s:o, s:b, s:b, s:o, s:o, s:b}", "namespace",
-                     build->namespace_name, "images", build->agent->options->data_dir, "/images",
-                     "scratch", join->scratch_dir, "etc", join->etc_dir, "cgroup", join->cgroup,
-                     "unified", join->unified_dir, "v1",
-                     array_of(join->v1_dirs, join->v1_dirs_count), "nonRoot",
-                     (int)security->run_as_non_root, "noNewPrivileges",
-                     (int)security->no_new_privileges, "dropCapabilities",
-                     array_of(security->capabilities_drop.items, security->capabilities_drop.count),
-                     "proxies", proxies_for(build), "noCache", (int)build->excludes_tenants);
-}
-
-/* Returns 0 or an errno value. `fds` are the builder's descriptors, in order. */
-static int spawn(const int fds[static BUILDER_FD_END], pid_t *ret_pid)
-{
-    static char name[] = "shoal", role[] = BUILDER_ROLE;
-    static char *const argv[] = {name, role, NULL}, *const environment[] = {NULL};
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    int high = BUILDER_FD_END;
-    (void)sigemptyset(&none);
-    ASSERT(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
-    /* Duplicate in two steps, because sources and targets may overlap. */
-    for (int fd = 0; fd < BUILDER_FD_END; fd++)
-        high = fds[fd] >= high ? fds[fd] + 1 : high;
-    for (int fd = 0; fd < BUILDER_FD_END; fd++)
-        (void)posix_spawn_file_actions_adddup2(&actions, fds[fd], high + fd);
-    for (int fd = 0; fd < BUILDER_FD_END; fd++)
-        (void)posix_spawn_file_actions_adddup2(&actions, high + fd, fd);
-    (void)posix_spawn_file_actions_addclosefrom_np(&actions, BUILDER_FD_END);
-    int errnum = posix_spawn(ret_pid, "/proc/self/exe", &actions, &attributes, argv, environment);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)posix_spawnattr_destroy(&attributes);
-    return errnum;
+    json_t *setup = builder_setup(join, build->namespace_name);
+    (void)json_object_update_new(
+        setup,
+        json_pack("{s:s+, s:b, s:b, s:o, s:b}", "images", build->agent->options->data_dir,
+                  "/images", "nonRoot", (int)security->run_as_non_root, "noNewPrivileges",
+                  (int)security->no_new_privileges, "dropCapabilities",
+                  array_of(security->capabilities_drop.items, security->capabilities_drop.count),
+                  "noCache", (int)build->excludes_tenants));
+    return setup;
 }
 
 static int start_in(struct agent_build *build, const struct runtime_join *join, struct error *error)
 {
-    int control[2];
     if (mkdir(join->scratch_dir, 0700) < 0)
         return errno == EEXIST
                    ? error_set(error, ERROR_CONFLICT, "a pod can run only one build")
                    : error_set_errno(error, errno, "cannot create the build's directory");
     build->scratch_fd = open(join->scratch_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (build->scratch_fd < 0 || mkdirat(build->scratch_fd, BUILDER_WORK, 0700) < 0 ||
-        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, control) < 0)
+    if (build->scratch_fd < 0 || mkdirat(build->scratch_fd, BUILDER_WORK, 0700) < 0)
         return error_set_errno(error, errno, "cannot prepare the build");
-    build->control_fd = control[0];
-    const int stream_fd = build->builder_fd;
-    int errnum =
-        spawn((int[]){stream_fd, stream_fd, stream_fd, control[1], join->netns_fd}, &build->pid);
-    (void)close(control[1]);
-    if (errnum == 0 && (build->pidfd = pidfd_open(build->pid, 0)) < 0) {
-        errnum = errno;
-        (void)kill(build->pid, SIGKILL);
-        (void)waitpid(build->pid, NULL, 0);
-    }
-    if (errnum != 0)
-        return error_set_errno(error, errnum, "cannot start the builder");
-    (void)close(stream_fd);
+    if (builder_start(join, build->builder_fd, &build->builder, error) < 0)
+        return -1;
+    (void)close(build->builder_fd);
     build->builder_fd = -1;
     if (!build->excludes_tenants)
         cache_mounts_lend(build);
-    builder_send(build->control_fd, setup_of(build, join));
+    builder_send(build->builder.control_fd, setup_of(build, join));
     return 0;
 }
 
@@ -195,7 +136,7 @@ static json_t *resolve(struct agent_build *build, const char *name, struct error
     }
     jobs_call(build->agent->jobs, look_up, &lookup);
     if (lookup.error.code == ERROR_NOT_FOUND) {
-        builder_send(build->control_fd, json_pack("{s:b}", "pulling", 1));
+        builder_send(build->builder.control_fd, json_pack("{s:b}", "pulling", 1));
         if (fetch_image(build->agent, &lookup.request, &build->progress, &sender, error) < 0)
             return NULL;
         jobs_call(build->agent->jobs, look_up, &lookup);
@@ -285,20 +226,20 @@ void builder_process_serve(void *context)
 {
     struct agent_build *build = context;
     json_t *request = NULL;
-    while ((request = builder_receive(build->control_fd, &build->builder_error)) != NULL) {
+    while ((request = builder_receive(build->builder.control_fd, &build->builder_error)) != NULL) {
         struct error error = ERROR_INIT;
         const json_t *name = json_object_get(request, "resolve");
         json_t *reply =
             name != NULL ? resolve(build, json_text(name), &error) : load(build, &error);
         if (reply != NULL)
-            builder_send(build->control_fd, reply);
+            builder_send(build->builder.control_fd, reply);
         else
-            builder_send_error(build->control_fd, &error);
+            builder_send_error(build->builder.control_fd, &error);
         json_decref(request);
     }
     if (build->builder_error.errnum == EPIPE)
         build->builder_error = ERROR_INIT;
-    while (waitpid(build->pid, &build->wait_status, 0) < 0 && errno == EINTR)
+    while (waitpid(build->builder.pid, &build->wait_status, 0) < 0 && errno == EINTR)
         ;
     if (WIFEXITED(build->wait_status) && !build->excludes_tenants)
         cache_mounts_return(build);

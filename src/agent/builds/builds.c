@@ -13,6 +13,7 @@
 #include "build_deadlines.h"
 #include "builds_internal.h"
 #include "images/pull_secrets.h"
+#include "images/sources/fetch_pod.h"
 #include "images/tenant_tags.h"
 #include "jobs.h"
 #include "model/pod/build_pod.h"
@@ -33,8 +34,8 @@ static void on_closed(uv_handle_t *handle)
     struct agent_build *build = handle->data;
     podspec_free(build->podspec);
     buf_fini(&build->pull_secrets);
-    fd_close(build->pidfd);
-    fd_close(build->control_fd);
+    fd_close(build->builder.pidfd);
+    fd_close(build->builder.control_fd);
     fd_close(build->scratch_fd);
     mem_free(build);
 }
@@ -126,7 +127,7 @@ static void cancel(struct agent_build *build, int signal_number)
 {
     atomic_store(&build->progress.cancelled, true);
     if (build->state == BUILD_RUNNING)
-        (void)pidfd_send_signal(build->pidfd, signal_number, NULL, 0);
+        (void)pidfd_send_signal(build->builder.pidfd, signal_number, NULL, 0);
 }
 
 /* Ends a build early. May free it. */
@@ -166,7 +167,7 @@ static void start(struct agent_build *build)
     if (jobs_start(build->agent->jobs, builder_process_serve, on_builder_ended, build))
         return;
     cancel(build, SIGKILL);
-    (void)waitpid(build->pid, NULL, 0);
+    (void)waitpid(build->builder.pid, NULL, 0);
     (void)error_set(&build->error, ERROR_UNAVAILABLE, "the node cannot start a thread");
     end(build);
 }
@@ -326,7 +327,7 @@ static int host_build_open(void *context, const uint8_t pod_uid[static 16],
     build->callbacks = *callbacks;
     build->has_client = true;
     build->builder_fd = fds[1];
-    build->pidfd = build->control_fd = build->scratch_fd = -1;
+    build->builder.pidfd = build->builder.control_fd = build->scratch_fd = -1;
     memcpy(build->pod_uid, pod_uid, sizeof(build->pod_uid));
     pod_id_format(pod_uid, build->pod_id);
     pull_secrets_list(agent, &podspec->spec, &build->pull_secrets);
@@ -387,7 +388,8 @@ void builds_sweep(struct agent *agent)
     cancel_overdue_builds(agent);
     stop_builds_without_pods(agent);
     for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
-        if (!has_build(agent, pod->uid) && build_pod_is_abandoned(agent, pod->uid))
+        if (!has_build(agent, pod->uid) && !fetch_pod_is_in_use(agent, pod->key) &&
+            build_pod_is_abandoned(agent, pod->uid))
             build_pod_delete(agent, pod->uid);
     cache_mounts_expire(agent);
 }

@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 #include <uv.h>
 
+#include "build/builder.h"
 #include "builds.h"
 #include "image/source.h"
 #include "podspec/podspec.h"
@@ -43,8 +44,8 @@ struct agent_build {
 
     /* The builder. The job owns these fields while it runs, but anyone may signal `pidfd` and
      * cancel `progress`. */
-    pid_t pid;
-    int pidfd, control_fd, scratch_fd;
+    struct builder builder;
+    int scratch_fd;
     char cache_dir[PATH_MAX];
     struct image_progress progress;
     size_t pins_count;

@@ -14,7 +14,7 @@
 #include "agent_internal.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
-#include "image/source.h"
+#include "image/stream.h"
 #include "images_internal.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
@@ -185,7 +185,7 @@ static int find_digest(struct agent *agent, const char *text,
 }
 
 /* A manifest from a registry can list any digest as the blob of a layer that the node already has.
- * That must not reveal the manifest or configuration of another image. */
+ * That must not reveal the manifest or configuration of another image, or a source volume. */
 static bool names_an_image(struct agent *agent, const char *digest)
 {
     struct image_reference reference;
@@ -209,7 +209,8 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     bool found = false;
     JSON_ARRAY_FOREACH (layer, json_object_get(manifest, "layers"))
         found = found || strcmp(field_text(layer, "digest"), digest) == 0;
-    found = (found && !names_an_image(agent, digest)) ||
+    found = (found && !names_an_image(agent, digest) &&
+             !image_blob_is_stream(agent->image_store, digest)) ||
             strcmp(field_text(manifest, "config.digest"), digest) == 0;
     return found;
 }

@@ -9,11 +9,13 @@
 #include "pause_image.h"
 #include "pull_secrets.h"
 #include "registry/registry.h"
+#include "sources/receive.h"
 
 bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b)
 {
     return strcmp(a->image, b->image) == 0 && strcmp(a->pinned_digest, b->pinned_digest) == 0 &&
-           strcmp(a->loaded.digest, b->loaded.digest) == 0 && strcmp(a->secrets, b->secrets) == 0;
+           strcmp(a->loaded.digest, b->loaded.digest) == 0 && strcmp(a->secrets, b->secrets) == 0 &&
+           (a->source == NULL) == (b->source == NULL);
 }
 
 static int pull(struct agent *agent, const char *reference,
@@ -120,6 +122,8 @@ int fetch_image(struct agent *agent, const struct fetch_request *request,
                                  .cancelled = &progress->cancelled,
                                  .progress = peer_progress};
     const char *loaded = request->loaded.digest;
+    if (request->source != NULL)
+        return source_receive(agent, request, progress, peer_progress, error);
     if (strcmp(request->image, MODEL_BUILD_IMAGE) == 0)
         return pause_image_create(agent, error);
     if (loaded[0] != '\0' &&

@@ -15,6 +15,8 @@ struct fetch_request {
     struct loaded_image loaded;
     const char *secrets; /* Pull secrets in the format of pull_secrets.h, or "". */
     struct image_prefetch prefetch;
+    /* If not NULL, `image` is the copy of a source volume with this description. */
+    const char *source;
 };
 
 bool fetch_request_equal(const struct fetch_request *a, const struct fetch_request *b);

@@ -7,6 +7,7 @@
  *   contact the registry.
  * - An image that came from a peer without the registry's consent is private too, because it may
  *   be private there.
+ * - No pod may use the data of a source volume as an image, or as a layer of one.
  * - All other images are public: those loaded by an administrator or pulled without secrets.
  *
  * The file private-images/ID in the data directory lists the namespaces of a private image, one per

@@ -12,6 +12,8 @@
 void images_init(struct agent *agent)
 {
     agent->images = MEM_NEW(struct images);
+    agent->images->fetch_pods = json_object();
+    agent->images->used_sources = json_object();
 }
 
 int images_open_store(struct agent *agent, struct error *error)
@@ -40,6 +42,8 @@ void images_free(struct agent *agent)
     image_store_close(agent->image_store);
     image_strings_fini(&agent->images->gc_names);
     json_decref(agent->images->gc_unclaimed);
+    json_decref(agent->images->fetch_pods);
+    json_decref(agent->images->used_sources);
     mem_free(agent->images->prefetch);
     mem_free(agent->images);
 }

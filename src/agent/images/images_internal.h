@@ -16,6 +16,8 @@ struct images {
     boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
     bool is_pruning_copies;
     struct uploads_list uploads; /* The loads that are in progress (image_api.c). */
+    json_t *fetch_pods;   /* The keys of the pods that download sources (sources/fetch_pod.c). */
+    json_t *used_sources; /* See `source_copy_note_use`. */
 
     /* The state of namespace_gc.c: when its next pass begins, and its place in the current one. */
     boot_ms_t gc_boot_ms;

@@ -8,15 +8,19 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
 #include "fetch.h"
 #include "image/source.h"
 #include "images_internal.h"
 #include "jobs.h"
+#include "model/encoding/json_field.h"
 #include "podspec/pod_table.h"
 #include "pool/pool.h"
 #include "pulls.h"
 
-/* Maximum concurrent pulls; the rest are queued. Each uses three connections. */
+/* Maximum concurrent pulls; the rest are queued. Each uses three connections. The sources of each
+ * namespace count separately, because they can take hours, and their pods need an image. */
 #define RUNNING_MAX 3
 /* Interval between progress reports. Each report is gossiped to every node. */
 #define TICK_MS 2000
@@ -24,7 +28,8 @@
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_MAX_MS   300000
 /* Initial backoff for pulls from peers; short, because a new node may not know all peers yet. */
-#define PAUSE_PEERS_MS 1000
+#define PAUSE_PEERS_MS      1000
+#define URL_SHOWN_BYTES_MAX 160
 
 enum pull_state {
     PULL_QUEUED,
@@ -36,8 +41,9 @@ enum pull_state {
 struct pull {
     TAILQ_ENTRY(pull) entry; /* In request order. */
     struct pulls *pulls;
-    char *image, *secrets;
-    struct fetch_request request; /* Points to `image` and `secrets`. */
+    char *image, *secrets, *source;
+    struct fetch_request request; /* Points to those strings. */
+    struct buf subject;           /* Names the image or the source in messages. */
     /* `kept` means that this node replicates the image, which counts as one waiter. */
     bool kept, still_kept;
     enum pull_state state;
@@ -85,12 +91,39 @@ static void start(struct pull *pull)
     pull->pulls->running_count++;
 }
 
+/* The name of a source's image starts with its namespace and that namespace's UID. */
+static bool shares_limit(const struct pull *a, const struct pull *b)
+{
+    if (a->source == NULL || b->source == NULL)
+        return a->source == b->source;
+    return strncmp(a->image, b->image, (size_t)(strrchr(a->image, '.') - a->image)) == 0;
+}
+
+static bool may_start(const struct pull *pull)
+{
+    const struct pull *other = NULL;
+    size_t count = 0;
+    TAILQ_FOREACH (other, &pull->pulls->list, entry)
+        if (other->state == PULL_RUNNING && shares_limit(pull, other) && ++count == RUNNING_MAX)
+            return false;
+    return true;
+}
+
 static void start_queued(struct pulls *pulls)
 {
     struct pull *pull = NULL;
     TAILQ_FOREACH (pull, &pulls->list, entry)
-        if (pull->state == PULL_QUEUED && pulls->running_count < RUNNING_MAX)
+        if (pull->state == PULL_QUEUED && may_start(pull))
             start(pull);
+}
+
+bool pulls_is_running(const struct agent *agent, const char *image)
+{
+    const struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
+        if (pull->state == PULL_RUNNING && strcmp(pull->image, image) == 0)
+            return true;
+    return false;
 }
 
 bool pulls_are_running(const struct agent *agent)
@@ -141,6 +174,8 @@ static void forget(struct pull *pull)
     TAILQ_REMOVE(&pulls->list, pull, entry);
     mem_free(pull->image);
     mem_free(pull->secrets);
+    mem_free(pull->source);
+    buf_fini(&pull->subject);
     mem_free(pull);
     if (left_something && !pulls->agent->closing)
         clean(pulls);
@@ -149,6 +184,18 @@ static void forget(struct pull *pull)
 }
 
 static void on_tick(uv_timer_t *timer);
+
+/* Leaves out the query of a URL, which may be a signature. */
+static void name_subject(struct pull *pull)
+{
+    json_auto_t *source = pull->source != NULL ? json_loads(pull->source, 0, NULL) : NULL;
+    const char *url = field_text(source, "url");
+    const struct bytes shown = utf8_prefix(url, min_u64(strcspn(url, "?"), URL_SHOWN_BYTES_MAX));
+    if (pull->source != NULL)
+        buf_printf(&pull->subject, "source \"%.*s\"", (int)shown.size_bytes, url);
+    else
+        buf_printf(&pull->subject, "image \"%s\"", pull->image);
+}
 
 static struct pull *find_or_create(struct pulls *pulls, const struct fetch_request *request)
 {
@@ -161,6 +208,9 @@ static struct pull *find_or_create(struct pulls *pulls, const struct fetch_reque
     pull->request = *request;
     pull->request.image = pull->image = mem_strdup(request->image);
     pull->request.secrets = pull->secrets = mem_strdup(request->secrets);
+    pull->request.source = pull->source =
+        request->source != NULL ? mem_strdup(request->source) : NULL;
+    name_subject(pull);
     TAILQ_INSERT_TAIL(&pulls->list, pull, entry);
     if (uv_is_active((uv_handle_t *)&pulls->tick) == 0)
         (void)uv_timer_start(&pulls->tick, on_tick, TICK_MS, TICK_MS);
@@ -289,29 +339,35 @@ static void name_sender(const struct pull *pull, char text[static 80])
                        (const char *)member.record->name.data);
 }
 
+static const char *reason_of(const struct pull *pull)
+{
+    if (pull->state != PULL_FAILED)
+        return pull->source != NULL ? "ContainerCreating" : "Pulling";
+    if (pull->source != NULL) /* The first reason moves the pod to another node. */
+        return pull->error.code == ERROR_NO_SPACE ? "CreateContainerError" : "FailedMount";
+    return agent_now().boot_ms - pull->failed_boot_ms < TICK_MS ? "ErrImagePull"
+                                                                : "ImagePullBackOff";
+}
+
 static void describe(const struct pull *pull, struct pulls_wait *wait)
 {
     char sender[80];
     name_sender(pull, sender);
     uint64_t total_bytes = atomic_load(&pull->progress.total_bytes);
     uint64_t done_bytes = atomic_load(&pull->progress.done_bytes);
-    const char *reason = "Pulling";
+    const char *subject = buf_text(&pull->subject);
+    (void)snprintf(wait->reason, sizeof(wait->reason), "%s", reason_of(pull));
     if (pull->state == PULL_FAILED)
-        reason = agent_now().boot_ms - pull->failed_boot_ms < TICK_MS ? "ErrImagePull"
-                                                                      : "ImagePullBackOff";
-    (void)snprintf(wait->reason, sizeof(wait->reason), "%s", reason);
-    if (pull->state == PULL_FAILED)
-        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": %s", pull->image,
+        (void)snprintf(wait->message, sizeof(wait->message), "%s: %s", subject,
                        pull->error.message);
     else if (pull->state == PULL_QUEUED)
         (void)snprintf(wait->message, sizeof(wait->message),
-                       "image \"%s\": waiting for other pulls to finish", pull->image);
+                       "%s: waiting for other pulls to finish", subject);
     else if (total_bytes == 0)
-        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": resolving",
-                       pull->image);
+        (void)snprintf(wait->message, sizeof(wait->message), "%s: resolving", subject);
     else
-        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": %llu of %llu MB%s",
-                       pull->image, (unsigned long long)megabytes(done_bytes),
+        (void)snprintf(wait->message, sizeof(wait->message), "%s: %llu of %llu MB%s", subject,
+                       (unsigned long long)megabytes(min_u64(done_bytes, total_bytes)),
                        (unsigned long long)megabytes(total_bytes), sender);
 }
 
@@ -348,7 +404,7 @@ static void fail(struct pull *pull)
     pull->state = PULL_FAILED;
     pull->failed_boot_ms = agent_now().boot_ms;
     pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-    agent_warn("image \"%s\": %s", pull->image, pull->error.message);
+    agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
 }
 
 static void finish(struct pull *pull)
@@ -364,7 +420,7 @@ static void finish(struct pull *pull)
         forget(pull);
     } else if (pull->succeeded) {
         pull->state = PULL_DONE;
-        agent_log("pulled image \"%s\"", pull->image);
+        agent_log("pulled %s", buf_text(&pull->subject));
     } else if (atomic_load(&pull->progress.cancelled)) {
         pull->state = PULL_QUEUED; /* The image was requested again after the cancellation. */
     } else {

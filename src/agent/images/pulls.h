@@ -48,6 +48,7 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
                      void **ret_handle, struct error *error);
 void pull_client_leave(void *context, void *handle);
 
+bool pulls_is_running(const struct agent *agent, const char *image);
 bool pulls_are_running(const struct agent *agent);
 /* Deletes downloaded data that no image needs, in a worker. */
 void pulls_clean(struct agent *agent);

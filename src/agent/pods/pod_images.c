@@ -12,8 +12,10 @@
 #include "images/pinned_digest.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
+#include "images/sources/copies.h"
 #include "images/tenant_tags.h"
 #include "model/admission/runtime_class.h"
+#include "model/encoding/json_field.h"
 #include "model/pod/config_refs.h"
 #include "network/podnet.h"
 #include "pipelines/step_files.h"
@@ -90,6 +92,27 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
     return false;
 }
 
+/* Returns true if the node has the data of a source volume. Otherwise starts getting it. */
+static bool has_source(struct agent *agent, struct agent_pod *pod, const char *namespace_name,
+                       const char *description)
+{
+    char name[MODEL_SOURCE_NAME_BYTES], image[IMAGE_REFERENCE_BYTES_MAX];
+    struct image_reference reference;
+    struct image_known known;
+    struct error ignored = ERROR_INIT;
+    core_source_name(agent->core, namespace_name, description, name);
+    if (image_reference_parse(source_copy_image(name, image), &reference, &ignored) == 0 &&
+        image_store_has(agent->image_store, &reference, &known))
+        return true;
+    /* A change of the Secret ends the backoff. */
+    buf_auto_t secret = BUF_INIT;
+    json_auto_t *attributes = json_loads(description, 0, NULL);
+    buf_printf(&secret, "%s/%s", namespace_name, field_text(attributes, "secret"));
+    return pulls_join(agent, pod,
+                      &(struct fetch_request){
+                          .image = image, .secrets = buf_text(&secret), .source = description});
+}
+
 /* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
  * describes the pull in progress or the failure. */
 static bool all_are_available(struct agent *agent, struct agent_pod *pod,
@@ -113,6 +136,8 @@ static bool all_are_available(struct agent *agent, struct agent_pod *pod,
                                             spec->namespace_name};
         if (volume->kind == MODEL_VOLUME_IMAGE)
             ready = is_available(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+        else if (volume->kind == MODEL_VOLUME_SOURCE)
+            ready = has_source(agent, pod, spec->namespace_name, volume->source) && ready;
     }
     ready = step_files_are_available(agent, pod, spec, &wait) && ready;
     if (!ready && wait.reason[0] == '\0')
@@ -154,19 +179,33 @@ static int pin_image(struct agent *agent, struct podspec *podspec, struct agent_
     return image_store_pin(agent->image_store, name, (*image)->id, error);
 }
 
+static int find_volume_image(struct agent *agent, const struct podspec *podspec,
+                             struct agent_pod *pod, const struct model_volume *volume,
+                             struct image **ret_image, struct error *error)
+{
+    char buffer[IMAGE_REFERENCE_BYTES_MAX], source[MODEL_SOURCE_NAME_BYTES];
+    const char *namespace_name = podspec->spec.namespace_name;
+    if (volume->kind == MODEL_VOLUME_SOURCE) {
+        core_source_name(agent->core, namespace_name, volume->source, source);
+        source_copy_note_use(agent, source);
+        return image_store_find(agent->image_store, source_copy_image(source, buffer), ret_image,
+                                error);
+    }
+    const char *stored = namespace_images_resolve(agent, namespace_name, volume->image, "", buffer);
+    if (image_store_find(agent->image_store, stored, ret_image, error) < 0)
+        return -1;
+    return check_scope(agent, podspec, pod, *ret_image, volume->image, error);
+}
+
 static int pin_volume(struct agent *agent, struct podspec *podspec, struct agent_pod *pod,
                       size_t index, struct error *error)
 {
     char name[PIN_NAME_BYTES];
     const struct model_volume *volume = &podspec->spec.volumes[index];
     struct image **image = &podspec->volume_images[index];
-    if (volume->kind != MODEL_VOLUME_IMAGE)
+    if (volume->kind != MODEL_VOLUME_IMAGE && volume->kind != MODEL_VOLUME_SOURCE)
         return 0;
-    char buffer[IMAGE_REFERENCE_BYTES_MAX];
-    const char *stored =
-        namespace_images_resolve(agent, podspec->spec.namespace_name, volume->image, "", buffer);
-    if (image_store_find(agent->image_store, stored, image, error) < 0 ||
-        check_scope(agent, podspec, pod, *image, volume->image, error) < 0)
+    if (find_volume_image(agent, podspec, pod, volume, image, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);
     return image_store_pin(agent->image_store, name, (*image)->id, error);

@@ -1,5 +1,6 @@
 /* Translates a pod's volumes into the runtime's description of them. */
 #include "base/json_text.h"
+#include "image/stream.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/volume_type.h"
@@ -12,7 +13,7 @@ struct volume_context {
     struct podspec *podspec;
     const struct podspec_place *place;
     const struct model_volume *volume;
-    const struct image *image; /* NULL unless it is an image volume of a new pod. */
+    const struct image *image; /* NULL unless it is an image or source volume of a new pod. */
 };
 
 static void build_empty_dir(const struct volume_context *context, struct runtime_volume *built)
@@ -97,12 +98,27 @@ static void build_image(const struct volume_context *context, struct runtime_vol
     built->layers_count = image != NULL ? image->lowerdirs.count : 0;
 }
 
+/* The files are in one directory of the only layer of the copy's image. */
+static void build_source(const struct volume_context *context, struct runtime_volume *built)
+{
+    buf_auto_t path = BUF_INIT;
+    built->kind = RUNTIME_VOLUME_IMAGE;
+    if (context->image == NULL)
+        return;
+    const char **layers = arena_alloc(&context->podspec->arena, 1, sizeof(*layers));
+    buf_printf(&path, "%s/" IMAGE_STREAM_DIRECTORY, context->image->lowerdirs.items[0]);
+    layers[0] = (const char *)arena_copy(&context->podspec->arena, path.data, path.size_bytes).data;
+    built->layers = layers;
+    built->layers_count = 1;
+}
+
 /* Translates each kind of volume into one that the runtime has a driver for. */
 static void (*const volume_builders[MODEL_VOLUME_KINDS_COUNT])(const struct volume_context *context,
                                                                struct runtime_volume *built) = {
     [MODEL_VOLUME_EMPTY_DIR] = build_empty_dir, [MODEL_VOLUME_HOST_PATH] = build_host_path,
     [MODEL_VOLUME_FILES] = build_files,         [MODEL_VOLUME_CLAIM] = build_persistent,
     [MODEL_VOLUME_REMOTE] = build_persistent,   [MODEL_VOLUME_IMAGE] = build_image,
+    [MODEL_VOLUME_SOURCE] = build_source,
 };
 
 /* The directory of a static PersistentVolume is a host path, which is never seeded. */

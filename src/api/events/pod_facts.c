@@ -139,6 +139,8 @@ static void note_problem(struct fact_scan *fact_scan, const char *reason, const 
     else if (strcmp(reason, "Evicted") == 0 || strcmp(reason, "FailedCreatePodSandBox") == 0)
         note(fact_scan, true, strcmp(reason, "Evicted") == 0 ? "Evicted" : "FailedCreatePodSandBox",
              hash, "%s", message);
+    else if (strcmp(reason, "FailedMount") == 0)
+        note(fact_scan, true, "FailedMount", hash, "%s", message);
     else if (strstr(reason, "Err") != NULL || strcmp(reason, "InvalidImageName") == 0)
         note(fact_scan, true, "Failed", hash, "Error: %s", message);
 }

@@ -46,6 +46,7 @@ static const struct cause_rule status_rules[] = {
     {"CreateContainerConfigError", "configmap \"", "\" has no key", HINT_CONFIGMAP_KEY_MISSING},
     {"CreateContainerConfigError", NULL, "persistentvolumeclaim \"", HINT_CLAIM_MISSING},
     {"CreateContainerConfigError", NULL, NULL, HINT_SPEC},
+    {"FailedMount", NULL, NULL, HINT_SOURCE},
     {"CreateContainerError", NULL, NULL, HINT_CANNOT_START},
     {"StartError", NULL, NULL, HINT_CANNOT_START},
     {"OOMKilled", NULL, NULL, HINT_MEMORY_LIMIT},

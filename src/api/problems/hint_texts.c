@@ -95,6 +95,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                         "container {container} is wrong, correct it {edit}.",
     [HINT_IMAGE_ABSENT] = "Load the image into the cluster, or correct the image name or "
                           "imagePullPolicy of container {container} {edit}.",
+    [HINT_SOURCE] = "Check the volume's Secret, and that pods with the label shoal.dev/fetch may "
+                    "run and reach the source. If the URL is wrong, correct it {edit}.",
     [HINT_SPEC] = "Correct the setting that the message names {edit}.",
     [HINT_SECRET_MISSING] = "Create the Secret `{other}` in namespace {namespace}, or remove the "
                             "reference to it {edit}.",

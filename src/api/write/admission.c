@@ -15,6 +15,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "shared_volume_warning.h"
+#include "shoal/features.h"
 #include "strategies/strategies.h"
 #include "write.h"
 
@@ -278,6 +279,21 @@ bool admission_allows_privileges(struct api_request *request, const struct model
     return allowed;
 }
 
+/* An older agent cannot decode a pod with a source volume. */
+static bool nodes_support(struct api_request *request, struct bytes body)
+{
+    struct model_workload workload = {.memory = NULL};
+    struct error ignored = ERROR_INIT;
+    const bool is_supported =
+        core_all_support(request->api->host.core, CORE_FEATURE_SOURCE_VOLUMES) ||
+        model_workload_decode(body, &workload, &ignored) < 0 || workload.sources_count == 0;
+    model_workload_fini(&workload);
+    if (!is_supported)
+        respond_error(request, ERROR_UNSUPPORTED,
+                      "source volumes need a newer agent on every node; finish the upgrade first");
+    return is_supported;
+}
+
 bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object)
 {
@@ -293,8 +309,8 @@ bool admission_allows_usage(struct api_request *request, const char *key,
         return jobs_are_allowed(request, key, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!admission_allows_privileges(request, object) || !runtime_class_allows(request, object) ||
-        !hash_is_unique(request, info, key, after))
+    if (!nodes_support(request, after) || !admission_allows_privileges(request, object) ||
+        !runtime_class_allows(request, object) || !hash_is_unique(request, info, key, after))
         return false;
     const struct model_pod_security warned =
         model_pod_security_of(namespace_body(api, object->key.namespace_name), "warn");

@@ -5,6 +5,7 @@ placement_lib = static_library('placement', files(
     'preemption.c',
     'preference_list.c',
     'shortage.c',
+    'source_queue.c',
     'topology.c',
   ),
   include_directories: placement_inc, dependencies: [base_dep, wire_dep, model_dep], c_args: core_args)

@@ -21,6 +21,7 @@ step_lib = static_library('step', combine ? units : files(
     'cluster/removals.c',
     'cluster/resources.c',
     'cluster/shutdown.c',
+    'cluster/sources.c',
     'cluster/volume_replicas.c',
     'keys/distribution.c',
     'keys/ring.c',

@@ -17,6 +17,7 @@
 #include "model/pod/status.h"
 #include "model/pod/volume_type.h"
 #include "pod/pvc_templates.h"
+#include "volumes/source.h"
 
 #define TEMPLATE_HASH_SEED 0
 
@@ -280,6 +281,22 @@ bool model_claim_of_slot(const struct model_workload *workload, const struct mod
            model_key_set(ret_key, MODEL_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
 }
 
+static void decode_sources(struct model_decoder *decoder, const json_t *pod_spec,
+                           struct model_workload *workload)
+{
+    const json_t *list = json_object_get(pod_spec, "volumes");
+    const char **sources = NULL;
+    JSON_ARRAY_FOREACH (volume, list) {
+        const struct model_volume_type *type = model_volume_type_of(volume);
+        if (type == NULL || type->kind != MODEL_VOLUME_SOURCE)
+            continue;
+        if (sources == NULL)
+            sources = MODEL_ARENA_ARRAY(&decoder->arena, const char *, json_array_size(list));
+        sources[workload->sources_count++] = model_decode_volume(decoder, volume).source;
+    }
+    workload->sources = sources;
+}
+
 /* Returns true if the pod has a volume whose contents another node cannot provide. */
 static bool has_data(const json_t *pod_spec)
 {
@@ -313,6 +330,7 @@ static void decode_pod(struct model_decoder *decoder, const json_t *template,
     workload->node_selector = model_decode_pairs(decoder, spec, "nodeSelector");
     model_decode_affinity(decoder, spec, workload);
     decode_claims(decoder, spec, claim_templates, workload);
+    decode_sources(decoder, spec, workload);
     workload->has_data = has_data(spec) || json_array_size(claim_templates) > 0;
     workload->node_name = model_decode_text(decoder, spec, "nodeName");
     workload->priority_class = model_decode_text(decoder, spec, "priorityClassName");

@@ -60,7 +60,8 @@ struct model_volume model_decode_volume(struct model_decoder *decoder, const jso
                                   .claim = "",
                                   .server = "",
                                   .path = "",
-                                  .image = ""};
+                                  .image = "",
+                                  .source = ""};
     if (volume.type == NULL) {
         model_decode_fail(decoder, "volumes");
         return volume;

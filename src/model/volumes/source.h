@@ -17,6 +17,11 @@ void model_check_mount_options(struct model_checker *checker, const struct model
 /* Decodes a Volume. The strings that its type does not set are "". */
 struct model_volume model_decode_volume(struct model_decoder *decoder, const json_t *json);
 
+/* Defined in csi.c. */
+extern const struct model_schema_object model_schema_csi;
+void model_decode_csi(struct model_decoder *decoder, const json_t *source,
+                      struct model_volume *volume);
+
 /* Defined in nfs_options.c. */
 const char *model_nfs_option_problem(const char *option);
 

@@ -232,6 +232,7 @@ const struct model_volume_type model_volume_types[] = {
     {"nfs", MODEL_VOLUME_REMOTE, .decode = decode_nfs, .is_reproducible = true, .title = "NFS",
      .option_problem = model_nfs_option_problem},
     {"image", MODEL_VOLUME_IMAGE, .decode = decode_image, .is_reproducible = true},
+    {"csi", MODEL_VOLUME_SOURCE, .decode = model_decode_csi, .is_reproducible = true},
     {.name = NULL},
 };
 
@@ -282,7 +283,7 @@ static const struct model_schema_field volume[] = {
     REJECTED_SOURCE("scaleIO", NO_NETWORK_STORAGE),
     SOURCE_OR_EMPTY("projected", &model_schema_projected_volume),
     REJECTED_SOURCE("storageos", NO_NETWORK_STORAGE),
-    REJECTED_SOURCE("csi", NO_NETWORK_STORAGE),
+    {.name = "csi", .type = MODEL_TYPE_OBJECT, .object = &model_schema_csi},
     {.name = "ephemeral", .type = MODEL_TYPE_OBJECT, .object = &schema_ephemeral},
     {.name = "image", .type = MODEL_TYPE_OBJECT, .object = &schema_image},
 };

@@ -10,7 +10,8 @@
 #include "base/memory.h"
 #include "fixture.h"
 #include "os/file.h"
-#include "storage/s3_protocol.h"
+#include "repository/s3.h"
+#include "storage/backend.h"
 
 #define OK(body)              "HTTP/1.1 200 OK\r\n\r\n" body
 #define FAILURE(status, code) "HTTP/1.1 " status " X\r\n\r\n<Error><Code>" code "</Code></Error>"

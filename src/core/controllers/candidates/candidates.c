@@ -5,6 +5,8 @@
 #include "base/bisect.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "controllers/source_names.h"
+#include "model/object/source_copy.h"
 
 /* Score weights for bin packing. Node preferences rank first, then the number of the workload's
  * replicas on the node, then the node's load. Higher is better for each. */
@@ -100,26 +102,6 @@ static bool count_replica(void *context, const struct store_assignment_brief *as
     return true;
 }
 
-void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
-                     const struct model_workload *spec, struct candidates *candidates)
-{
-    struct replicas replicas = {.candidates = candidates,
-                                .is_per_node = workload->controller->per_node};
-    if (candidates->found)
-        return;
-    candidates->found = true;
-    candidates->packs = spec->packs;
-    candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, ctx->view->members_count + 1);
-    candidates->zones = MEM_NEW_ARRAY(uint8_t, ctx->view->members_count + 1);
-    candidates->members = MEM_NEW_ARRAY(uint32_t, ctx->view->members_count + 1);
-    add_members(ctx->view, spec, false, candidates);
-    candidates->preferred_count = candidates->count;
-    add_members(ctx->view, spec, true, candidates);
-    store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
-    count_held_replica(&replicas);
-    affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
-}
-
 /* Binary search in `nodes[low..high)`, which must be sorted by node ID. Returns SIZE_MAX if `node`
  * is absent. */
 static size_t find_node(const struct candidates *candidates, size_t low, size_t high, uint64_t node)
@@ -135,6 +117,47 @@ static size_t index_of(const struct candidates *candidates, uint64_t node)
     return index != SIZE_MAX
                ? index
                : find_node(candidates, candidates->preferred_count, candidates->count, node);
+}
+
+static bool count_copy(void *context, const struct store_object *copy)
+{
+    struct candidates *candidates = context;
+    const size_t index = index_of(candidates, model_source_copy_node(copy->key));
+    if (index != SIZE_MAX && model_source_copy_is_complete(copy->body))
+        candidates->nodes[index].sources_count++;
+    return true;
+}
+
+/* Counts, for each node, the pod's source volumes whose data it has. */
+static void count_copies(const struct store *store, const struct model_workload *spec,
+                         struct candidates *candidates)
+{
+    char name[MODEL_SOURCE_NAME_BYTES], prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (size_t i = 0; i < spec->sources_count; i++) {
+        control_source_name(store, spec->namespace_name, spec->sources[i], name);
+        store_each_object(store, model_source_copy_key(name, 0, prefix), count_copy, candidates);
+    }
+}
+
+void candidates_find(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct model_workload *spec, struct candidates *candidates)
+{
+    struct replicas replicas = {.candidates = candidates,
+                                .is_per_node = workload->controller->per_node};
+    if (candidates->found)
+        return;
+    candidates->found = true;
+    candidates->packs = spec->packs;
+    candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, ctx->view->members_count + 1);
+    candidates->zones = MEM_NEW_ARRAY(uint8_t, ctx->view->members_count + 1);
+    candidates->members = MEM_NEW_ARRAY(uint32_t, ctx->view->members_count + 1);
+    add_members(ctx->view, spec, false, candidates);
+    candidates->preferred_count = candidates->count;
+    add_members(ctx->view, spec, true, candidates);
+    count_copies(ctx->view->store, spec, candidates);
+    store_each_assignment_brief_of(ctx->view->store, workload->uid, count_replica, &replicas);
+    count_held_replica(&replicas);
+    affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
 }
 
 void candidates_count_in_zone(struct candidates *candidates, uint64_t node, bool counts)

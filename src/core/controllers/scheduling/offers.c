@@ -20,10 +20,10 @@ static size_t index_of(const struct control_view *view, uint64_t node)
     return member == NULL ? SIZE_MAX : (size_t)(member - view->members);
 }
 
-static bool equally_spread(const struct place_candidate *a, const struct place_candidate *b)
+static bool equally_suited(const struct place_candidate *a, const struct place_candidate *b)
 {
     return a->points == b->points && a->replicas == b->replicas &&
-           a->zone_replicas == b->zone_replicas;
+           a->zone_replicas == b->zone_replicas && a->sources_count == b->sources_count;
 }
 
 /* A node to avoid. Unless `always` is set, it is skipped only if an alternative has equally few
@@ -54,7 +54,7 @@ static uint64_t choose(const struct reconcile_context *ctx, const struct control
             continue;
         }
         first = first == NULL ? candidate : first;
-        if (!equally_spread(first, candidate))
+        if (!equally_suited(first, candidate))
             break;
         if (avoid)
             continue;

@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "build_internal.h"
+#include "fetcher.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
@@ -172,9 +173,12 @@ int builder_main(void)
     (void)signal(SIGPIPE, SIG_IGN);
     json_auto_t *setup = builder_receive(BUILDER_FD_CONTROL, &error);
     /* Nothing from the client is read before the process is confined. */
-    bool built = setup != NULL && builder_sandbox_enter(setup, &error) == 0 &&
-                 (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
-                 build(setup, request, &error) == 0;
+    bool built = setup != NULL && builder_sandbox_enter(setup, &error) == 0;
+    if (built && json_object_get(setup, "source") != NULL)
+        built = builder_fetch(setup, &error) == 0;
+    else if (built)
+        built = (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
+                build(setup, request, &error) == 0;
     (void)fflush(stdout);
     if (!built)
         builder_send_error(BUILDER_FD_CONTROL, &error);

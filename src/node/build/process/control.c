@@ -7,8 +7,6 @@
 #include "base/json_text.h"
 #include "build/builder.h"
 
-#define MESSAGE_BYTES_MAX ((size_t)64 << 10)
-
 void builder_send(int fd, json_t *message)
 {
     char *text = json_dumps(message, JSON_COMPACT);
@@ -34,7 +32,7 @@ void builder_send_error(int fd, const struct error *error)
 
 json_t *builder_receive(int fd, struct error *error)
 {
-    char text[MESSAGE_BYTES_MAX];
+    char text[BUILDER_MESSAGE_BYTES_MAX];
     ssize_t size_bytes = 0;
     while ((size_bytes = recv(fd, text, sizeof(text), 0)) < 0 && errno == EINTR)
         ;

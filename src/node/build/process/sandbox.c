@@ -165,6 +165,7 @@ static int copy_from_pod(const char *etc_dir, const char *name, struct error *er
 static int create_root(const json_t *setup, struct error *error)
 {
     const char *scratch = field_text(setup, "scratch"), *etc = field_text(setup, "etc");
+    const char *images = field_text(setup, "images");
     if (chdir(scratch) < 0 || mkdir("root", 0700) < 0 ||
         mount("tmpfs", "root", "tmpfs", MS_NOSUID, "mode=755") < 0 || chdir("root") < 0 ||
         mkdir("etc", 0755) < 0 || mkdir("tmp", 0700) < 0 || mkdir("dev", 0755) < 0 ||
@@ -174,8 +175,8 @@ static int create_root(const json_t *setup, struct error *error)
         return error_set_errno(error, errno, "cannot create the root directory of the build");
     /* RUN steps can create device files in the scratch directory, through their mounts. */
     if (bind_directory(scratch, "." SANDBOX_DATA_DIR, MS_NODEV, error) < 0 ||
-        bind_directory(field_text(setup, "images"), "." SANDBOX_DATA_DIR "/images", MS_RDONLY,
-                       error) < 0 ||
+        (images[0] != '\0' &&
+         bind_directory(images, "." SANDBOX_DATA_DIR "/images", MS_RDONLY, error) < 0) ||
         bind_directory("/sys/fs/cgroup", "sys/fs/cgroup", MS_REC, error) < 0 ||
         bind_host_directories(error) < 0 || copy_from_pod(etc, "resolv.conf", error) < 0 ||
         copy_from_pod(etc, "hosts", error) < 0)

@@ -420,13 +420,6 @@ static int run(struct pull *pull, struct error *error)
     return result;
 }
 
-static void hold_one(struct image_store *store, const char *digest)
-{
-    pthread_mutex_lock(&store->slow);
-    holds_add(&store->holds, digest);
-    pthread_mutex_unlock(&store->slow);
-}
-
 int image_store_fetch(struct image_store *store, const char *reference, const char *digest,
                       uint64_t size_bytes, const struct image_source *source,
                       struct image_progress *progress, struct error *error)
@@ -442,7 +435,7 @@ int image_store_fetch(struct image_store *store, const char *reference, const ch
             "cannot fetch the image blob: its digest is invalid or its size exceeds the limit");
     memcpy(blob.digest, digest, strlen(digest) + 1);
     atomic_store(&progress->total_bytes, size_bytes);
-    hold_one(store, digest);
+    pull_hold(store, digest);
     int result = pull_blob(&pull, &blob, error);
     holds_drop(&store->holds, digest);
     return result;

@@ -4,7 +4,7 @@
 #define SHOAL_IMAGE_PULL_H
 
 #include "format/manifest.h"
-#include "image/source.h"
+#include "image/stream.h"
 #include "store/store_internal.h"
 
 struct pull_layer {
@@ -31,6 +31,10 @@ struct pull {
     struct pull_layer *layers; /* Bottom layer first. */
     size_t layers_count;
     uint64_t spare_bytes; /* For a prefetch, the space that is left for unpacked layers. */
+    /* Only for a streamed layer: its source, and its blob, which has a temporary digest at first.
+     */
+    const struct image_stream *stream;
+    struct descriptor *streamed;
     /* Shared by the download threads. */
     pthread_mutex_t lock;
     size_t next;
@@ -44,6 +48,11 @@ struct pull {
 bool pull_needs_blob(const struct pull *pull, struct pull_layer *layer);
 /* Downloads and unpacks the layer, unless the store already has it. */
 int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
+/* Receives and unpacks `pull->stream`. If the digest of the blob has changed, even after a failure,
+ * the caller has a hold on the new one. */
+int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
+/* Takes a hold on a digest. */
+void pull_hold(struct image_store *store, const char *digest);
 /* Downloads a blob without unpacking it. The caller must have a hold on its digest. */
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error);
 /* Fails with ERROR_NO_SPACE, because a prefetch needs more space than it was given. */

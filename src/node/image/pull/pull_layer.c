@@ -44,6 +44,13 @@ bool pull_has_blob(const struct image_store *store, const struct descriptor *blo
            S_ISREG(status.st_mode) && (uint64_t)status.st_size == blob->size_bytes;
 }
 
+void pull_hold(struct image_store *store, const char *digest)
+{
+    pthread_mutex_lock(&store->slow);
+    holds_add(&store->holds, digest);
+    pthread_mutex_unlock(&store->slow);
+}
+
 /* ---- Unpacking */
 
 static int unpack(struct fetch *fetch, int fd, struct error *error)
@@ -158,9 +165,25 @@ static int check_digest(struct fetch *fetch, struct error *error)
                      digest);
 }
 
+/* The unpacking thread reads the digest only after the end of its input, so it sees the final one.
+ */
+static int receive_stream(struct fetch *fetch, const struct image_sink *sink, struct error *error)
+{
+    const struct image_stream *stream = fetch->pull->stream;
+    struct descriptor *blob = fetch->pull->streamed;
+    if (stream->read(stream->context, sink, error) < 0)
+        return -1;
+    digest_take(fetch->digest, blob->digest);
+    blob->size_bytes = fetch->have_bytes;
+    pull_hold(fetch->pull->store, blob->digest);
+    return stream->verify(stream->context, blob->digest, blob->size_bytes, error);
+}
+
 static int transfer(struct fetch *fetch, struct error *error)
 {
     const struct image_sink sink = {.context = fetch, .write = on_bytes};
+    if (fetch->pull->stream != NULL)
+        return receive_stream(fetch, &sink, error);
     if (read_part(fetch, error) < 0 ||
         pull_transfer(fetch->pull, fetch->blob, fetch->have_bytes, &sink, error) < 0)
         return -1;
@@ -262,7 +285,7 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     fd_close(fetch.to_fd);
     fd_close(fetch.from_fd);
     fd_close(fetch.part_fd);
-    if (result < 0 && !is_worth_keeping(error))
+    if (result < 0 && (pull->stream != NULL || !is_worth_keeping(error)))
         (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
     if (result < 0)
         atomic_fetch_sub(&pull->progress->done_bytes,
@@ -306,6 +329,11 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
         atomic_fetch_add(&pull->progress->done_bytes, layer->blob->size_bytes);
     holds_end(holds, layer->blob->digest);
     return result < 0 ? error_prefix(error, "layer %s", layer->blob->digest) : 0;
+}
+
+int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
+{
+    return get(pull, layer->blob, layer, error);
 }
 
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error)

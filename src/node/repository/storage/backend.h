@@ -3,7 +3,6 @@
 #define SHOAL_REPOSITORY_BACKEND_H
 
 #include "base/buf.h"
-#include "base/time.h"
 #include "repository/storage.h"
 
 #define STORAGE_PATH_BYTES_MAX 640
@@ -13,20 +12,6 @@
 struct storage_range {
     uint64_t offset_bytes;
     size_t size_bytes; /* 0 selects the whole file. */
-};
-
-struct storage_entry {
-    const char *name; /* Relative to the listed directory. */
-    bool is_directory;
-    uint64_t size_bytes;
-    wall_ms_t modified_ms;
-};
-
-struct storage_listing {
-    const char *path;
-    bool is_nested; /* List the files of the subdirectories, as "subdirectory/file". */
-    int (*visit)(void *context, const struct storage_entry *entry, struct error *error);
-    void *context;
 };
 
 struct storage_backend {

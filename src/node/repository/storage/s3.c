@@ -5,13 +5,14 @@
 #include <sodium.h>
 #include <stdio.h>
 
+#include "base/arena.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/percent.h"
 #include "format/cipher.h"
 #include "http/client.h"
-#include "storage/s3_protocol.h"
+#include "repository/s3.h"
+#include "storage/backend.h"
 
 /* With exponential backoff, the attempts span 4 to 8 s. That bridges a restart of the server. */
 #define ATTEMPTS_MAX   5
@@ -33,6 +34,7 @@ struct s3 {
     struct http_url url;               /* The target is the bucket's path: "/bucket". */
     char prefix[PREFIX_BYTES_MAX + 2]; /* Empty, or ends with "/". */
     struct s3_credentials credentials;
+    struct arena arena; /* Holds the credentials. */
     struct http_tls *tls;
     unsigned int scopes;
     uint32_t idle_timeout_ms;
@@ -223,12 +225,7 @@ static int list_page(struct s3 *s3, const struct storage_listing *listing, const
 {
     struct buf query = BUF_INIT, page;
     buf_init(&page, PAGE_BYTES_MAX);
-    if (token->size_bytes > 0) {
-        percent_append(&query, "continuation-token=", buf_text(token));
-        buf_append_byte(&query, '&');
-    }
-    buf_printf(&query, "%slist-type=2&prefix=", listing->is_nested ? "" : "delimiter=%2F&");
-    percent_escape(&query, prefix);
+    s3_append_list_query(&query, prefix, listing->is_nested, token);
     const struct request request = {
         .method = "GET", .path = listing->path, .query = buf_text(&query), .response = &page};
     int result = perform(s3, &request, error);
@@ -263,10 +260,7 @@ static void s3_close(struct storage *storage)
 {
     struct s3 *s3 = (struct s3 *)storage;
     http_tls_free(s3->tls);
-    mem_free(s3->credentials.region);
-    mem_free(s3->credentials.access_key_id);
-    mem_free(s3->credentials.secret_access_key);
-    mem_free(s3->credentials.session_token);
+    arena_fini(&s3->arena);
     mem_free(s3);
 }
 
@@ -275,8 +269,8 @@ static const struct storage_backend backend = {s3_read, s3_write, s3_remove, s3_
 /* ---- Options */
 
 /* Copies a value that becomes part of a header. A `fallback` of NULL makes it required. */
-static int copy_credential(const char *name, const char *value, const char *fallback,
-                           char **ret_copy, struct error *error)
+static int copy_credential(struct s3 *s3, const char *name, const char *value, const char *fallback,
+                           const char **ret_copy, struct error *error)
 {
     value = value != NULL && value[0] != '\0' ? value : fallback;
     if (value == NULL)
@@ -287,20 +281,21 @@ static int copy_credential(const char *name, const char *value, const char *fall
                              "the S3 %s is too long, or contains a space, a line break or another "
                              "invalid character",
                              name);
-    *ret_copy = mem_strdup(value);
+    *ret_copy = (const char *)arena_copy(&s3->arena, value, strlen(value)).data;
     return 0;
 }
 
-static int copy_credentials(const struct storage_s3_options *options, struct s3_credentials *copy,
+static int copy_credentials(struct s3 *s3, const struct storage_s3_options *options,
                             struct error *error)
 {
-    if (copy_credential("region", options->region, "us-east-1", &copy->region, error) < 0 ||
-        copy_credential("access key ID", options->access_key_id, NULL, &copy->access_key_id,
+    struct s3_credentials *copy = &s3->credentials;
+    if (copy_credential(s3, "region", options->region, "us-east-1", &copy->region, error) < 0 ||
+        copy_credential(s3, "access key ID", options->access_key_id, NULL, &copy->access_key_id,
                         error) < 0 ||
-        copy_credential("secret access key", options->secret_access_key, NULL,
+        copy_credential(s3, "secret access key", options->secret_access_key, NULL,
                         &copy->secret_access_key, error) < 0)
         return -1;
-    return copy_credential("session token", options->session_token, "", &copy->session_token,
+    return copy_credential(s3, "session token", options->session_token, "", &copy->session_token,
                            error);
 }
 
@@ -332,11 +327,11 @@ int storage_open_s3(const struct storage_s3_options *options, struct storage **r
     const struct http_tls_options tls = {.ca_pem = options->ca_pem};
     struct s3 *s3 = MEM_NEW(struct s3);
     cipher_init();
+    arena_init(&s3->arena, 0);
     s3->storage.backend = &backend;
     s3->scopes = options->scopes;
     s3->idle_timeout_ms = options->idle_timeout_ms;
-    if (set_location(s3, options, error) < 0 ||
-        copy_credentials(options, &s3->credentials, error) < 0 ||
+    if (set_location(s3, options, error) < 0 || copy_credentials(s3, options, error) < 0 ||
         (s3->url.tls && http_tls_new(&tls, &s3->tls, error) < 0)) {
         s3_close(&s3->storage);
         return -1;

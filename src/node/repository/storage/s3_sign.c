@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "format/id.h"
-#include "storage/s3_protocol.h"
+#include "repository/s3.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define MD5_BYTES 16

@@ -5,9 +5,10 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
+#include "base/percent.h"
 #include "format/json_scan.h"
 #include "format/rfc3339.h"
-#include "storage/s3_protocol.h"
+#include "repository/s3.h"
 
 #define KEY_BYTES_MAX 1024 /* S3's limit. */
 
@@ -113,6 +114,17 @@ static int visit_element(struct bytes xml, bool is_directory, const char *prefix
         key->data[key->size_bytes - 1] = '\0';
     entry.name = buf_text(key) + strlen(prefix);
     return listing->visit(listing->context, &entry, error);
+}
+
+void s3_append_list_query(struct buf *query, const char *prefix, bool is_nested,
+                          const struct buf *token)
+{
+    if (token->size_bytes > 0) {
+        percent_append(query, "continuation-token=", buf_text(token));
+        buf_append_byte(query, '&');
+    }
+    buf_printf(query, "%slist-type=2&prefix=", is_nested ? "" : "delimiter=%2F&");
+    percent_escape(query, prefix);
 }
 
 int s3_parse_listing(struct bytes xml, const char *prefix, const struct storage_listing *listing,

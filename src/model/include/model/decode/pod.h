@@ -100,6 +100,7 @@ enum model_volume_kind {
     MODEL_VOLUME_CLAIM,         /* The data of a PersistentVolumeClaim. */
     MODEL_VOLUME_REMOTE,        /* A network file system, which every node can mount. */
     MODEL_VOLUME_IMAGE,         /* The files of an image. */
+    MODEL_VOLUME_SOURCE,        /* Files that the cluster downloads once. */
     MODEL_VOLUME_KINDS_COUNT,
 };
 
@@ -145,6 +146,8 @@ struct model_volume {
     /* For IMAGE. */
     const char *image;
     enum model_pull_policy pull_policy;
+    /* For SOURCE: its description (model/pod/source_volume.h). */
+    const char *source;
 };
 
 /* The action of a probe or lifecycle hook. */

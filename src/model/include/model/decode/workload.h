@@ -180,6 +180,8 @@ struct model_workload {
     const char *priority_class; /* "" for the default class. */
     const struct model_claim_use *claims;
     size_t claims_count;
+    const char *const *sources; /* The descriptions of its source volumes. */
+    size_t sources_count;
     bool has_data;     /* Has volumes with data, such as emptyDir or hostPath. */
     bool packs;        /* Fill one node before using the next. */
     bool no_rebalance; /* Never move pods only to balance load. */

@@ -17,12 +17,17 @@
  *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it must
  * pull.
  *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
- *   {"error", "code"}    The build has failed. A reply can have this form too. */
+ *   {"error", "code"}    The build has failed. A reply can have this form too.
+ *
+ * If the setup has "source", the attributes of a source volume, and optionally "secret", the
+ * builder downloads that source instead (docs/adr/0201). It needs no "images", writes the layer to
+ * stdout, and sends {"size"} and finally {"done": true} or an error. */
 #ifndef SHOAL_BUILD_BUILDER_H
 #define SHOAL_BUILD_BUILDER_H
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "base/error.h"
 
@@ -40,6 +45,19 @@ bool builder_wanted(int argc, char **argv);
 /* Runs the build and returns the exit code. */
 int builder_main(void);
 
+struct runtime_join;
+struct builder {
+    pid_t pid;
+    int pidfd, control_fd; /* The caller closes them. */
+};
+/* Starts a builder, which waits for its setup. It dies with the calling thread. The scratch
+ * directory of `join` must exist by then. `stream_fd` becomes its stdin and stdout. */
+int builder_start(const struct runtime_join *join, int stream_fd, struct builder *ret_builder,
+                  struct error *error);
+/* Returns the part of the setup that describes the pod. `namespace_name` may be NULL. */
+json_t *builder_setup(const struct runtime_join *join, const char *namespace_name);
+
+#define BUILDER_MESSAGE_BYTES_MAX ((size_t)64 << 10)
 /* Sends a message and takes ownership of it. A lost peer shows in the next builder_receive(). */
 void builder_send(int fd, json_t *message);
 void builder_send_error(int fd, const struct error *error);

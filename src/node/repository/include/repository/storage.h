@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "base/time.h"
 
 struct storage_s3_options {
     const char *endpoint; /* "https://host[:port]" or "http://host[:port]". */
@@ -50,6 +51,20 @@ struct storage;
 int storage_open(const struct storage_options *options, struct storage **ret_storage,
                  struct error *error);
 void storage_close(struct storage *storage); /* Accepts NULL. Close its repositories first. */
+
+struct storage_entry {
+    const char *name; /* Relative to the listed directory. */
+    bool is_directory;
+    uint64_t size_bytes;
+    wall_ms_t modified_ms;
+};
+
+struct storage_listing {
+    const char *path;
+    bool is_nested; /* List the files of the subdirectories, as "subdirectory/file". */
+    int (*visit)(void *context, const struct storage_entry *entry, struct error *error);
+    void *context;
+};
 
 #define STORAGE_NAMES_MAX 100000
 

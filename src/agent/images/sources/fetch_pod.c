@@ -1,0 +1,300 @@
+#include "fetch_pod.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/pidfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/memory_auto.h"
+#include "build/builder.h"
+#include "http/client.h"
+#include "images/images_internal.h"
+#include "jobs.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/build_pod.h"
+#include "os/file.h"
+#include "podspec/objects.h"
+#include "podspec/pod_table.h"
+#include "runtime/join.h"
+#include "state/submit.h"
+
+#define START_MS_MAX       120000
+#define READ_BYTES         ((size_t)128 << 10)
+#define RESPONSE_BYTES_MAX ((size_t)1 << 20)
+/* Leaves space in the builder's setup for the attributes. */
+#define SECRET_BYTES_MAX (BUILDER_MESSAGE_BYTES_MAX / 2)
+#define POD_KEY_BYTES    (MODEL_NAMESPACE_CHARS_MAX + 32)
+
+struct fetch_pod {
+    struct agent *agent;
+    const struct fetch_pod_request *request;
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1], key[POD_KEY_BYTES];
+    json_t *attributes, *secret, *manifest;
+    struct builder builder; /* `pid` is 0 until it has started. */
+    int stream_fd;
+    struct error error; /* Of the calls on the event loop. */
+};
+
+/* ---- The pod */
+
+/* Formats "NAMESPACE/NAME". The name is unique, because the record's temporary digest is. */
+static void format_pod_key(const struct model_source_copy *copy, char key[static POD_KEY_BYTES])
+{
+    (void)snprintf(key, POD_KEY_BYTES, "%.*s/fetch-%.10s", (int)strcspn(copy->name, "."),
+                   copy->name, copy->blob + strlen("sha256:"));
+}
+
+bool fetch_pod_is_in_use(const struct agent *agent, const char *pod_key)
+{
+    return pod_key != NULL && json_object_get(agent->images->fetch_pods, pod_key) != NULL;
+}
+
+void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
+{
+    char pod_key[POD_KEY_BYTES], key[MODEL_KEY_TEXT_BYTES_MAX];
+    format_pod_key(copy, pod_key);
+    (void)json_object_del(agent->images->fetch_pods, pod_key);
+    (void)snprintf(key, sizeof(key), "pods/%s", pod_key);
+    /* If this fails, the pod's node deletes it like that of an abandoned build. */
+    host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, NULL, NULL);
+}
+
+static bool note_limit_range(void *context, const struct core_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+/* The pod requests nothing, because the pod that waits for it may have filled the node. A
+ * LimitRange replaces these values, which might violate it. */
+static json_t *fetch_pod_resources(const struct fetch_pod *pod)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    bool has_range = false;
+    core_each_object(pod->agent->core,
+                     model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix),
+                     note_limit_range, &has_range);
+    return has_range ? json_object()
+                     : json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "0", "memory",
+                                 "0", "limits", "cpu", "1", "memory", "256Mi");
+}
+
+/* The pod meets the restricted Pod Security Standard. */
+static json_t *fetch_pod_manifest(const struct fetch_pod *pod)
+{
+    json_t *container =
+        json_pack("{s:s, s:s, s:o, s:{s:b, s:b, s:{s:[s]}, s:{s:s}}}", "name", "fetch", "image",
+                  MODEL_BUILD_IMAGE, "resources", fetch_pod_resources(pod), "securityContext",
+                  "runAsNonRoot", 1, "allowPrivilegeEscalation", 0, "capabilities", "drop", "ALL",
+                  "seccompProfile", "type", "RuntimeDefault");
+    json_t *spec = json_pack(
+        "{s:s, s:[{s:s}], s:s, s:i, s:b, s:b, s:[o]}", "nodeName", pod->agent->name, "tolerations",
+        "operator", "Exists", "restartPolicy", "Never", "terminationGracePeriodSeconds", 0,
+        "automountServiceAccountToken", 0, "enableServiceLinks", 0, "containers", container);
+    return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:o}", "apiVersion", "v1", "kind", "Pod",
+                     "metadata", "name", strchr(pod->key, '/') + 1, "labels",
+                     MODEL_SOURCE_POD_LABEL, "true", "spec", spec);
+}
+
+static int read_credentials(struct fetch_pod *pod, const char *name, struct error *error)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_set(&key, MODEL_KIND_SECRET, pod->namespace_name, name))
+        return error_set(error, ERROR_INVALID, "nodePublishSecretRef is not the name of a Secret");
+    json_auto_t *secret = configs_object(pod->agent, model_key_format(&key, text), error);
+    json_t *data = json_object_get(secret, "data");
+    if (data != NULL && json_dumpb(data, NULL, 0, JSON_COMPACT) > SECRET_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "Secret %s is larger than %zu KiB in base64", name,
+                         SECRET_BYTES_MAX >> 10);
+    pod->secret = json_deep_copy(data);
+    return secret != NULL ? 0 : -1;
+}
+
+/* Runs on the event loop. */
+static void prepare_pod(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct fetch_pod *pod = context;
+    const char *secret = field_text(pod->attributes, "secret");
+    if (agent->closing) {
+        (void)error_set(&pod->error, ERROR_UNAVAILABLE, "the agent is stopping");
+    } else if (secret[0] == '\0' || read_credentials(pod, secret, &pod->error) == 0) {
+        pod->manifest = fetch_pod_manifest(pod);
+        (void)json_object_set_new(agent->images->fetch_pods, pod->key, json_true());
+    }
+}
+
+/* Uses the node's API socket, so that quotas, LimitRanges, webhooks and policies apply. */
+static int create_pod(const struct fetch_pod *pod, struct error *error)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct http_url url = {.host = "localhost", .port = 80};
+    struct http_exchange *exchange = NULL;
+    buf_auto_t response = BUF_INIT;
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s/shoal.sock",
+                   pod->agent->options->run_dir);
+    (void)snprintf(url.target, sizeof(url.target), "/api/v1/namespaces/%s/pods",
+                   pod->namespace_name);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof(address)) < 0) {
+        (void)error_set_errno(error, errno, "cannot reach the API");
+        fd_close(fd);
+        return -1;
+    }
+    MEM_AUTO char *body = json_dumps(pod->manifest, JSON_COMPACT);
+    const struct http_request request = {
+        .url = &url, .form = body, .form_type = "application/json", .connected_fd = fd};
+    int result = http_begin(&request, &exchange, error);
+    if (result == 0)
+        result = http_read_all(exchange, RESPONSE_BYTES_MAX, &response, error);
+    json_auto_t *status = json_loadb(buf_text(&response), response.size_bytes, 0, NULL);
+    if (result == 0 && http_status(exchange) != 201)
+        result = error_set(error, ERROR_DENIED, "%s", field_text(status, "message"));
+    http_end(exchange);
+    return result < 0 ? error_prefix(error, "cannot create the pod for the download") : 0;
+}
+
+/* ---- The builder */
+
+static int start_fetcher(struct fetch_pod *pod, const struct runtime_join *join,
+                         struct error *error)
+{
+    int fds[2];
+    if (mkdir(join->scratch_dir, 0700) < 0 ||
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
+        return error_set_errno(error, errno, "cannot prepare the download");
+    fd_auto_t builder_fd = fds[1];
+    pod->stream_fd = fds[0];
+    if (builder_start(join, builder_fd, &pod->builder, error) < 0)
+        return -1;
+    json_t *setup = builder_setup(join, pod->namespace_name);
+    (void)json_object_set(setup, "source", pod->attributes);
+    (void)json_object_set(setup, "secret", pod->secret != NULL ? pod->secret : json_null());
+    builder_send(pod->builder.control_fd, setup);
+    return 0;
+}
+
+/* Starts the builder if the pod is running. Runs on the event loop. */
+static void join_pod(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct fetch_pod *pod = context;
+    struct agent_pod *local = NULL;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    struct arena arena;
+    struct runtime_join join;
+    struct error not_running = ERROR_INIT;
+    while (!agent->closing && (local = pods_next(agent, local)) != NULL &&
+           (local->key == NULL || strcmp(local->key, pod->key) != 0))
+        continue;
+    if (local == NULL)
+        return;
+    pod_id_format(local->uid, id);
+    arena_init(&arena, 0);
+    if (runtime_join_container(agent->runtime, id, &arena, &join, &not_running) == 0) {
+        (void)start_fetcher(pod, &join, &pod->error);
+        (void)close(join.netns_fd);
+    }
+    arena_fini(&arena);
+}
+
+static int await_builder(struct fetch_pod *pod, struct error *error)
+{
+    int result = 0;
+    for (int waited_ms = 0; result == 0; waited_ms += FETCH_POD_POLL_MS) {
+        jobs_call(pod->agent->jobs, join_pod, pod);
+        *error = pod->error;
+        if (error->code != ERROR_NONE || pod->builder.pid != 0)
+            return error->code != ERROR_NONE ? -1 : 0;
+        if (waited_ms >= START_MS_MAX)
+            return error_set(error, ERROR_TIMEOUT, "pod %s has not started in %d s; see its events",
+                             pod->key, START_MS_MAX / 1000);
+        (void)poll(NULL, 0, FETCH_POD_POLL_MS);
+        result = pod->request->on_data(pod->request->context, (struct bytes){.data = NULL}, error);
+    }
+    return result;
+}
+
+/* Handles a message. Sets `*is_done` if the builder has verified the whole layer. */
+static int hear_builder(const struct fetch_pod *pod, bool *is_done, struct error *error)
+{
+    json_auto_t *message = builder_receive(pod->builder.control_fd, error);
+    if (message == NULL && error->errnum == EPIPE)
+        return error_set(error, ERROR_UNAVAILABLE, "the download in pod %s was killed", pod->key);
+    if (json_object_get(message, "size") != NULL)
+        pod->request->on_size(pod->request->context, (uint64_t)field_number(message, "size", 0));
+    *is_done = field_true(message, "done");
+    return message != NULL ? 0 : -1;
+}
+
+static int relay_layer(const struct fetch_pod *pod, struct error *error)
+{
+    MEM_AUTO uint8_t *data = mem_alloc(READ_BYTES, 1);
+    struct pollfd polled[] = {{.fd = pod->builder.control_fd, .events = POLLIN},
+                              {.fd = pod->stream_fd, .events = POLLIN}};
+    int result = 0;
+    while (result == 0 && (polled[0].fd >= 0 || polled[1].fd >= 0)) {
+        bool is_done = false;
+        const bool is_ready = poll(polled, 2, FETCH_POD_POLL_MS) > 0;
+        if (is_ready && polled[0].revents != 0 && hear_builder(pod, &is_done, error) < 0)
+            return -1;
+        const bool has_data = is_ready && polled[1].revents != 0;
+        const ssize_t size = has_data ? read(pod->stream_fd, data, READ_BYTES) : 0;
+        if (size < 0)
+            return error_set_errno(error, errno, "cannot read the download");
+        polled[0].fd = is_done ? -1 : polled[0].fd;
+        polled[1].fd = has_data && size == 0 ? -1 : polled[1].fd;
+        result =
+            pod->request->on_data(pod->request->context, (struct bytes){data, (size_t)size}, error);
+    }
+    return result;
+}
+
+static void delete_own_pod(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    const struct fetch_pod *pod = context;
+    if (!agent->closing)
+        fetch_pod_delete(agent, pod->request->copy);
+}
+
+int fetch_pod_run(struct agent *agent, const struct fetch_pod_request *request, struct error *error)
+{
+    struct fetch_pod pod = {.agent = agent,
+                            .request = request,
+                            .attributes = json_loads(request->description, 0, NULL),
+                            .builder = {.pidfd = -1, .control_fd = -1},
+                            .stream_fd = -1};
+    model_source_namespace(request->copy->name, pod.namespace_name);
+    format_pod_key(request->copy, pod.key);
+    jobs_call(agent->jobs, prepare_pod, &pod);
+    *error = pod.error;
+    int result = error->code != ERROR_NONE ? -1 : create_pod(&pod, error);
+    if (result == 0)
+        result = await_builder(&pod, error);
+    if (result == 0)
+        result = relay_layer(&pod, error);
+    if (pod.builder.pid != 0) {
+        (void)pidfd_send_signal(pod.builder.pidfd, SIGKILL, NULL, 0);
+        while (waitpid(pod.builder.pid, NULL, 0) < 0 && errno == EINTR)
+            continue;
+    }
+    jobs_call(agent->jobs, delete_own_pod, &pod);
+    fd_close(pod.builder.pidfd);
+    fd_close(pod.builder.control_fd);
+    fd_close(pod.stream_fd);
+    json_decref(pod.attributes);
+    json_decref(pod.secret);
+    json_decref(pod.manifest);
+    return result;
+}

@@ -1,0 +1,32 @@
+/* Downloads a source in a pod of its namespace, on this node. The pod is admitted like any other,
+ * and only sleeps. A builder does the work in its network and cgroup (build/builder.h). */
+#ifndef SHOAL_AGENT_IMAGES_SOURCES_FETCH_POD_H
+#define SHOAL_AGENT_IMAGES_SOURCES_FETCH_POD_H
+
+#include "model/object/source_copy.h"
+
+struct agent;
+
+/* The callbacks are called at least this often. */
+#define FETCH_POD_POLL_MS 200
+
+struct fetch_pod_request {
+    const struct model_source_copy *copy; /* This node's record, which names the pod. */
+    const char *description;
+    void *context;
+    void (*on_size)(void *context, uint64_t size_bytes);
+    /* Takes the next part of the layer, which may be empty. Returns 0 to continue. */
+    int (*on_data)(void *context, struct bytes data, struct error *error);
+};
+
+/* Creates the pod, downloads the layer and deletes the pod. Returns 0 if the layer is complete and
+ * verified, the result of `on_data` if that has stopped it, or -1. Call it from a job's thread. */
+int fetch_pod_run(struct agent *agent, const struct fetch_pod_request *request,
+                  struct error *error);
+
+/* Deletes the pod that belongs to a record of any node, if it exists. */
+void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy);
+/* Returns true if a download is using the pod, given as "NAMESPACE/NAME" or NULL. */
+bool fetch_pod_is_in_use(const struct agent *agent, const char *pod_key);
+
+#endif

@@ -1,0 +1,78 @@
+#include "placement/source_queue.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/minmax.h"
+
+/* Nodes that join at the same time take the same position. */
+static bool is_ahead(const struct model_source_copy *a, const struct model_source_copy *b)
+{
+    return a->position != b->position ? a->position < b->position : a->node < b->node;
+}
+
+/* Chooses one of the nodes that have the same data as `first`, and another one for a retry. */
+static const struct model_source_copy *choose_complete(const struct model_source_copy *copies,
+                                                       size_t count,
+                                                       const struct model_source_copy *first,
+                                                       const struct model_source_copy *own)
+{
+    const uint64_t seed = hash64(own->blob, strlen(own->blob), 0);
+    const struct model_source_copy *best = first;
+    for (const struct model_source_copy *copy = copies; copy < copies + count; copy++)
+        if (copy->state == MODEL_COPY_COMPLETE && copy->node != own->node &&
+            strcmp(copy->blob, first->blob) == 0 &&
+            hash64_pair(seed, copy->node) > hash64_pair(seed, best->node))
+            best = copy;
+    return best;
+}
+
+void place_source_plan(const struct model_source_copy *copies, size_t count,
+                       const struct model_source_copy *own, struct model_source_plan *ret_plan)
+{
+    const struct model_source_copy *previous = NULL, *complete = NULL, *failed = NULL;
+    *ret_plan = (struct model_source_plan){.position_max = own->position};
+    for (size_t i = 0; i < count; i++) {
+        const struct model_source_copy *copy = &copies[i];
+        ret_plan->position_max = max_u64(ret_plan->position_max, copy->position);
+        if (copy->node == own->node) {
+            ret_plan->has_failed = copy->state == MODEL_COPY_FAILED;
+        } else if (copy->state == MODEL_COPY_COMPLETE) {
+            complete = complete == NULL || is_ahead(copy, complete) ? copy : complete;
+        } else if (copy->state == MODEL_COPY_FAILED) {
+            failed = copy->position >= own->position ? copy : failed;
+        } else if (is_ahead(copy, own)) {
+            previous = previous == NULL || is_ahead(previous, copy) ? copy : previous;
+            ret_plan->size_bytes = max_u64(ret_plan->size_bytes, copy->size_bytes);
+        }
+    }
+    const struct model_source_copy *upstream = previous;
+    ret_plan->step = MODEL_SOURCE_FOLLOW;
+    if (complete != NULL) {
+        ret_plan->complete = *complete;
+        ret_plan->size_bytes = complete->size_bytes;
+        upstream = previous != NULL ? previous : choose_complete(copies, count, complete, own);
+    } else if (failed != NULL) { /* Otherwise, each node would try the broken source in turn. */
+        ret_plan->step = MODEL_SOURCE_FAIL;
+        upstream = failed;
+    }
+    if (upstream != NULL)
+        ret_plan->upstream = *upstream;
+    else
+        ret_plan->step = MODEL_SOURCE_DOWNLOAD;
+}
+
+bool place_source_is_expired(const struct model_source_copy *copies, size_t count, size_t index,
+                             wall_ms_t now_wall_ms)
+{
+    const struct model_source_copy *copy = &copies[index];
+    const size_t namespace_chars = strcspn(copy->name, ".") + 1;
+    const uint64_t life_ms =
+        copy->state == MODEL_COPY_COMPLETE ? PLACE_COPY_UNUSED_MS : PLACE_COPY_FAILED_MS;
+    size_t newer_count = 0;
+    for (size_t i = 0; i < count; i++)
+        newer_count += copies[i].state == copy->state &&
+                       copies[i].used_wall_ms > copy->used_wall_ms &&
+                       strncmp(copies[i].name, copy->name, namespace_chars) == 0;
+    return newer_count >= PLACE_COPIES_MAX || copy->used_wall_ms + life_ms < now_wall_ms;
+}

@@ -1,0 +1,57 @@
+/* What a node publishes about its copy of a source's data (proto/placement.md 16). The record is
+ * stored under "sources.shoal.dev//NAME.NODE". Only that node writes it, and no client sees it. */
+#ifndef SHOAL_MODEL_OBJECT_SOURCE_COPY_H
+#define SHOAL_MODEL_OBJECT_SOURCE_COPY_H
+
+#include "base/time.h"
+#include "model/pod/source_volume.h"
+
+#define MODEL_SOURCE_COPY_PREFIX "sources.shoal.dev//"
+
+enum model_copy_state {
+    MODEL_COPY_RECEIVING, /* The node is in the queue, and serves `blob` while it grows. */
+    MODEL_COPY_COMPLETE,  /* The data is verified, and `blob` is its digest. */
+    MODEL_COPY_FAILED,    /* The node could not read the source. */
+};
+
+struct model_source_copy {
+    char name[MODEL_SOURCE_NAME_BYTES];
+    uint64_t node;
+    enum model_copy_state state;
+    /* The node's place in the queue. After a failure, the last place that the failure concerns. */
+    uint64_t position;
+    char blob[72];       /* Has the form of a digest. */
+    uint64_t size_bytes; /* Until the copy is complete, an estimate or 0. */
+    wall_ms_t used_wall_ms;
+    char error[400];
+};
+
+/* Formats the key of a node's record, or the prefix of all of the source's if `node` is 0. */
+const char *model_source_copy_key(const char *name, uint64_t node,
+                                  char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Returns the body of the record. Free it with `mem_free`. */
+char *model_source_copy_encode(const struct model_source_copy *copy);
+/* Returns false unless the record, which any node may have written, is valid. */
+bool model_source_copy_decode(const char *key, struct bytes body,
+                              struct model_source_copy *ret_copy);
+/* These read one fact each, and are cheaper than decoding. The node is 0 if the key is invalid. */
+uint64_t model_source_copy_node(const char *key);
+bool model_source_copy_is_complete(struct bytes body);
+
+enum model_source_step {
+    MODEL_SOURCE_DOWNLOAD, /* Read the source. */
+    MODEL_SOURCE_FOLLOW,   /* Read the blob of `upstream`. */
+    MODEL_SOURCE_FAIL,     /* Give up with the error of `upstream`. */
+};
+
+/* What a node in the queue must do now. */
+struct model_source_plan {
+    enum model_source_step step;
+    struct model_source_copy upstream;
+    struct model_source_copy complete; /* The data to expect. `node` is 0 if no node has it yet. */
+    uint64_t size_bytes;               /* The expected size, or 0. */
+    uint64_t position_max;             /* Of all records. */
+    bool has_failed;                   /* This node's previous download failed. */
+};
+
+#endif

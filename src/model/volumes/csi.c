@@ -1,0 +1,154 @@
+/* Inline CSI volumes. The only driver is that of source volumes (model/pod/source_volume.h). */
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "base/memory_auto.h"
+#include "decode/decoder.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/source_volume.h"
+#include "source.h"
+#include "validation/checker.h"
+
+#define ATTRIBUTE_BYTES_MAX 4096
+
+/* ---- Validation */
+
+/* What a URL refers to. */
+enum target {
+    TARGET_FILE = 1,
+    TARGET_OBJECT = 2,
+    TARGET_PREFIX = 4,
+    TARGET_REPOSITORY = 8,
+    TARGET_ANY = 15,
+};
+
+/* Returns 0 for an unknown scheme. */
+static enum target target_of(const char *url)
+{
+    if (string_has_prefix(url, "s3://"))
+        return strchr(url + strlen("s3://"), '/') == NULL || url[strlen(url) - 1] == '/'
+                   ? TARGET_PREFIX
+                   : TARGET_OBJECT;
+    if (string_has_prefix(url, "hf://"))
+        return TARGET_REPOSITORY;
+    return string_has_prefix(url, "https://") || string_has_prefix(url, "http://") ? TARGET_FILE
+                                                                                   : 0;
+}
+
+static const char *attribute_problem(const char *name, const char *value, enum target target)
+{
+    static const struct {
+        const char *name;
+        unsigned int targets;
+        const char *otherwise;
+    } known[] = {
+        {"url", TARGET_ANY, NULL},
+        {"version", TARGET_ANY, NULL},
+        {"sha256", TARGET_FILE | TARGET_OBJECT, "applies only to a single file"},
+        {"include", TARGET_PREFIX | TARGET_REPOSITORY,
+         "applies only to hf:// and to an s3:// URL that ends with a slash"},
+        {"endpoint", TARGET_ANY & ~TARGET_FILE, "applies only to s3:// and hf://"},
+        {"region", TARGET_OBJECT | TARGET_PREFIX, "applies only to s3://"},
+    };
+    if (strcmp(name, "sha256") == 0 &&
+        (strlen(value) != 64 || strspn(value, "0123456789abcdef") != 64))
+        return "must be 64 lowercase hexadecimal digits";
+    if (strcmp(name, "endpoint") == 0 && target_of(value) != TARGET_FILE)
+        return "must start with https:// or http://";
+    for (size_t i = 0; i < MODEL_COUNT(known); i++)
+        if (strcmp(name, known[i].name) == 0)
+            return (known[i].targets & target) != 0 ? NULL : known[i].otherwise;
+    return "is unknown; use url, sha256, include, endpoint, region or version";
+}
+
+static void check_attributes(struct model_checker *checker, json_t *attributes,
+                             const struct model_path *path)
+{
+    const char *url = field_text(attributes, "url");
+    const enum target target = target_of(url);
+    if (target == 0) {
+        model_check_report(checker, MODEL_PATH_KEY(path, "url"), MODEL_REASON_INVALID,
+                           "must start with https://, s3:// or hf://");
+        return;
+    }
+    if (string_has_prefix(url, "http://") && json_object_get(attributes, "sha256") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "sha256"), MODEL_REASON_REQUIRED,
+                           "is required for http://, which anyone on the network can alter");
+    JSON_OBJECT_FOREACH (name, value, attributes) {
+        const char *problem = attribute_problem(name, json_text(value), target);
+        if (problem != NULL)
+            model_check_report(checker, MODEL_PATH_KEY(path, name), MODEL_REASON_INVALID, "%s",
+                               problem);
+    }
+}
+
+static void check_csi(struct model_checker *checker, json_t *object, const struct model_path *path)
+{
+    if (strcmp(field_text(object, "driver"), MODEL_SOURCE_DRIVER) != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "driver"), MODEL_REASON_NOT_SUPPORTED,
+                           "not supported: the only CSI driver is " MODEL_SOURCE_DRIVER
+                           ", and nfs is the only network storage");
+    else if (json_is_false(json_object_get(object, "readOnly")))
+        model_check_report(checker, MODEL_PATH_KEY(path, "readOnly"), MODEL_REASON_NOT_SUPPORTED,
+                           "not supported: a source volume is always read-only");
+    else
+        check_attributes(checker, json_object_get(object, "volumeAttributes"),
+                         MODEL_PATH_KEY(path, "volumeAttributes"));
+}
+
+static const struct model_schema_field csi[] = {
+    {.name = "driver", .type = MODEL_TYPE_STRING, .required = true},
+    {.name = "readOnly", .type = MODEL_TYPE_BOOL, .keep_zero = true},
+    {.name = "fsType", .type = MODEL_TYPE_STRING, MODEL_IGNORE("the volume is a directory")},
+    {.name = "volumeAttributes",
+     .type = MODEL_TYPE_STRING,
+     .shape = MODEL_SHAPE_MAP,
+     .bytes_max = ATTRIBUTE_BYTES_MAX},
+    {.name = "nodePublishSecretRef", MODEL_OBJECT(model_schema_local_reference)},
+};
+
+const struct model_schema_object model_schema_csi = {"CSIVolumeSource", csi, MODEL_COUNT(csi),
+                                                     check_csi};
+
+/* ---- Decoding */
+
+void model_decode_csi(struct model_decoder *decoder, const json_t *source,
+                      struct model_volume *volume)
+{
+    size_t size_bytes = 0;
+    json_t *secret = field_at(source, "nodePublishSecretRef.name");
+    json_auto_t *description = model_json_require(json_object());
+    (void)json_object_update(description, model_decode_object(decoder, source, "volumeAttributes"));
+    if (secret != NULL)
+        model_json_put(description, "secret", json_incref(secret));
+    MEM_AUTO char *text = model_json_dump(description, &size_bytes);
+    volume->source =
+        memcpy(MODEL_ARENA_ARRAY(&decoder->arena, char, size_bytes + 1), text, size_bytes + 1);
+    volume->read_only = true;
+}
+
+void model_source_name(const char *namespace_name, const uint8_t *namespace_uid,
+                       const char *description, char ret_name[static MODEL_SOURCE_NAME_BYTES])
+{
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    char uid[33], hash[MODEL_SOURCE_HASH_CHARS + 1] = "";
+    hex_encode(namespace_uid != NULL ? namespace_uid : (const uint8_t[16]){0}, 16, uid);
+    if (description != NULL) {
+        (void)crypto_hash_sha256(digest, (const uint8_t *)description, strlen(description));
+        hex_encode(digest, MODEL_SOURCE_HASH_CHARS / 2, hash);
+    }
+    (void)snprintf(ret_name, MODEL_SOURCE_NAME_BYTES, "%.*s.%s.%s", MODEL_NAMESPACE_CHARS_MAX,
+                   namespace_name, uid, hash);
+}
+
+void model_source_namespace(const char *name,
+                            char ret_namespace[static MODEL_NAMESPACE_CHARS_MAX + 1])
+{
+    (void)snprintf(ret_namespace, MODEL_NAMESPACE_CHARS_MAX + 1, "%.*s", (int)strcspn(name, "."),
+                   name);
+}

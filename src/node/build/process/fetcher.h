@@ -1,0 +1,12 @@
+/* The builder's other task: the download of a source volume (docs/adr/0201). */
+#ifndef SHOAL_BUILD_PROCESS_FETCHER_H
+#define SHOAL_BUILD_PROCESS_FETCHER_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+/* Gives up root, and writes the layer to stdout. Call it in the sandbox. */
+int builder_fetch(const json_t *setup, struct error *error);
+
+#endif

@@ -1,0 +1,156 @@
+/* Tests what the records of source volumes mean for placement, plans and garbage collection. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cluster.h"
+#include "shoal/sources.h"
+
+#define PEERS       4
+#define DESCRIPTION "{\"url\":\"hf://a/b\"}"
+#define NAMESPACE   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\",\"metadata\":{\"name\":\"shop\"}}"
+
+static struct cluster c;
+
+static void write_object(size_t peer, enum core_verb verb, const char *key, const char *body)
+{
+    (void)cluster_write(&c, peer, verb, key, body, CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 1000);
+}
+
+static void setup(void)
+{
+    cluster_init(&c, PEERS, 1000);
+    c.pods_run = true;
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    write_object(0, CORE_APPLY, "namespaces//shop", NAMESPACE);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static struct model_source_copy publish(size_t peer, enum model_copy_state state)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_source_copy copy = {
+        .node = c.peers[peer].node, .state = state, .position = 1 + peer, .used_wall_ms = WALL_0};
+    core_source_name(c.peers[peer].core, "shop", DESCRIPTION, copy.name);
+    char *body = model_source_copy_encode(&copy);
+    write_object(peer, CORE_APPLY, model_source_copy_key(copy.name, copy.node, key), body);
+    mem_free(body);
+    return copy;
+}
+
+static void deploy(int number, int replicas)
+{
+    char key[64], body[1024];
+    (void)snprintf(key, sizeof(key), "deployments.apps/shop/w%d", number);
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"w%d\","
+        "\"namespace\":\"shop\"},\"spec\":{\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":"
+        "\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":"
+        "[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{\"csi\":{\"driver\":"
+        "\"" MODEL_SOURCE_DRIVER "\",\"volumeAttributes\":" DESCRIPTION "},\"name\":\"data\"}]}}}}",
+        number, replicas);
+    write_object(0, CORE_APPLY, key, body);
+}
+
+START_TEST(a_complete_copy_attracts_pods_but_replicas_still_spread)
+{
+    (void)publish(1, MODEL_COPY_RECEIVING);
+    (void)publish(2, MODEL_COPY_COMPLETE);
+    for (int i = 0; i < 8; i++)
+        deploy(i, 1);
+    ck_assert_uint_eq(c.peers[2].pods_started, 8);
+    deploy(8, PEERS);
+    for (size_t i = 0; i < PEERS; i++)
+        ck_assert_uint_eq(c.peers[i].pods_started, i == 2 ? 9 : 1);
+}
+END_TEST
+
+static void count_verdict(void *context, const struct model_source_copy *copy,
+                          enum core_copy_verdict verdict)
+{
+    (void)copy;
+    ((int *)context)[verdict]++;
+}
+
+static void expect_verdicts(size_t peer, int kept_count, int orphaned_count)
+{
+    int counts[CORE_COPY_ORPHANED + 1] = {0};
+    core_each_source_copy(c.peers[peer].core, count_verdict, counts);
+    ck_assert_int_eq(counts[CORE_COPY_KEEP], kept_count);
+    ck_assert_int_eq(counts[CORE_COPY_ORPHANED], orphaned_count);
+}
+
+START_TEST(dead_nodes_leave_the_queue)
+{
+    struct model_source_plan plan;
+    (void)publish(1, MODEL_COPY_COMPLETE);
+    (void)publish(2, MODEL_COPY_RECEIVING);
+    const struct model_source_copy own = publish(3, MODEL_COPY_RECEIVING);
+    for (size_t peer = 2; peer > 0; peer--) {
+        core_source_plan(c.peers[3].core, &own, &plan);
+        ck_assert(plan.step == MODEL_SOURCE_FOLLOW && plan.upstream.node == c.peers[peer].node);
+        cluster_kill(&c, peer);
+        cluster_run(&c, 30000);
+    }
+    core_source_plan(c.peers[3].core, &own, &plan);
+    ck_assert_int_eq(plan.step, MODEL_SOURCE_DOWNLOAD);
+    expect_verdicts(3, 1, 1); /* The complete copy is kept for its node's return. */
+}
+END_TEST
+
+START_TEST(a_new_namespace_inherits_nothing)
+{
+    char name[MODEL_SOURCE_NAME_BYTES];
+    const struct model_source_copy copy = publish(1, MODEL_COPY_COMPLETE);
+    expect_verdicts(1, 1, 0);
+    core_source_name(c.peers[1].core, "default", DESCRIPTION, name);
+    ck_assert_str_ne(name, copy.name);
+    write_object(0, CORE_DELETE, "namespaces//shop", "");
+    cluster_run(&c, 10000);
+    expect_verdicts(1, 0, 1);
+    write_object(0, CORE_CREATE, "namespaces//shop", NAMESPACE);
+    ck_assert(cluster_has(&c, 1, "namespaces//shop"));
+    core_source_name(c.peers[1].core, "shop", DESCRIPTION, name);
+    ck_assert_str_ne(name, copy.name);
+    expect_verdicts(1, 0, 1);
+}
+END_TEST
+
+START_TEST(invalid_records_are_ignored)
+{
+    static const char *const bodies[] = {"[]", "{\"position\":1,\"state\":3}",
+                                         "{\"position\":-1,\"state\":1}"};
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_source_plan plan;
+    const struct model_source_copy own = publish(3, MODEL_COPY_RECEIVING);
+    write_object(1, CORE_APPLY, model_source_copy_key(own.name, c.peers[1].node, key), bodies[_i]);
+    core_source_plan(c.peers[3].core, &own, &plan);
+    ck_assert_int_eq(plan.step, MODEL_SOURCE_DOWNLOAD);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("sources");
+    TCase *tcase = tcase_create("all");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_complete_copy_attracts_pods_but_replicas_still_spread);
+    tcase_add_test(tcase, dead_nodes_leave_the_queue);
+    tcase_add_test(tcase, a_new_namespace_inherits_nothing);
+    tcase_add_loop_test(tcase, invalid_records_are_ignored, 0, 3);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
