@@ -39,6 +39,19 @@ void place_allocator_init(struct place_allocator *allocator, const struct wire_r
     place_allocator_set_devices(allocator, capacity);
 }
 
+/* Returns the index of the kind, which is added without capacity if it is new. Returns
+ * PLACE_DEVICES_MAX if the table is full: removed kinds still occupy it. */
+static size_t ensure_device(struct place_allocator *allocator, const char *name)
+{
+    size_t at = 0;
+    while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
+        at++;
+    if (at == allocator->devices_count && at < PLACE_DEVICES_MAX)
+        (void)snprintf(allocator->devices[allocator->devices_count++].name, PLACE_DEVICE_NAME_MAX,
+                       "%s", name);
+    return at;
+}
+
 void place_allocator_set_devices(struct place_allocator *allocator,
                                  const struct wire_resources *capacity)
 {
@@ -47,17 +60,11 @@ void place_allocator_set_devices(struct place_allocator *allocator,
         allocator->devices[i].capacity = 0;
     for (size_t i = 0; i < capacity->devices_count; i++) {
         char name[PLACE_DEVICE_NAME_MAX];
-        size_t at = 0;
         (void)snprintf(name, sizeof(name), "%.*s", (int)capacity->devices[i].name.size_bytes,
                        (const char *)capacity->devices[i].name.data);
-        while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
-            at++;
-        if (at == PLACE_DEVICES_MAX) /* No room: removed device kinds still occupy the table. */
-            return;
-        if (at == allocator->devices_count)
-            (void)snprintf(allocator->devices[allocator->devices_count++].name, sizeof(name), "%s",
-                           name);
-        allocator->devices[at].capacity = capacity->devices[i].count;
+        const size_t at = ensure_device(allocator, name);
+        if (at < PLACE_DEVICES_MAX)
+            allocator->devices[at].capacity = capacity->devices[i].count;
     }
 }
 
@@ -155,12 +162,16 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
     allocator->cpu_milli += entry->cpu_milli;
     allocator->memory_bytes += entry->memory_bytes;
     allocator->ephemeral_bytes += entry->ephemeral_bytes;
-    for (size_t i = 0; i < allocator->devices_count; i++)
-        for (size_t j = 0; j < requests->extended_count; j++)
-            if (strcmp(allocator->devices[i].name, requests->extended[j].name) == 0) {
-                entry->devices[i] = requests->extended[j].count;
-                allocator->devices[i].used += entry->devices[i];
-            }
+    /* An adopted pod may hold a kind that the node will report only later. */
+    for (size_t i = 0; i < requests->extended_count; i++) {
+        const struct model_resource *request = &requests->extended[i];
+        const size_t at =
+            request->count > 0 ? ensure_device(allocator, request->name) : PLACE_DEVICES_MAX;
+        if (at < PLACE_DEVICES_MAX) {
+            entry->devices[at] += request->count;
+            allocator->devices[at].used += request->count;
+        }
+    }
     entry->host_ports = MEM_NEW_ARRAY(struct model_host_port, workload->host_ports_count);
     for (size_t i = 0; i < workload->host_ports_count; i++) {
         entry->host_ports[i] = workload->host_ports[i];
@@ -237,7 +248,7 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
         allocator->ephemeral_bytes > capacity->ephemeral_bytes)
         return false;
     for (size_t i = 0; i < allocator->devices_count; i++)
-        if (allocator->devices[i].used > allocator->devices[i].capacity)
+        if (own->devices[i] > 0 && allocator->devices[i].used > allocator->devices[i].capacity)
             return false;
     RB_FOREACH (entry, place_entries, &mutable->entries)
         if (entry != own && shares_ports(own, entry))

@@ -143,6 +143,21 @@ START_TEST(a_missing_device_is_rejected)
 }
 END_TEST
 
+/* The pod is adopted before its device plugin has registered again. */
+START_TEST(a_running_pod_holds_a_device_that_appears_later)
+{
+    const struct model_workload user = {.requests = {.extended = &strange_1, .extended_count = 1}};
+    struct wire_device_count late = {.name = BYTES("amd.com/gpu"), .count = 1};
+    ck_assert(admit(1, &user, true) && admit(2, &(struct model_workload){.replicas = 1}, true));
+    ck_assert(place_allocator_is_clear(&allocator, (uint8_t[16]){2}));
+    place_allocator_set_devices(&allocator,
+                                &(struct wire_resources){.devices = &late, .devices_count = 1});
+    ck_assert(!admit(3, &user, false));
+    release(1);
+    ck_assert(admit(3, &user, false));
+}
+END_TEST
+
 START_TEST(huge_requests_do_not_wrap)
 {
     struct model_workload small = {.requests = {.cpu_milli = 1, .memory_bytes = 1}};
@@ -381,6 +396,7 @@ int main(void)
     tcase_add_test(tcase, unsupported_user_namespaces_are_rejected_with_a_reason);
     tcase_add_test(tcase, pods_are_counted);
     tcase_add_test(tcase, a_missing_device_is_rejected);
+    tcase_add_test(tcase, a_running_pod_holds_a_device_that_appears_later);
     tcase_add_test(tcase, huge_requests_do_not_wrap);
     tcase_add_test(tcase, reserving_is_idempotent);
     tcase_add_test(tcase, running_pods_are_reserved_unconditionally);
