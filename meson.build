@@ -68,7 +68,7 @@ modules = [
   'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
   'core/controllers', 'core/alerts', 'core/acme', 'core/step',
   'node/pool', 'node/dirtree', 'node/tls', 'node/tcp', 'node/resolver', 'node/transport', 'node/disk', 'node/runtime', 'node/image',
-  'node/network', 'node/http',
+  'node/network', 'node/http', 'node/grpc',
   'node/registry', 'node/repository', 'node/source', 'node/build', 'node/device', 'node/volume',
   'ingress/routing', 'ingress',
   'dashboard', 'api',

@@ -44,6 +44,7 @@
 static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
+    device_scan_open_plugins(agent);
     pods_unpin_unknown(agent);
     tenant_tags_adopt(agent);
     step_files_remove_orphans(agent);
@@ -224,4 +225,5 @@ void containers_close(struct agent *agent)
         tear_down(agent);
     runtime_close(agent->runtime);
     pods_close(agent);
+    device_scan_close_plugins(agent);
 }

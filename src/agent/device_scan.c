@@ -5,6 +5,7 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "cluster/labels.h"
+#include "device/plugins.h"
 #include "jobs.h"
 #include "pods/pods.h"
 #include "podspec/devices.h"
@@ -39,13 +40,9 @@ static void run_device_scan(void *context)
     device_table_find("", scan->previous, &scan->found);
 }
 
-static void on_device_scan_ended(void *context)
+static void update_inventory(struct agent *agent, const struct device_table *table)
 {
-    struct device_scan *scan = context;
-    struct agent *agent = scan->agent;
-    const bool has_changed = devices_replace(agent, &scan->found);
-    mem_free(scan);
-    agent->devices->scan_boot_ms = 0;
+    const bool has_changed = devices_replace(agent, table);
     if (agent->closing)
         return;
     report_device_problems(agent);
@@ -53,6 +50,14 @@ static void on_device_scan_ended(void *context)
         labels_report(agent);
         pods_try_waiting(agent);
     }
+}
+
+static void on_device_scan_ended(void *context)
+{
+    struct device_scan *scan = context;
+    scan->agent->devices->scan_boot_ms = 0;
+    update_inventory(scan->agent, &scan->found);
+    mem_free(scan);
 }
 
 void device_scan_start(struct agent *agent)
@@ -72,4 +77,37 @@ void device_scan_start(struct agent *agent)
         devices->scan_boot_ms = now_boot_ms;
     else
         mem_free(scan);
+}
+
+/* ---- Device plugins */
+
+static void on_plugin_devices(void *user)
+{
+    update_inventory(user, NULL);
+    device_scan_start(user); /* The plugin may have written a CDI file. */
+}
+
+static void on_plugin_allocation(void *user)
+{
+    pods_try_waiting(user);
+}
+
+void device_scan_open_plugins(struct agent *agent)
+{
+    const struct device_plugins_callbacks callbacks = {agent, on_plugin_devices,
+                                                       on_plugin_allocation};
+    struct error error = ERROR_INIT;
+    if (device_plugins_open(agent->loop, DEVICE_PLUGINS_DIR, &callbacks, &agent->devices->plugins,
+                            &error) < 0)
+        agent_log("device plugins cannot register with this agent: %s", error.message);
+    if (devices_replace(agent, NULL))
+        labels_report(agent);
+}
+
+void device_scan_close_plugins(struct agent *agent)
+{
+    device_plugins_publish(NULL, &agent->devices->table);
+    device_plugins_close(agent->devices->plugins);
+    agent->devices->plugins = NULL;
+    agent->devices->counts_count = 0; /* They may refer to the names of plugins. */
 }

@@ -6,5 +6,8 @@ struct agent;
 
 /* Scans the host in a job, unless the previous scan is still running. Requires the runtime. */
 void device_scan_start(struct agent *agent);
+/* Serves device plugins. Call it before any pod starts, and close them before the event loop. */
+void device_scan_open_plugins(struct agent *agent);
+void device_scan_close_plugins(struct agent *agent);
 
 #endif

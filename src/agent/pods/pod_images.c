@@ -325,7 +325,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     }
     if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
         step_files_add(agent, pod, podspec, error) == 0 &&
-        devices_grant(agent, podspec, wait, error) == 0 &&
+        devices_grant(agent, pod->uid, podspec, wait, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
         podspec->pod.priority = core_priority(agent->core, podspec->spec.priority_class);

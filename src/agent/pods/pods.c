@@ -121,6 +121,7 @@ static void pods_drop(struct agent *agent, struct agent_pod *pod)
     pods_set_ip(agent, pod, 0);
     pods_dequeue(agent, pod);
     pulls_leave(pod);
+    devices_release(agent, pod->uid);
     pods_remove(agent, pod);
 }
 
@@ -197,6 +198,7 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
         try_later(pod);
     } else {
         agent_pod_set_state(pod, AGENT_POD_STARTED);
+        devices_release(agent, pod->uid);
         if (pod->until_boot_ms != 0)
             apply_limit(agent, pod);
     }

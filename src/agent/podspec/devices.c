@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory_auto.h"
+#include "device/plugins.h"
 #include "device/shares.h"
 #include "images/pulls.h"
 #include "pod_table.h"
@@ -87,8 +88,11 @@ bool devices_replace(struct agent *agent, const struct device_table *table)
     buf_auto_t before = BUF_INIT;
     buf_auto_t after = BUF_INIT;
     describe_devices(agent, &before);
-    device_table_fini(&agent->devices->table);
-    agent->devices->table = *table;
+    if (table != NULL) {
+        device_table_fini(&agent->devices->table);
+        agent->devices->table = *table;
+    }
+    device_plugins_publish(agent->devices->plugins, &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &after);
     if (strcmp(buf_text(&before), buf_text(&after)) == 0)
@@ -108,7 +112,7 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
 /* The runtime's limits on pods and containers bound the size. */
 struct held {
     const struct agent *agent;
-    struct device_holder *holders; /* Their lists are owned by the runtime. */
+    struct device_holder *holders; /* Their lists are borrowed. */
     size_t count, capacity;
     bool has_terminating; /* One of the holders is about to release its devices. */
 };
@@ -124,6 +128,13 @@ static bool is_about_to_release(const struct agent *agent, const struct runtime_
            assignment->state == WIRE_ASSIGNMENT_STATE_FAILED;
 }
 
+static void add_holder(void *user, struct device_holder holder)
+{
+    struct held *held = user;
+    MEM_GROW(held->holders, held->count, held->capacity);
+    held->holders[held->count++] = holder;
+}
+
 static bool add_held(void *user, const struct runtime_pod *pod)
 {
     struct held *held = user;
@@ -131,20 +142,21 @@ static bool add_held(void *user, const struct runtime_pod *pod)
         const struct runtime_container *container = &pod->containers[i];
         if (container->allocated_devices_count == 0)
             continue;
-        MEM_GROW(held->holders, held->count, held->capacity);
-        held->holders[held->count++] =
-            (struct device_holder){container->allocated_devices, container->allocated_devices_count,
-                                   container->devices, container->devices_count};
+        add_holder(held, (struct device_holder){container->allocated_devices,
+                                                container->allocated_devices_count,
+                                                container->devices, container->devices_count});
         held->has_terminating = held->has_terminating || is_about_to_release(held->agent, pod);
     }
     return true;
 }
 
-/* Lists everything that holds devices on this node. The caller frees `holders`. */
-static struct held find_held(const struct agent *agent)
+/* Lists everything that holds devices on this node, apart from the reservations of `pod_id`. The
+ * caller frees `holders`. */
+static struct held find_held(const struct agent *agent, const char *pod_id)
 {
     struct held held = {.agent = agent};
     runtime_each_active_pod(agent->runtime, add_held, &held);
+    device_plugins_each_reservation(agent->devices->plugins, pod_id, add_holder, &held);
     return held;
 }
 
@@ -188,9 +200,25 @@ static void place_libraries(struct podspec *podspec, size_t index, struct device
     }
 }
 
-static int grant_shares(struct podspec *podspec, size_t index, const struct device_kind *kind,
-                        const struct device_share *shares, size_t count, struct error *error)
+static int add_plugin_edits(const struct agent *agent, struct podspec *podspec,
+                            const struct device_request *request, struct pulls_wait *wait,
+                            struct error *error)
 {
+    const int result = device_plugins_allocate(
+        agent->devices->plugins, &agent->devices->table, request, &podspec->arena,
+        &podspec->grants[request->container_index]->edits, error);
+    if (result != 0)
+        return result;
+    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    return error_set(error, ERROR_UNAVAILABLE, "waiting for the device plugin of %s",
+                     request->kind->name);
+}
+
+static int grant_shares(const struct agent *agent, struct podspec *podspec,
+                        const struct device_request *request, struct pulls_wait *wait,
+                        struct error *error)
+{
+    const size_t index = request->container_index, count = request->count;
     if (podspec->grants[index] == NULL)
         podspec->grants[index] = arena_alloc(&podspec->arena, 1, sizeof(*podspec->grants[index]));
     struct podspec_grant *grant = podspec->grants[index];
@@ -198,8 +226,11 @@ static int grant_shares(struct podspec *podspec, size_t index, const struct devi
         return error_set(error, ERROR_LIMIT, "a container can have at most %d devices",
                          RUNTIME_DEVICES_MAX);
     for (size_t i = 0; i < count; i++)
-        grant->held[grant->held_count++] = shares[i].name;
-    device_shares_edits(kind, shares, count, &podspec->arena, &grant->edits);
+        grant->held[grant->held_count++] = request->shares[i].name;
+    device_shares_edits(request->kind, request->shares, count, &podspec->arena, &grant->edits);
+    if (request->kind->source == DEVICE_SOURCE_PLUGIN &&
+        add_plugin_edits(agent, podspec, request, wait, error) < 0)
+        return -1;
     place_libraries(podspec, index, &grant->edits);
     if (grant->edits.overflowed)
         return error_set(error, ERROR_LIMIT,
@@ -218,7 +249,7 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     struct device_share *chosen = NULL;
     if (needed == 0)
         return 0;
-    const struct held held = find_held(agent);
+    const struct held held = find_held(agent, podspec->id);
     const size_t free_count =
         device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena, &chosen);
     mem_free(held.holders);
@@ -234,9 +265,10 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
                          "pods that have not terminated",
                          needed, kind->name, free_count, offered_count);
     for (size_t i = 0; i < podspec->images_count; i++) {
-        size_t requested = requested_count(podspec_container(podspec, i), kind->name);
-        if (requested > 0 &&
-            grant_shares(podspec, i, kind, chosen + begins[i], requested, error) < 0)
+        const struct device_request request = {
+            podspec->id, i, kind, chosen + begins[i],
+            requested_count(podspec_container(podspec, i), kind->name)};
+        if (request.count > 0 && grant_shares(agent, podspec, &request, wait, error) < 0)
             return -1;
     }
     return 0;
@@ -264,10 +296,11 @@ static int check_resources_exist(const struct agent *agent, const struct model_c
     return 0;
 }
 
-int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
-                  struct error *error)
+int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct podspec *podspec,
+                  struct pulls_wait *wait, struct error *error)
 {
     const struct device_table *table = &agent->devices->table;
+    pod_id_format(pod_uid, podspec->id);
     for (size_t i = 0; i < podspec->images_count; i++)
         if (check_resources_exist(agent, podspec_container(podspec, i), error) < 0)
             return -1;
@@ -278,13 +311,20 @@ int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wai
     return 0;
 }
 
+void devices_release(struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(pod_uid, id);
+    device_plugins_release(agent->devices->plugins, id);
+}
+
 void devices_assert_free(const struct agent *agent, const struct runtime_pod *pod)
 {
     for (size_t i = 0; i < pod->containers_count; i++) {
         const struct runtime_container *container = &pod->containers[i];
         if (container->allocated_devices_count == 0)
             continue;
-        const struct held held = find_held(agent);
+        const struct held held = find_held(agent, pod->id);
         for (size_t j = 0; j < container->allocated_devices_count; j++)
             for (size_t k = 0; k < held.count; k++)
                 ASSERT(!device_holder_overlaps(&held.holders[k], container->allocated_devices[j]));

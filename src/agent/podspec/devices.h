@@ -13,6 +13,7 @@
 #define DEVICES_WAIT_REASON "DevicesInUse"
 
 struct agent;
+struct device_plugins;
 struct pulls_wait;
 
 struct devices {
@@ -20,14 +21,15 @@ struct devices {
     /* What the kinds that are in effect offer. Derived from `table`. */
     struct wire_device_count counts[DEVICE_KINDS_MAX];
     size_t counts_count;
+    struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */
     boot_ms_t scan_boot_ms; /* When the running scan began (device_scan.h); 0 if there is none. */
 };
 
 /* Discovers and logs the devices. Call it before creating the core. */
 void devices_open(struct agent *agent);
 void devices_close(struct agent *agent);
-/* Takes ownership of `table` as the new inventory. Returns true, and logs it, if the capacity or
- * the problems have changed. */
+/* Takes ownership of `table` as the new inventory, unless it is NULL, and adds the current devices
+ * of plugins. Returns true, and logs it, if the capacity or the problems have changed. */
 bool devices_replace(struct agent *agent, const struct device_table *table);
 /* Adds the devices to the node's capacity. The result is valid until the inventory is replaced. */
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity);
@@ -35,9 +37,14 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
 /* Chooses free devices for the pod's containers, and fills in `podspec->grants`. This reserves
  * nothing, so the pod must go to the runtime before the event loop continues. If too few are free,
  * fails with ERROR_UNAVAILABLE. If a holder is terminating, also sets the reason in `wait` to
- * DEVICES_WAIT_REASON, which does not move the pod to another node. */
-int devices_grant(struct agent *agent, struct podspec *podspec, struct pulls_wait *wait,
-                  struct error *error);
+ * DEVICES_WAIT_REASON, which does not move the pod to another node.
+ *
+ * The devices of a plugin are the exception. They stay reserved until `devices_release`, and the
+ * call fails with the reason "ContainerCreating" until the plugin has prepared them. */
+int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct podspec *podspec,
+                  struct pulls_wait *wait, struct error *error);
+/* Call it when the pod has gone to the runtime, or is dropped. */
+void devices_release(struct agent *agent, const uint8_t pod_uid[static 16]);
 /* Asserts that no active pod holds a device of `pod`. Call it just before the pod is started. */
 void devices_assert_free(const struct agent *agent, const struct runtime_pod *pod);
 

@@ -7,10 +7,10 @@
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/protobuf_tables.h"
+#include "model/encoding/protobuf_wire.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/schema/limits.h"
 #include "validation/times.h"
-#include "wire.h"
 
 #define CANNOT_READ "cannot decode the protobuf body: "
 /* Maximum values in a protobuf body. Go clients also send zeros that JSON omits, which about

@@ -1,4 +1,4 @@
-#include "wire.h"
+#include "model/encoding/protobuf_wire.h"
 
 #include <string.h>
 

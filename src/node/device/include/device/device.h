@@ -16,6 +16,7 @@ enum device_source {
     /* Container Device Interface specs in /etc/cdi and /run/cdi, versions 0.3 to 1.0
      * (https://github.com/cncf-tags/container-device-interface, SPEC.md). */
     DEVICE_SOURCE_CDI,
+    DEVICE_SOURCE_PLUGIN, /* Not found by a scan, but added afterward (device/plugins.h). */
 };
 
 struct device {

@@ -1,0 +1,168 @@
+/* Asks device plugins to prepare the devices of containers that are about to start. */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "internal.h"
+#include "model/encoding/protobuf.h"
+#include "plugin_messages.h"
+#include "plugins_internal.h"
+
+#define ALLOCATION_RETRY_MS 5000
+
+/* There is one for each kind and container of a pod that waits to start. */
+struct plugin_allocation {
+    LIST_ENTRY(plugin_allocation) in_plugins;
+    struct device_plugins *plugins;
+    struct arena arena; /* Backs the strings. */
+    const char *pod_id, *resource, *path;
+    size_t container_index;
+    struct device_holder holder;
+    struct buf devices; /* The encoded IDs. */
+    bool needs_pre_start;
+    struct grpc_connection *call; /* NULL once the plugin has finished. */
+    struct buf response;
+    struct error error;
+    uint64_t ended_ms;
+};
+
+static void free_allocation(struct plugin_allocation *allocation)
+{
+    LIST_REMOVE(allocation, in_plugins);
+    grpc_cancel(allocation->call);
+    buf_fini(&allocation->devices);
+    buf_fini(&allocation->response);
+    arena_fini(&allocation->arena);
+    mem_free(allocation);
+}
+
+/* Keeps the response to Allocate. That to PreStartContainer is empty. */
+static void on_allocation_response(void *user, struct bytes message)
+{
+    struct plugin_allocation *allocation = user;
+    if (allocation->response.size_bytes == 0)
+        buf_append(&allocation->response, message.data, message.size_bytes);
+}
+
+static void on_allocation_call_done(void *user, const struct error *error);
+
+static void call_plugin(struct plugin_allocation *allocation, const char *method,
+                        const struct buf *request)
+{
+    allocation->call = grpc_call(allocation->plugins->loop,
+                                 &(struct grpc_call_options){.path = allocation->path,
+                                                             .method = method,
+                                                             .request = bytes_of_buf(request),
+                                                             .timeout_ms = PLUGIN_CALL_MS_MAX,
+                                                             .user = allocation,
+                                                             .on_message = on_allocation_response,
+                                                             .on_done = on_allocation_call_done});
+}
+
+static void on_allocation_call_done(void *user, const struct error *error)
+{
+    struct plugin_allocation *allocation = user;
+    const struct device_plugins *plugins = allocation->plugins;
+    if (error == NULL && allocation->needs_pre_start) {
+        allocation->needs_pre_start = false;
+        call_plugin(allocation, PLUGIN_METHOD("PreStartContainer"), &allocation->devices);
+        return;
+    }
+    allocation->call = NULL;
+    allocation->error = error != NULL ? *error : ERROR_INIT;
+    allocation->ended_ms = uv_now(plugins->loop);
+    plugins->callbacks.on_allocation(plugins->callbacks.user);
+}
+
+static void begin_allocation(struct device_plugins *plugins, const struct device_request *request)
+{
+    const struct plugin *plugin = plugins->entries;
+    struct plugin_allocation *allocation = MEM_NEW(struct plugin_allocation);
+    struct arena *arena = &allocation->arena;
+    buf_auto_t message = BUF_INIT;
+    while (plugin->kind.name != request->kind->name)
+        plugin++;
+    *allocation = (struct plugin_allocation){.plugins = plugins,
+                                             .container_index = request->container_index,
+                                             .devices = BUF_INIT,
+                                             .needs_pre_start = plugin->needs_pre_start,
+                                             .response = BUF_INIT};
+    arena_init(arena, SIZE_MAX);
+    const char **names = arena_alloc(arena, request->count, sizeof(*names));
+    for (size_t i = 0; i < request->count; i++)
+        names[i] = device_copy_string(arena, request->shares[i].name);
+    allocation->holder = (struct device_holder){.names = names, .names_count = request->count};
+    allocation->pod_id = device_copy_string(arena, request->pod_id);
+    allocation->resource = device_copy_string(arena, plugin->resource);
+    allocation->path = device_copy_string(arena, buf_text(&plugin->path));
+    LIST_INSERT_HEAD(&plugins->allocations, allocation, in_plugins);
+    plugin_write_devices(request->shares, request->count, &allocation->devices);
+    model_protobuf_put_bytes(1, bytes_of_buf(&allocation->devices), &message);
+    call_plugin(allocation, PLUGIN_METHOD("Allocate"), &message);
+}
+
+/* Returns the container's allocation, unless it is for other devices or is due to be retried. */
+static struct plugin_allocation *current_allocation(struct device_plugins *plugins,
+                                                    const struct device_request *request)
+{
+    struct plugin_allocation *found;
+    LIST_FOREACH (found, &plugins->allocations, in_plugins)
+        if (strcmp(found->pod_id, request->pod_id) == 0 &&
+            found->container_index == request->container_index &&
+            strcmp(found->resource, request->kind->name) == 0)
+            break;
+    bool is_current = found != NULL && found->holder.names_count == request->count &&
+                      (found->error.code == ERROR_NONE ||
+                       uv_now(plugins->loop) - found->ended_ms < ALLOCATION_RETRY_MS);
+    for (size_t i = 0; i < request->count && is_current; i++)
+        is_current = strcmp(found->holder.names[i], request->shares[i].name) == 0;
+    if (found != NULL && !is_current)
+        free_allocation(found);
+    return is_current ? found : NULL;
+}
+
+int device_plugins_allocate(struct device_plugins *plugins, const struct device_table *table,
+                            const struct device_request *request, struct arena *arena,
+                            struct device_edits *edits, struct error *error)
+{
+    struct plugin_allocation *allocation = current_allocation(plugins, request);
+    if (allocation == NULL)
+        begin_allocation(plugins, request);
+    if (allocation == NULL || allocation->call != NULL)
+        return 0;
+    if (allocation->error.code == ERROR_NONE &&
+        plugin_read_allocation(bytes_of_buf(&allocation->response), table, arena, edits,
+                               &allocation->error) == 0)
+        return 1;
+    return error_set(error, ERROR_UNAVAILABLE, "the device plugin of %s has failed: %s",
+                     allocation->resource, allocation->error.message);
+}
+
+void device_plugins_each_reservation(const struct device_plugins *plugins, const char *pod_id,
+                                     void (*visit)(void *user, struct device_holder holder),
+                                     void *user)
+{
+    const struct plugin_allocation *allocation;
+    if (plugins == NULL)
+        return;
+    LIST_FOREACH (allocation, &plugins->allocations, in_plugins)
+        if (strcmp(allocation->pod_id, pod_id) != 0)
+            visit(user, allocation->holder);
+}
+
+void device_plugins_release(struct device_plugins *plugins, const char *pod_id)
+{
+    struct plugin_allocation *next = plugins != NULL ? LIST_FIRST(&plugins->allocations) : NULL;
+    while (next != NULL) {
+        struct plugin_allocation *allocation = next;
+        next = LIST_NEXT(allocation, in_plugins);
+        if (strcmp(allocation->pod_id, pod_id) == 0)
+            free_allocation(allocation);
+    }
+}
+
+void plugin_allocations_free(struct device_plugins *plugins)
+{
+    while (!LIST_EMPTY(&plugins->allocations))
+        free_allocation(LIST_FIRST(&plugins->allocations));
+}
