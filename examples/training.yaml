@@ -1,6 +1,6 @@
 # Distributed training with four pods. `shoal.dev/gang` starts all of them or none. Each gets RANK, WORLD_SIZE,
 # MASTER_ADDR and MASTER_PORT for torch.distributed, and the PET_* variables from which torchrun reads its options.
-# A failed pod restarts with the same rank.
+# If one pod is lost, all of them restart with the same ranks.
 apiVersion: batch/v1
 kind: Job
 metadata:

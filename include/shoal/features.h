@@ -14,5 +14,9 @@
 #define CORE_FEATURE_WAKING_CONNECTIONS 13
 /* Source volumes (docs/adr/0201). */
 #define CORE_FEATURE_SOURCE_VOLUMES 13
+/* The ranks of a gang restart together (docs/adr/0199). */
+#define CORE_FEATURE_GANG_ATTEMPTS 13
+/* The successPolicy and managedBy of Jobs (docs/adr/0200). */
+#define CORE_FEATURE_JOB_POLICIES 13
 
 #endif

@@ -38,6 +38,7 @@ static const char usage[] =
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
     "  --on-demand         send requests to a Deployment that scales to zero\n"
+    "  --gangs             run gangs of several priorities, and make their ranks fail\n"
     "  --history           let clients race for a few objects, and check that no write is lost\n"
     "  --no-api            run only the cores, and let users write to them directly\n"
     "  --scenario FILE     run the scenario in FILE (docs/development/simulator.md), once per "
@@ -92,6 +93,7 @@ enum option_id {
     SLOW,
     CRON_FORBIDS,
     ON_DEMAND,
+    GANGS,
     HISTORY,
     NO_API,
     NO_SHRINK,
@@ -120,6 +122,7 @@ static const struct option long_options[] = {
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
     {"on-demand", no_argument, NULL, ON_DEMAND},
+    {"gangs", no_argument, NULL, GANGS},
     {"history", no_argument, NULL, HISTORY},
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
@@ -223,6 +226,7 @@ static bool *flag_of(struct command *command, int id)
         [ADMISSION] = &command->options.admission,
         [RUN_ONCE] = &command->options.run_once,
         [ON_DEMAND] = &command->options.on_demand,
+        [GANGS] = &command->options.gangs,
         [REPLICAS] = &command->options.replicas,
         [SLOW] = &command->options.slow,
         [CRON_FORBIDS] = &command->options.cron_forbids,
@@ -299,6 +303,8 @@ static void print_replay(const struct sim_options *options)
         (void)fputs(" --slow", stdout);
     if (options->on_demand)
         (void)fputs(" --on-demand", stdout);
+    if (options->gangs)
+        (void)fputs(" --gangs", stdout);
     if (options->history)
         (void)fputs(" --history", stdout);
     if (options->no_api)

@@ -12,6 +12,7 @@
 #include "scenario/apps.h"
 #include "scenario/script.h"
 #include "scenario/stats.h"
+#include "workloads/gangs.h"
 
 /* Time allowed to converge after the last fault (invariants 10 and 18). It is enough for these
  * delays in a row: the isolation guard, an unconfirmed suspicion, the startup delay, declined
@@ -209,6 +210,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
         history_run(sim);
     else if (options->on_demand)
         on_demand_run(sim);
+    else if (options->gangs)
+        gangs_run(sim);
     else if (options->cron_runs > 0)
         soak_run(sim);
     else

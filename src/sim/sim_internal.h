@@ -88,6 +88,13 @@ struct sim_pod {
     struct wire_slot slot;
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
+    struct sim_rank {
+        struct sim_gang *gang; /* NULL unless workloads/gang_ranks.c plays the pod. */
+        uint32_t attempt;
+        uint64_t group;    /* The process group; 0 while the rank waits for its peers. */
+        uint64_t since_ms; /* When it started, or joined the group. */
+        bool exits, fails;
+    } rank;
 };
 RB_HEAD(sim_pods, sim_pod);
 
@@ -276,6 +283,7 @@ struct sim {
     struct sim_once *once;                 /* NULL without `options.run_once`. */
     struct sim_admission *admission;       /* NULL without `options.admission`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
+    struct sim_gangs *gangs;               /* NULL without `options.gangs`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
@@ -390,6 +398,8 @@ void request_to_api(struct sim *sim, struct sim_node *node, const struct user_wr
 void request_write(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
                    const char *manifest);
 void request_delete(struct sim *sim, struct sim_node *node, const char *key);
+/* Cordons or uncordons a running node, until its agent restarts. */
+void request_cordon(struct sim *sim, struct sim_node *node, bool cordoned);
 /* Runs until these writes have their responses, so it must not be called from an event. Returns
  * false on a violation. */
 bool requests_await(struct sim *sim);

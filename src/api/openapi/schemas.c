@@ -233,6 +233,7 @@ static const struct {
     {"PersistentVolumeClaimStatus", "shoal"},
     {"DaemonSetStatus", "pendingSlots"},
     {"DeploymentStatus", "pendingSlots"},
+    {"JobStatus", "attempt"},
     {"JobStatus", "pendingSlots"},
     {"ReplicaSetStatus", "pendingSlots"},
     {"ReplicationControllerStatus", "pendingSlots"},

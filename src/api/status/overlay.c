@@ -96,7 +96,7 @@ void status_overlay(struct api *api, const struct model_kind_info *kind, json_t 
         return;
     json_t *metadata = json_object_get(object, "metadata");
     uint64_t revision = status_revision_of(object);
-    add_fields(status_rules(kind), json_object_get(body, "status"), object);
+    add_fields(status_rules(kind, object), json_object_get(body, "status"), object);
     if (status_is_writable(kind))
         status_add_managers(object, body);
     /* The raised resourceVersion still identifies the version of the object itself. */
@@ -134,10 +134,9 @@ static json_t *owned_conditions(const json_t *shown, const json_t *stored, const
     return owned;
 }
 
-json_t *status_owned_part(const struct model_kind_info *kind, json_t *shown, json_t *stored,
+json_t *status_owned_part(const struct status_rules *rules, json_t *shown, json_t *stored,
                           json_t *written)
 {
-    const struct status_rules *rules = status_rules(kind);
     if (rules->all)
         return json_incref(written);
     json_t *kept = json_object();

@@ -6,6 +6,7 @@
 #include "base/json_foreach.h"
 #include "custom/custom.h"
 #include "model/encoding/json_field.h"
+#include "model/object/job.h"
 #include "status.h"
 
 static const char *const only_conditions[] = {NULL};
@@ -60,6 +61,8 @@ static bool fails_replaceable_pod(const json_t *pod, const json_t *status)
            strcmp(field_text(pod, "status.phase"), "Failed") != 0;
 }
 
+static const struct status_rules external_job = {.all = true, .check = external_job_check};
+
 static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.fields = pod_fields,
                         .has_addresses = true,
@@ -78,7 +81,7 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_REPLICASET] = {.fields = only_conditions},
     [MODEL_KIND_REPLICATIONCONTROLLER] = {.fields = only_conditions},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.fields = only_conditions},
-    [MODEL_KIND_JOB] = {.fields = only_conditions},
+    [MODEL_KIND_JOB] = {.fields = only_conditions, .external = &external_job},
     [MODEL_KIND_CRONJOB] = {.fields = only_conditions},
     [MODEL_KIND_RESOURCEQUOTA] = {.fields = only_conditions},
     [MODEL_KIND_PODDISRUPTIONBUDGET] = {.fields = budget_fields},
@@ -93,8 +96,11 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_PERSISTENTVOLUME] = {.fields = explanation},
 };
 
-const struct status_rules *status_rules(const struct model_kind_info *kind)
+const struct status_rules *status_rules(const struct model_kind_info *kind, const json_t *object)
 {
+    const struct status_rules *external = rules[kind->kind].external;
+    if (external != NULL && model_job_is_external(json_object_get(object, "spec")))
+        return external;
     return &rules[kind->kind];
 }
 

@@ -25,8 +25,10 @@ struct status_rules {
     void (*show)(const json_t *stored, json_t *object);
     /* Optional. Returns true if the written status is a request to delete `object`. */
     bool (*deletes)(const json_t *object, const json_t *status);
+    /* Optional. The rules for an object whose managedBy names another controller. */
+    const struct status_rules *external;
 };
-const struct status_rules *status_rules(const struct model_kind_info *kind);
+const struct status_rules *status_rules(const struct model_kind_info *kind, const json_t *object);
 bool status_is_writable(const struct model_kind_info *kind);
 /* Also true for a custom resource, whose status may have been written in another version. */
 bool status_may_be_stored(const struct model_kind_info *kind);
@@ -36,6 +38,10 @@ bool capacity_check(struct api_request *request, const struct resource_path *pat
                     const json_t *object, json_t *status);
 void capacity_keep(const json_t *shown, const json_t *stored, const json_t *written, json_t *kept);
 void capacity_show(const json_t *stored, json_t *object);
+
+/* ---- external_jobs.c: the `check` hook of a Job whose managedBy names another controller */
+bool external_job_check(struct api_request *request, const struct resource_path *path,
+                        const json_t *job, json_t *status);
 
 /* ---- overlay.c */
 /* Formats the key of the stored status of a presented object. Returns `text`. */
@@ -51,7 +57,7 @@ void status_add_managers(json_t *object, const json_t *body);
 json_t *status_as_written(struct api *api, const struct model_kind_info *kind, json_t *object);
 /* Returns the part of `written` that clients own, as a new reference. `shown` is the status as
  * clients read it now, and `stored` is the part of it that is stored. */
-json_t *status_owned_part(const struct model_kind_info *kind, json_t *shown, json_t *stored,
+json_t *status_owned_part(const struct status_rules *rules, json_t *shown, json_t *stored,
                           json_t *written);
 void status_respond_conflict(struct api_request *request, const struct resource_path *path);
 uint64_t status_revision_of(const json_t *object); /* 0 if it has no resourceVersion. */

@@ -62,5 +62,7 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
 
 /* ---- jobs.c */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
+/* The `admit` hook of Jobs and CronJobs. Rejects the fields that an older agent would ignore. */
+bool job_admit(struct api_request *request, const struct model_object *object);
 
 #endif

@@ -168,7 +168,7 @@ static bool check_identity(struct write *write)
 static bool check_status(struct write *write)
 {
     struct api_request *request = write->request;
-    const struct status_rules *rules = status_rules(write->path.kind);
+    const struct status_rules *rules = status_rules(write->path.kind, write->current);
     (void)write_keep(&write->draft, json_deep_copy(write->body));
     json_t *status = json_object_get(write->draft, "status");
     struct model_issues issues;
@@ -319,14 +319,14 @@ static bool build_next(struct write *write)
     /* No field of an older API version belongs to clients. */
     json_t *kept = old_version_of(write) != NULL
                        ? json_incref(before)
-                       : status_owned_part(write->path.kind, write->status.shown, before,
-                                           write->status.written);
+                       : status_owned_part(status_rules(write->path.kind, write->current),
+                                           write->status.shown, before, write->status.written);
     (void)write_keep(&write->status.next,
                      json_pack("{s:I, s:s, s:o}", "after",
                                (json_int_t)(status_revision_of(write->current) >> 16), "object",
                                object_key_of(write, write->key), "status", kept));
     if (old_version_of(write) == NULL && !write->path.kind->is_custom &&
-        !status_rules(write->path.kind)->has_addresses)
+        !status_rules(write->path.kind, write->current)->has_addresses)
         keep_written(write);
     bool valid =
         record_managers(write, write->status.written, write->status.next) && convert_next(write);
@@ -450,7 +450,7 @@ static bool changes_status(const struct write *write)
 
 static bool deletes_object(const struct write *write)
 {
-    const struct status_rules *rules = status_rules(write->path.kind);
+    const struct status_rules *rules = status_rules(write->path.kind, write->current);
     return rules->deletes != NULL && rules->deletes(write->current, write->status.written);
 }
 

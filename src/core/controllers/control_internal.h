@@ -195,6 +195,9 @@ struct control_workload {
     struct once_state once; /* Only for run-once workloads. */
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
     char *cron_lease;
+    bool is_gang;
+    bool knows_attempts;      /* When the gang was decoded, all nodes supported attempts. */
+    bool has_attempts;        /* It also satisfies `job_has_attempts`. */
     bool runs_parallel;       /* The Job's pods share `cron_lease`. */
     bool is_mirror;           /* The object is a Pod that mirrors a pod of another workload. */
     enum model_pod_hold hold; /* What a Pod waits for before it may be scheduled. */
@@ -430,6 +433,12 @@ struct version {
     struct model_workload decoded;     /* Owned. */
 };
 
+/* The `ended_attempt` and `ended_by_failure` of an assignment. */
+struct rank_end {
+    uint32_t attempt;
+    bool is_failure;
+};
+
 /* Options for assigning a slot to this node. */
 struct assign_options {
     uint32_t rank; /* This node's position in the slot's preference list. */
@@ -438,6 +447,7 @@ struct assign_options {
     bool decline_if_full; /* Publish a decline if the pod does not fit. */
     bool stop_first; /* This node stopped the slot's previous pod before starting the new one. */
     bool preempts;   /* The pod does not fit until pods of lower priority have stopped. */
+    struct rank_end ended;
     const uint64_t *notify_first; /* Nodes that are notified before all others. */
     size_t notify_first_count;
 };
@@ -447,7 +457,7 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
 /* Returns the slot's pods, followed by an entry that is not `present`. Free it with `mem_free`. */
 struct pod_info *slot_pods(const struct store *store, struct wire_slot slot);
 /* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
- * template, Ready, earliest start, rank. */
+ * template, a gang's latest attempt, Ready, earliest start, rank. */
 bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
 bool pod_info_is_finished(const struct pod_info *pod_info);
 /* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
@@ -510,6 +520,8 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
 /* Returns the pod's published assignment, or NULL. It is valid until the store changes. */
 const struct wire_assignment *pod_assignment(const struct reconcile_context *ctx,
                                              const struct control_pod *pod);
+/* Returns the longest grace period of the stopping pods that hold resources, or 0. O(pods). */
+uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx);
 void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_assignment *assignment);
@@ -696,8 +708,9 @@ bool run_ignores_failure(const struct control_workload *workload,
 void run_note_lost(struct control_workload *workload, uint32_t ordinal, struct instant now);
 /* Returns true if the slot of a run-to-completion workload will get no more pods. */
 bool run_has_ended(const struct control_workload *workload, uint32_t ordinal);
-/* Returns true if the pod was evicted rather than exiting by itself. */
-bool assignment_is_evicted(const struct wire_assignment *assignment);
+/* Returns true if the workload is a gang that has attempts, has not finished, and has begun no
+ * attempt after this one. */
+bool run_is_latest_attempt(const struct control_workload *workload, uint32_t attempt);
 
 /* ---- workload/specs.c */
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
@@ -749,6 +762,10 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
 /* Like `pod_assign`, with the workload's current version. */
 bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
                         uint32_t ordinal, const struct assign_options *options);
+/* Reserves the slot for the next attempt of its gang, if this node may still run it. Call this in
+ * the step that frees the resources of a rank of `attempt`. */
+void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,
+                   uint32_t ordinal, uint32_t attempt, struct rank_end ended);
 
 /* ---- lifecycle/drain.c */
 /* Stops a terminating local pod once its clients have moved elsewhere. */
@@ -809,6 +826,15 @@ void pods_free(struct control *control);
 /* ---- pods/failed.c: failed pods that give up their slots */
 /* Removes failed local pods. The last one of each slot stays visible for a while. */
 void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- pods/ranks.c: the local pods of a gang */
+/* Stops the ranks of attempts that are over. Returns true if that made `view` outdated. */
+bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
+                      const struct workload_view *view);
+/* Has a pod that could start now join its gang's next attempt. Returns true once all ranks have, or
+ * if the workload has no attempts. */
+bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
+                       const struct control_pod *pod);
 
 /* ---- pods/readiness.c */
 /* Sets the assignment's readiness from that of the pod's containers and readiness gates. */

@@ -57,6 +57,11 @@ static bool all_know_classes(void *context)
     return core_all_support(context, CORE_FEATURE_STORAGE_CLASSES);
 }
 
+static bool all_know_attempts(void *context)
+{
+    return core_all_support(context, CORE_FEATURE_GANG_ATTEMPTS);
+}
+
 struct control_view control_view_of(struct core *core)
 {
     const uint32_t congestion =
@@ -86,6 +91,7 @@ struct control_view control_view_of(struct core *core)
         .find_node = find_node,
         .has_clients = has_clients,
         .all_know_classes = all_know_classes,
+        .all_know_attempts = all_know_attempts,
         .context = core,
     };
 }

@@ -7,6 +7,7 @@
 #include "scenario/apps.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
+#include "workloads/gangs.h"
 
 TREE_GENERATE_BY_ARRAY(sim_pods, sim_pod, link, uid)
 
@@ -76,6 +77,7 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
         check_pod_started(sim, node, &assignment);
         apps_check_start(sim, node, pod);
         admission_sim_pod_started(sim, node, &assignment, effect->body);
+        ranks_started(sim, node, pod, &assignment);
         check_rollout(sim);
         sim_trace(sim, "m%u starts %.*s, slot %u of %.*s", node->index,
                   (int)assignment.pod_name.size_bytes, (const char *)assignment.pod_name.data,
@@ -107,7 +109,8 @@ void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *
     sim->stats->pods_stopped++;
     sim_trace(sim, "m%u stops pod %02x%02x: %s", node->index, effect->pod_uid[0],
               effect->pod_uid[1], (const char *)effect->text.data);
-    schedule_pod(sim, node, effect->pod_uid, SIM_POD_GONE, prng_between(&sim->prng, 1, 500));
+    schedule_pod(sim, node, effect->pod_uid, SIM_POD_GONE,
+                 prng_between(&sim->prng, 1, 500) + ranks_stopped(sim, pod, effect));
 }
 
 static void report_pod(struct sim *sim, struct sim_node *node, enum event_kind kind,
@@ -149,8 +152,9 @@ static void end_pod(struct sim *sim, struct sim_node *node, struct sim_pod *pod)
     pod->finished = true;
     pod->ready = false;
     pod->failed = jobs_has(&assignment) ? jobs_pod_fails(sim, &assignment)
-                                        : pod->late || (pod->is_cron_run && !sim->options.slow &&
-                                                        prng_below(&sim->job_prng, 8) == 0);
+                                        : pod->rank.fails || pod->late ||
+                                              (pod->is_cron_run && !sim->options.slow &&
+                                               prng_below(&sim->job_prng, 8) == 0);
     pod->late = false;
     node->used_cpu_milli -= pod->cpu_milli;
     node->used_memory_bytes -= pod->memory_bytes;

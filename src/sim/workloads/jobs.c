@@ -14,7 +14,7 @@
 #define MINUTE_MS      60000
 /* A Job may be this late if the first nodes of its preference list died or cannot write. */
 #define LATE_MS 20000
-/* Maximum failures per Job index. It is low, because each failure lengthens the backoff. */
+/* Maximum failures per Job index or gang. It is low, because each failure lengthens the backoff. */
 #define FAILURES_MAX 2
 
 bool jobs_has(const struct wire_assignment *assignment)
@@ -144,9 +144,9 @@ void jobs_pod_started(struct sim *sim, const struct sim_node *node,
 bool jobs_pod_fails(struct sim *sim, const struct wire_assignment *assignment)
 {
     struct sim_job *job = job_of(sim, assignment);
-    bool fails = job->failures[assignment->slot.ordinal] < FAILURES_MAX &&
-                 prng_below(&sim->job_prng, 4) == 0;
-    job->failures[assignment->slot.ordinal] += fails;
+    uint8_t *failures = &job->failures[job->gang > 0 ? 0 : assignment->slot.ordinal];
+    bool fails = *failures < FAILURES_MAX && prng_below(&sim->job_prng, 4) == 0;
+    *failures += fails;
     return fails;
 }
 

@@ -156,26 +156,10 @@ bool replicas_fail_over(struct sim *sim, struct sim_node *node, size_t volume, u
     return error.code == ERROR_NONE;
 }
 
-static void set_cordoned(struct sim *sim, struct sim_node *node, bool cordoned)
-{
-    struct buf encoded = BUF_INIT;
-    struct core_member self;
-    if (!core_member(node->core, node->node_id, &self) || self.record->unschedulable == cordoned)
-        return;
-    struct wire_member record = *self.record;
-    record.unschedulable = cordoned;
-    sim_trace(sim, "user %s m%u", cordoned ? "cordons" : "uncordons", node->index);
-    wire_member_encode(&record, &encoded);
-    node_step(sim, node,
-              &(struct event){.kind = EVENT_NODE_METADATA,
-                              .payload = {encoded.data, encoded.size_bytes}});
-    buf_fini(&encoded);
-}
-
 /* Stops the StatefulSet's pod until the node is uncordoned or restarts. */
 static void drain_statefulset(struct sim *sim, struct sim_node *node)
 {
-    set_cordoned(sim, node, true);
+    request_cordon(sim, node, true);
     request_delete(sim, node, "pods/default/set-0");
 }
 
@@ -183,7 +167,7 @@ static void uncordon_all(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         if (sim->nodes[i].core != NULL && !sim->nodes[i].stalled)
-            set_cordoned(sim, &sim->nodes[i], false);
+            request_cordon(sim, &sim->nodes[i], false);
 }
 
 /* ---- Faults */

@@ -168,3 +168,19 @@ void requests_free(struct sim *sim)
         free_write(LIST_FIRST(&sim->writes));
     mem_free(sim->replied);
 }
+
+void request_cordon(struct sim *sim, struct sim_node *node, bool cordoned)
+{
+    struct buf encoded = BUF_INIT;
+    struct core_member self;
+    if (!core_member(node->core, node->node_id, &self) || self.record->unschedulable == cordoned)
+        return;
+    struct wire_member record = *self.record;
+    record.unschedulable = cordoned;
+    sim_trace(sim, "user %s m%u", cordoned ? "cordons" : "uncordons", node->index);
+    wire_member_encode(&record, &encoded);
+    node_step(sim, node,
+              &(struct event){.kind = EVENT_NODE_METADATA,
+                              .payload = {encoded.data, encoded.size_bytes}});
+    buf_fini(&encoded);
+}

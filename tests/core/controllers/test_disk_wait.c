@@ -142,7 +142,7 @@ START_TEST(a_gang_does_not_start_while_a_slot_is_released_for_the_disk)
     world_cordon(&world, 1, true);
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "2"});
     world_run(&world, 200);
-    world_apply_gang(&world, 0, 2, 3);
+    world_apply_gang(&world, 0, 2, 3, "");
     world_run(&world, 1500);
     world.disk_stuck[0] = true;
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 0, .image = 1});

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "kinds/controller.h"
+#include "kinds/job.h"
+#include "kinds/job_policy.h"
 
 #define SLOTS 4
 #define NOW   UINT64_C(1000000)
@@ -159,6 +160,45 @@ START_TEST(a_work_queue_job_starts_no_pods_after_the_first_success)
 }
 END_TEST
 
+START_TEST(the_first_matching_success_rule_decides)
+{
+    static const struct model_success_rule rules[] = {
+        {"0,2", UINT32_MAX}, {"1-3", 2}, {"", 0}, {NULL, 2}};
+    static const struct {
+        const char *succeeded;
+        uint32_t rule;
+    } cases[] = {{"----", JOB_NO_RULE}, {"s---", JOB_NO_RULE}, {"s-s-", 0},
+                 {"-s-s", 1},           {"ss--", 3},           {"ssss", 0}};
+    spec.run.success_rules = rules;
+    spec.run.success_rules_count = sizeof(rules) / sizeof(rules[0]);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        for (int k = 0; k < SLOTS; k++)
+            slots[k].outcome.succeeded = cases[i].succeeded[k] == 's';
+        ck_assert_uint_eq(job_run_of(&view).success_rule, cases[i].rule);
+    }
+}
+END_TEST
+
+START_TEST(a_job_that_meets_its_success_policy_completes_once_its_pods_are_gone)
+{
+    spec.run.success_rules = &(struct model_success_rule){"0", UINT32_MAX};
+    spec.run.success_rules_count = 1;
+    slots[0].outcome.succeeded = slots[1].own.present = true;
+    view.pods.active = slots[1].count = slots[1].running = 1;
+    slots[2].outcome.failures = 7; /* A failure takes precedence until the match is recorded. */
+    ck_assert_str_eq(job_run_of(&view).result, "BackoffLimitExceeded");
+    view.progress.met_wall_ms = NOW;
+    expect_fill("wwww");
+    ck_assert_ptr_nonnull(actions[1].stop);
+    ck_assert_str_eq(reason("SuccessCriteriaMet"), "SuccessPolicy");
+    ck_assert_str_eq(reason("Complete"), "");
+    view.pods.active = slots[1].running = 0;
+    ck_assert_ptr_null(job_run_of(&view).result);
+    slots[1].count = 0;
+    ck_assert_str_eq(job_run_of(&view).result, "Complete");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/job");
@@ -171,6 +211,8 @@ int main(void)
     tcase_add_test(tcase, an_index_can_fail_independently);
     tcase_add_test(tcase, the_deadline_fails_the_job);
     tcase_add_test(tcase, a_work_queue_job_starts_no_pods_after_the_first_success);
+    tcase_add_test(tcase, the_first_matching_success_rule_decides);
+    tcase_add_test(tcase, a_job_that_meets_its_success_policy_completes_once_its_pods_are_gone);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -206,6 +206,12 @@ static bool has_clients(void *context, const struct wire_assignment *assignment)
     return world->has_clients;
 }
 
+static bool all_know_attempts(void *context)
+{
+    const struct world *world = context;
+    return !world->has_old_node;
+}
+
 static struct control_view view_of(const struct world *world, struct world_node *node)
 {
     node->members_count = 0;
@@ -232,6 +238,7 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .congestion = world->congestion,
                                  .repelled = world->repelled,
                                  .has_clients = has_clients,
+                                 .all_know_attempts = all_know_attempts,
                                  .context = (void *)(uintptr_t)world};
 }
 
@@ -545,15 +552,15 @@ void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t
     buf_fini(&text);
 }
 
-void world_apply_gang(struct world *world, size_t at, int image, uint32_t size)
+void world_apply_gang(struct world *world, size_t at, int image, uint32_t size, const char *members)
 {
     struct buf text = BUF_INIT;
     buf_printf(&text,
                "{apiVersion: batch/v1, kind: Job, metadata: {name: g, annotations: "
-               "{shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
+               "{shoal.dev/gang: 'true'}}, spec: {%s completions: %u, parallelism: %u, "
                "completionMode: Indexed, template: {spec: {restartPolicy: Never, containers: "
                "[{name: c, image: 'i:%d', resources: {requests: {cpu: 2}}}]}}}}",
-               size, size, image);
+               members, size, size, image);
     world->workload_key = "jobs.batch/default/g";
     write_object(world, at, world->workload_key, 97, &text, world->workload_uid);
     buf_fini(&text);
@@ -739,6 +746,36 @@ void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[s
     pod->ready = false;
     say_status(world, &world->nodes[index], uid, WIRE_ASSIGNMENT_STATE_FAILED, false, false);
     take_effects(world, &world->nodes[index]);
+}
+
+void world_pod_exited(struct world *world, size_t index, const uint8_t pod_uid[static 16],
+                      int exit_code)
+{
+    struct world_node *node = &world->nodes[index];
+    struct world_pod *pod = pod_of(node, pod_uid);
+    struct port port = {.world = world, .node = node};
+    const struct control_output output = output_of(&port);
+    const struct control_view view = view_of(world, node);
+    struct wire_container_status container = {.name = bytes_of("c"),
+                                              .state = WIRE_CONTAINER_STATE_TERMINATED,
+                                              .exit_code = exit_code,
+                                              .finished_wall_ms = view.now.wall_ms};
+    struct wire_assignment status = {.state = exit_code == 0 ? WIRE_ASSIGNMENT_STATE_SUCCEEDED
+                                                             : WIRE_ASSIGNMENT_STATE_FAILED,
+                                     .containers = &container,
+                                     .containers_count = 1};
+    ck_assert_ptr_nonnull(pod);
+    memcpy(status.pod_uid, pod_uid, sizeof(status.pod_uid));
+    pod->finished = true;
+    pod->ready = false;
+    control_pod_status(node->control, &view, &status, false, &output);
+    take_effects(world, node);
+}
+
+json_t *world_status(struct world *world, size_t at)
+{
+    const struct control_view view = view_of(world, &world->nodes[at]);
+    return control_status(world->nodes[at].control, &view, world->workload_uid);
 }
 
 /* Returns true if the node cannot start the pod, and reports that failure once. */

@@ -69,6 +69,7 @@ struct world {
     bool disk_stuck[WORLD_NODES_MAX];
     struct world_lease leases[WORLD_LEASES_MAX];
     uint32_t congestion;
+    bool has_old_node;                     /* Some node does not support the attempts of gangs. */
     bool no_majority;                      /* The lease voters do not respond. */
     bool extends_leases;                   /* Grants have a ballot. */
     uint64_t extended_ms;                  /* When a node last asked for an extension. */
@@ -132,8 +133,10 @@ void world_label(struct world *world, size_t per_zone);
 /* Writes the StatefulSet "s". `members` holds spec fields, each followed by a comma. */
 void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t replicas,
                              const char *members);
-/* Writes the Job "g", a gang of `size` pods that request 2 CPUs each. */
-void world_apply_gang(struct world *world, size_t at, int image, uint32_t size);
+/* Writes the Job "g", a gang of `size` pods that request 2 CPUs each. `members` holds spec fields,
+ * each followed by a comma. */
+void world_apply_gang(struct world *world, size_t at, int image, uint32_t size,
+                      const char *members);
 /* Makes the node announce to all peers that its pods should move away. */
 void world_repel(struct world *world, size_t index);
 /* Cordons or uncordons the node. */
@@ -162,6 +165,11 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
 /* Reports that the pod was evicted. All its containers have terminated, but the pod still
  * exists. */
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
+/* Reports that the pod's container has exited now. */
+void world_pod_exited(struct world *world, size_t index, const uint8_t pod_uid[static 16],
+                      int exit_code);
+/* Returns the status of the most recently applied workload at node `at`, as a new reference. */
+json_t *world_status(struct world *world, size_t at);
 struct wire_resources world_allocated(const struct world *world, size_t index);
 
 /* Handles a lease request from the controller. Defined in voters.c. */

@@ -236,7 +236,8 @@ jobs.v1.batch:
         template:
           metadata: {labels: {queue: a}, annotations: {workload: b}}
           spec: {nodeSelector: {disk: ssd}, tolerations: [{operator: Exists}]}
-  mutate: [full]
+    managed-by: {spec: {managedBy: example.com/queue}}
+  mutate: [full, success-policy, managed-by]
   variants:
     always-restarts: {spec: {template: {spec: {restartPolicy: Always}}}}
     no-labels: {metadata: {labels: null}}
@@ -252,6 +253,16 @@ jobs.v1.batch:
         activeDeadlineSeconds: 100
         ttlSecondsAfterFinished: 100
         podFailurePolicy: {rules: [{action: FailJob, onExitCodes: {operator: In, values: [1]}}]}
+    success-policy:
+      spec: &success-policy
+        completions: 4
+        completionMode: Indexed
+        successPolicy: {rules: [{succeededIndexes: "0,2-3", succeededCount: 2}]}
+    success-count-too-high: {spec: {<<: *success-policy, successPolicy: {rules: [{succeededCount: 5}]}}}
+    success-indexes-unordered: {spec: {<<: *success-policy, successPolicy: {rules: [{succeededIndexes: "2,1"}]}}}
+    success-rule-empty: {spec: {<<: *success-policy, successPolicy: {rules: [{}]}}}
+    success-policy-not-indexed: {spec: {successPolicy: {rules: [{succeededCount: 1}]}}}
+    managed-by: {spec: {managedBy: example.com/queue}}
 
 cronjobs.v1.batch:
   object: {spec: {schedule: "0 0 1 1 *", jobTemplate: {spec: {template: *job-template}}}}

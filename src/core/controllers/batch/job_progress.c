@@ -3,8 +3,13 @@
 #include <string.h>
 
 #include "kinds/job.h"
+#include "kinds/job_policy.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
 #include "objects/object_controller.h"
+#include "workload/attempts.h"
 
 /* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */
 #define RECORDED_MS 1000
@@ -25,23 +30,34 @@ static json_t *failures_of(const struct workload_view *workload)
     return list;
 }
 
+static json_t *met_of(const struct workload_view *workload, const struct job_run *run)
+{
+    const wall_ms_t met_wall_ms = workload->progress.met_wall_ms;
+    if (run->success_rule == JOB_NO_RULE)
+        return NULL;
+    return json_pack("{s:I, s:I}", "at",
+                     (json_int_t)(met_wall_ms != 0 ? met_wall_ms : workload->now.wall_ms), "rule",
+                     (json_int_t)run->success_rule);
+}
+
 static json_t *document_of(const struct workload_view *workload, const struct job_run *run,
                            const char *name)
 {
     const struct run_progress *progress = &workload->progress;
     wall_ms_t started = progress->started_wall_ms, ended = progress->ended_wall_ms;
-    if (workload->spec->run.suspended && run->result == NULL)
+    if (workload->spec->run.suspended && !run->is_decided)
         started = 0;
     else if (started == 0)
         started = workload->now.wall_ms;
     if (run->result != NULL && ended == 0)
         ended = workload->now.wall_ms;
-    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:o, s:o}", "apiVersion",
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:o, s:o, s:o*, s:o*}", "apiVersion",
                      "shoal.dev/v1", "kind", "JobProgress", "metadata", "name", name, "namespace",
                      workload->spec->namespace_name, "started", (json_int_t)started, "ended",
                      (json_int_t)ended, "result", run->result != NULL ? run->result : "",
                      "succeeded", job_completed_indexes(workload), "failures",
-                     failures_of(workload));
+                     failures_of(workload), "met", met_of(workload, run), "gang",
+                     attempts_record(&progress->gang));
 }
 
 /* Builds the headless Service through which the pods of a gang-scheduled Job reach its first pod.
@@ -54,33 +70,57 @@ static json_t *service_of(const struct model_workload *spec)
                      "batch.kubernetes.io/job-name", spec->name);
 }
 
+/* Returns the result that another controller has written to the Job's status, or NULL. */
+static const char *external_result(const struct object_view *view)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct store_object *stored =
+        model_status_key_of(view->object->key, view->object->uid, key)
+            ? store_object(view->store, key)
+            : NULL;
+    json_auto_t *json = stored != NULL ? model_body_parse(stored->body) : NULL;
+    if (strcmp(field_condition(json, "Complete"), "True") == 0)
+        return RESULT_COMPLETE;
+    return strcmp(field_condition(json, "Failed"), "True") == 0 ? "Failed" : NULL;
+}
+
+/* Returns true if the Job has finished. */
+static bool record_progress(const struct object_view *view, const struct object_writer *writer)
+{
+    const struct workload_view *workload = view->workload;
+    const struct model_job *spec = &workload->spec->run;
+    struct job_run run = job_run_of(workload);
+    struct model_key key;
+    /* The time to live and a CronJob need the result of an external Job, and nothing else. */
+    if (spec->is_external)
+        run.result = external_result(view);
+    if ((spec->is_external && run.result == NULL) || !model_key_parse(view->object->key, &key))
+        return false;
+    const struct model_key job = key;
+    model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
+    json_t *service = spec->gang && !spec->is_external ? service_of(workload->spec) : NULL;
+    json_t *document = document_of(workload, &run, key.name);
+    if (run.result != NULL)
+        termination_write_last(view->store, view->object->uid,
+                               strcmp(run.result, RESULT_COMPLETE) == 0, document);
+    if (spec->has_results)
+        termination_write_all(view->store, &job, view->object->uid, document);
+    object_write(writer, document, false);
+    if (service != NULL)
+        object_write(writer, service, false);
+    return run.result != NULL;
+}
+
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     const struct workload_view *workload = view->workload;
     if (workload == NULL)
         return BOOT_MS_NEVER;
-    const struct job_run run = job_run_of(workload);
     int64_t ttl_seconds = workload->spec->run.ttl_seconds;
     wall_ms_t ended_wall_ms = workload->progress.ended_wall_ms;
-    if (ended_wall_ms == 0) {
-        struct model_key key;
-        if (!model_key_parse(view->object->key, &key))
-            return BOOT_MS_NEVER;
-        const struct model_key job = key;
-        model_progress_key(&key, MODEL_KIND_JOBPROGRESS, view->object->uid);
-        json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
-        boot_ms_t now_boot_ms = view->now.boot_ms;
-        json_t *document = document_of(workload, &run, key.name);
-        if (run.result != NULL)
-            termination_write_last(view->store, view->object->uid,
-                                   strcmp(run.result, RESULT_COMPLETE) == 0, document);
-        if (workload->spec->run.has_results)
-            termination_write_all(view->store, &job, view->object->uid, document);
-        object_write(writer, document, false);
-        if (service != NULL)
-            object_write(writer, service, false);
-        return run.result != NULL && ttl_seconds >= 0 ? now_boot_ms + RECORDED_MS : BOOT_MS_NEVER;
-    }
+    if (ended_wall_ms == 0)
+        return record_progress(view, writer) && ttl_seconds >= 0 ? view->now.boot_ms + RECORDED_MS
+                                                                 : BOOT_MS_NEVER;
     if (ttl_seconds < 0)
         return BOOT_MS_NEVER;
     wall_ms_t over_wall_ms = ended_wall_ms + (uint64_t)ttl_seconds * 1000;

@@ -46,6 +46,7 @@ struct pod_info {
     wall_ms_t created_wall_ms;
     wall_ms_t ready_wall_ms;
     uint32_t rank;
+    uint32_t attempt; /* The attempt of its gang that the pod has joined, or 0. */
 };
 
 /* Placeholder node ID for pods that are on different nodes. */
@@ -103,6 +104,22 @@ struct adopted {
     boot_ms_t changes_boot_ms; /* When the next pod reaches minReadySeconds, or BOOT_MS_NEVER. */
 };
 
+/* What this node knows of a gang's attempts, which are numbered from 1 (workload/attempts.c). */
+struct gang_attempts {
+    bool applies; /* False if ranks restart on their own; see `job_has_attempts`. */
+    /* The last attempt in which a rank started, the last that a node has ended, and the last whose
+     * end is counted in `outcome`. They never decrease. */
+    uint32_t begun, ended, counted;
+    struct slot_outcome outcome; /* The failures of the gang as a whole. */
+    /* When `begun` is over for lack of a rank; BOOT_MS_NEVER while it has all of them. */
+    boot_ms_t over_boot_ms;
+    /* Until this time, the gang keeps its reservations even if some ranks have no node. */
+    boot_ms_t keep_until_boot_ms;
+    bool has_failed; /* A rank of `begun` has failed. */
+    bool is_placed;  /* Each slot has a pod that has not started, and no rank runs. */
+    bool is_joined;  /* These pods have all joined the attempt after `begun`. */
+};
+
 #define RUN_RESULT_BYTES 32
 
 /* The progress of a run-to-completion workload, as recorded by its controller
@@ -112,6 +129,10 @@ struct run_progress {
     wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */
     wall_ms_t ended_wall_ms;   /* When the workload finished; 0 if it has not. */
     char result[RUN_RESULT_BYTES]; /* "Complete", the failure reason, or "" if not finished. */
+    /* When the successPolicy was met, or 0, and the index of the rule that matched. */
+    wall_ms_t met_wall_ms;
+    uint32_t met_rule;
+    struct gang_attempts gang;
 };
 
 struct workload_view {

@@ -3,11 +3,13 @@
  *
  * Progress is recorded in a JobProgress object. The pods of a finished Job stop only after that
  * object records the result, so that all nodes agree on it. */
+#include <stdio.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "base/minmax.h"
+#include "kinds/gang.h"
 #include "kinds/job.h"
+#include "kinds/job_policy.h"
 #include "model/encoding/json_field.h"
 #include "state/index_ranges.h"
 
@@ -35,23 +37,9 @@ static uint32_t slots(const struct model_workload *spec)
     return spec->replicas;
 }
 
-static bool job_has_retries(const struct model_job *spec)
-{
-    return spec->retries > 0 && spec->retries_per_index > 0;
-}
-
-enum model_failure_action job_disruption_action(const struct model_job *spec)
-{
-    for (size_t i = 0; i < spec->rules_count; i++)
-        if (spec->rules[i].on_disruption)
-            return spec->rules[i].action;
-    return job_has_retries(spec) ? MODEL_FAILURE_IGNORE : MODEL_FAILURE_COUNT;
-}
-
 static bool runs_once(const struct model_workload *spec)
 {
-    return !job_has_retries(&spec->run) &&
-           job_disruption_action(&spec->run) != MODEL_FAILURE_IGNORE;
+    return !spec->run.is_external && job_runs_once(&spec->run);
 }
 
 /* Appends job-x8k2p, or job-3-x8k2p for an Indexed Job. */
@@ -74,22 +62,64 @@ static bool index_failed(const void *context, uint32_t ordinal)
            (outcome->given_up || outcome->failures > workload->spec->run.retries_per_index);
 }
 
-static const char *result_of(const struct workload_view *workload, const struct job_run *run)
+static bool has_succeeded(const void *context, uint32_t ordinal)
+{
+    const struct workload_view *workload = context;
+    return workload->slots[ordinal].outcome.succeeded;
+}
+
+/* Returns true if the slot needs no further pod. A gang's next attempt runs all ranks again. */
+static bool slot_is_done(const struct workload_view *workload, const struct slot_assignments *slot)
+{
+    const struct gang_attempts *gang = &workload->progress.gang;
+    return slot->outcome.succeeded &&
+           (!gang->applies || gang_is_running(gang, workload->now.boot_ms));
+}
+
+static uint32_t count_terminating(const struct workload_view *workload)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        count += workload->slots[i].count - workload->slots[i].running;
+    return count;
+}
+
+static const char *failure_of(const struct workload_view *workload, const struct job_run *run)
 {
     const struct model_job *spec = &workload->spec->run;
-    bool complete = spec->any_completes ? run->succeeded > 0 && workload->pods.active == 0
-                                        : run->succeeded >= spec->completions;
-    if (complete)
-        return RESULT_COMPLETE;
+    /* A gang cannot continue without one of its indexes. */
+    const uint32_t retries =
+        spec->gang ? (uint32_t)min_u64(spec->retries, spec->retries_per_index) : spec->retries;
     if (workload->progress.given_up)
         return "PodFailurePolicy";
-    if (run->failures + workload->pods.restarts > spec->retries)
+    if (run->failures + workload->pods.restarts > retries)
         return "BackoffLimitExceeded";
     if (run->failed_indexes > spec->failed_indexes_max)
         return "MaxFailedIndexesExceeded";
     if (run->failed_indexes > 0 && run->succeeded + run->failed_indexes >= spec->completions)
         return "FailedIndexes";
     return run->deadline_boot_ms <= workload->now.boot_ms ? "DeadlineExceeded" : NULL;
+}
+
+/* As in Kubernetes, a failure takes precedence over the successPolicy, unless it comes later. */
+static void decide_result(const struct workload_view *workload, struct job_run *run)
+{
+    const struct model_job *spec = &workload->spec->run;
+    const struct run_progress *progress = &workload->progress;
+    const bool is_complete = spec->any_completes ? run->succeeded > 0 && workload->pods.active == 0
+                                                 : run->succeeded >= spec->completions;
+    run->success_rule = progress->met_wall_ms != 0 ? progress->met_rule : JOB_NO_RULE;
+    if (progress->result[0] != '\0') {
+        run->result = progress->result;
+        return;
+    }
+    if (run->success_rule == JOB_NO_RULE && !is_complete)
+        run->result = failure_of(workload, run);
+    if (run->success_rule == JOB_NO_RULE && run->result == NULL)
+        run->success_rule = job_success_rule(spec, workload->slots_count, has_succeeded, workload);
+    if (is_complete || (run->success_rule != JOB_NO_RULE &&
+                        workload->pods.active + count_terminating(workload) == 0))
+        run->result = RESULT_COMPLETE;
 }
 
 struct job_run job_run_of(const struct workload_view *workload)
@@ -102,13 +132,19 @@ struct job_run job_run_of(const struct workload_view *workload)
         run.failures += workload->slots[i].outcome.failures;
         run.failed_indexes += index_failed(workload, i);
     }
+    run.failures += progress->gang.outcome.failures;
+    /* The first failure ends such a gang. The other ranks failed because they lost a peer. */
+    if (workload->spec->run.gang && !job_has_attempts(&workload->spec->run) &&
+        progress->gang.outcome.failures == 0)
+        run.failures = (uint32_t)min_u64(run.failures, 1);
     if (workload->spec->run.has_deadline && progress->started_wall_ms > 0) {
         wall_ms_t end_wall_ms = progress->started_wall_ms + deadline_ms;
         run.deadline_boot_ms =
             workload->now.boot_ms +
             (end_wall_ms > workload->now.wall_ms ? end_wall_ms - workload->now.wall_ms : 0);
     }
-    run.result = progress->result[0] != '\0' ? progress->result : result_of(workload, &run);
+    decide_result(workload, &run);
+    run.is_decided = run.result != NULL || run.success_rule != JOB_NO_RULE;
     return run;
 }
 
@@ -133,9 +169,11 @@ static const char *why_stop(const struct workload_view *workload,
         return NULL;
     if (workload->progress.result[0] != '\0')
         return "the Job has finished";
+    if (workload->progress.met_wall_ms != 0)
+        return "the Job has met its successPolicy";
     if (workload->spec->run.suspended)
         return "the Job is suspended";
-    if (slot->outcome.succeeded)
+    if (slot_is_done(workload, slot))
         return "another pod has completed this slot";
     /* This node's view may be incomplete, and a pod that runs only once could not be replaced. */
     if (runs_once(workload->spec) && slot->own.state != WIRE_ASSIGNMENT_STATE_INTENT)
@@ -148,11 +186,11 @@ static const char *why_idle(const struct workload_view *workload, const struct j
 {
     const struct model_job *spec = &workload->spec->run;
     const struct slot_assignments *slot = &workload->slots[ordinal];
-    if (run->result != NULL)
+    if (run->is_decided)
         return "the Job has finished";
     if (spec->suspended)
         return "the Job is suspended";
-    if (slot->outcome.succeeded || (spec->any_completes && run->succeeded > 0))
+    if (slot_is_done(workload, slot) || (spec->any_completes && run->succeeded > 0))
         return "the slot is complete";
     if (index_failed(workload, ordinal))
         return "the index has failed";
@@ -163,82 +201,32 @@ static const char *why_idle(const struct workload_view *workload, const struct j
 
 static bool is_finished(const struct workload_view *workload)
 {
-    return job_run_of(workload).result != NULL;
+    return job_run_of(workload).is_decided;
 }
 
-/* ---- Gang scheduling */
-
-/* The pods of a gang start only when all of them are assigned or finished. Waiting pods reserve
- * their resources, but release them after a timeout, so that two partly placed gangs cannot
- * deadlock. The times below count from the start of each attempt, which all nodes derive from the
- * Job's start time. */
-#define GANG_GATHER_MS          10000 /* Slots are assigned until this time. */
-#define GANG_START_MS_MAX       13000 /* Pods may start until this time. */
-#define GANG_HOLD_MS            15000 /* Assignments are released at this time. */
-#define GANG_PAUSE_MS           10000 /* Minimum pause between attempts; jitter can double it. */
-#define GANG_CYCLE_MS(pause_ms) (GANG_HOLD_MS + (pause_ms))
-
-struct gang {
-    bool begun;               /* Some pod has started or succeeded. */
-    bool complete;            /* Every pod is assigned. */
-    uint64_t at_ms, pause_ms; /* Time into the current attempt, and length of the pause after it. */
-};
-
-static struct gang gang_of(const struct workload_view *workload)
+/* A gang backs off only if its last attempt failed. */
+static boot_ms_t gang_retry_at(const struct gang_attempts *gang)
 {
-    const char *name = workload->spec->name;
-    wall_ms_t started = workload->progress.started_wall_ms;
-    struct gang gang = {.complete = true,
-                        .pause_ms = GANG_PAUSE_MS + hash64(name, strlen(name), 0) % GANG_PAUSE_MS};
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        const struct slot_assignments *slot = &workload->slots[i];
-        bool runs = slot->best.present && slot->best.state != WIRE_ASSIGNMENT_STATE_INTENT;
-        gang.begun = gang.begun || runs || slot->outcome.succeeded;
-        gang.complete = gang.complete && (slot->best.present || slot->outcome.succeeded);
-    }
-    if (started > 0 && workload->now.wall_ms > started)
-        gang.at_ms = (workload->now.wall_ms - started) % GANG_CYCLE_MS(gang.pause_ms);
-    return gang;
+    return gang->counted == gang->begun ? retry_at(&gang->outcome) : 0;
 }
 
 static bool may_start(const struct workload_view *workload)
 {
-    if (!workload->spec->run.gang)
-        return true;
-    const struct gang gang = gang_of(workload);
-    return gang.complete && (gang.begun || gang.at_ms < GANG_START_MS_MAX);
-}
-
-/* Applies the gang's current phase to `actions`. Returns when the next phase begins. */
-static boot_ms_t apply_gang_phase(const struct workload_view *workload, struct slot_action *actions)
-{
-    const struct gang gang = gang_of(workload);
-    const uint64_t ends_ms[] = {GANG_GATHER_MS, GANG_START_MS_MAX, GANG_HOLD_MS,
-                                GANG_CYCLE_MS(gang.pause_ms)};
-    size_t phase = 0;
-    while (gang.at_ms >= ends_ms[phase])
-        phase++;
-    if (gang.begun)
-        return BOOT_MS_NEVER;
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
-        if (phase > 0)
-            actions[i].fill = SLOT_FILL_WAIT;
-        if (phase == 3 && actions[i].stop == NULL && workload->slots[i].own.present)
-            actions[i].stop = "not all pods of the gang could be scheduled";
-    }
-    return workload->now.boot_ms + ends_ms[phase] - gang.at_ms;
+    return !workload->spec->run.gang ||
+           (gang_may_start(workload, gang_retry_at(&workload->progress.gang)) &&
+            !workload->spec->run.suspended && !job_run_of(workload).is_decided);
 }
 
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
     const struct model_job *spec = &workload->spec->run;
     const struct job_run run = job_run_of(workload);
-    boot_ms_t next_boot_ms = run.result == NULL ? run.deadline_boot_ms : BOOT_MS_NEVER;
-    bool none = spec->suspended || run.result != NULL || (spec->any_completes && run.succeeded > 0);
+    boot_ms_t next_boot_ms = run.is_decided ? BOOT_MS_NEVER : run.deadline_boot_ms;
+    bool none = spec->suspended || run.is_decided || (spec->any_completes && run.succeeded > 0);
     uint32_t before = 0; /* The number of earlier unfinished slots. */
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_assignments *slot = &workload->slots[i];
-        bool over = slot->outcome.succeeded || index_failed(workload, i);
+        bool over = slot_is_done(workload, slot) || index_failed(workload, i);
         bool too_many = !over && before >= spec->parallelism;
         boot_ms_t retry_boot_ms = retry_at(&slot->outcome);
         bool pauses = retry_boot_ms > workload->now.boot_ms;
@@ -252,17 +240,12 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         before += !over;
     }
     if (spec->gang && !none)
-        next_boot_ms = min_u64(next_boot_ms, apply_gang_phase(workload, actions));
+        next_boot_ms = min_u64(
+            next_boot_ms, gang_decide(workload, gang_retry_at(&workload->progress.gang), actions));
     return next_boot_ms;
 }
 
 /* ---- Status */
-
-static bool has_succeeded(const void *context, uint32_t ordinal)
-{
-    const struct workload_view *workload = context;
-    return workload->slots[ordinal].outcome.succeeded;
-}
 
 json_t *job_completed_indexes(const struct workload_view *workload)
 {
@@ -285,20 +268,35 @@ static void set_end(json_t *status, const struct run_progress *progress, const c
     add_condition(status, early_type, reason, message, progress->ended_wall_ms);
 }
 
+static void set_success(json_t *status, const struct run_progress *progress, bool is_complete)
+{
+    char message[48];
+    (void)snprintf(message, sizeof(message), "Matched rules at index %u", progress->met_rule);
+    add_condition(status, "SuccessCriteriaMet", "SuccessPolicy", message, progress->met_wall_ms);
+    if (is_complete)
+        add_condition(status, "Complete", "SuccessPolicy", message, progress->ended_wall_ms);
+}
+
 static void status(const struct workload_view *workload, json_t *status)
 {
     const struct job_run run = job_run_of(workload);
     const struct run_progress *progress = &workload->progress;
+    if (workload->spec->run.is_external)
+        return;
     bool complete = strcmp(progress->result, RESULT_COMPLETE) == 0;
     bool suspended = workload->spec->run.suspended && progress->result[0] == '\0';
-    json_auto_t *counts = json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:{}}", "active", (json_int_t)workload->pods.active, "ready",
-        (json_int_t)workload->pods.ready, "succeeded", (json_int_t)run.succeeded, "failed",
-        (json_int_t)run.failures, "terminating", (json_int_t)0, "uncountedTerminatedPods");
+    json_auto_t *counts =
+        json_pack("{s:I, s:I, s:I, s:I, s:I, s:{}}", "active", (json_int_t)workload->pods.active,
+                  "ready", (json_int_t)workload->pods.ready, "succeeded", (json_int_t)run.succeeded,
+                  "failed", (json_int_t)run.failures, "terminating",
+                  (json_int_t)(progress->result[0] == '\0' ? count_terminating(workload) : 0),
+                  "uncountedTerminatedPods");
     (void)json_object_update(status, counts);
     field_set_time(status, "startTime", progress->started_wall_ms);
     if (complete)
         field_set_time(status, "completionTime", progress->ended_wall_ms);
+    if (progress->gang.begun > 0)
+        (void)json_object_set_new(status, "attempt", json_integer(progress->gang.begun));
     if (workload->spec->run.indexed)
         (void)json_object_set_new(status, "completedIndexes", job_completed_indexes(workload));
     if (workload->spec->run.retries_per_index != UINT32_MAX)
@@ -308,7 +306,9 @@ static void status(const struct workload_view *workload, json_t *status)
         add_condition(status, "Suspended", "JobSuspended", "Job suspended",
                       workload->generation > 1 ? workload->written_wall_ms
                                                : workload->created_wall_ms);
-    if (complete)
+    if (progress->met_wall_ms != 0)
+        set_success(status, progress, complete);
+    else if (complete)
         set_end(status, progress, "Complete", "SuccessCriteriaMet", "CompletionsReached",
                 "Reached expected number of succeeded pods");
     for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)

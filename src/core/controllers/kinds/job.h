@@ -10,12 +10,13 @@
 struct job_run {
     uint32_t succeeded, failures, failed_indexes;
     const char *result; /* NULL until the Job has finished. */
+    /* The rule of the successPolicy that is met, or JOB_NO_RULE. The Job then finishes once its
+     * remaining pods have stopped. */
+    uint32_t success_rule;
+    bool is_decided; /* The Job has finished or met its successPolicy, and starts no more pods. */
     boot_ms_t deadline_boot_ms;
 };
 struct job_run job_run_of(const struct workload_view *workload);
-/* Returns what a disrupted pod means for the Job. Without a podFailurePolicy rule, it counts as a
- * failure only if the Job has no retries (docs/adr/0049). */
-enum model_failure_action job_disruption_action(const struct model_job *spec);
 /* Returns a new JSON string such as "0-5,7". */
 json_t *job_completed_indexes(const struct workload_view *workload);
 

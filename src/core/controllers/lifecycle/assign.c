@@ -177,6 +177,8 @@ static bool assign(const struct reconcile_context *ctx, struct control_workload 
         .workload_key = bytes_of_string(workload->key),
         .rank = options->rank,
         .replaces_stopped = options->stop_first,
+        .ended_attempt = options->ended.attempt,
+        .ended_by_failure = options->ended.is_failure,
         .node_deaths = deaths_known(workload, ctx->view->now.boot_ms),
         .labels_hash = self != NULL ? node_labels_hash(self->record) : 0,
         .state = WIRE_ASSIGNMENT_STATE_INTENT,
@@ -242,4 +244,22 @@ bool pod_assign_current(const struct reconcile_context *ctx, struct control_work
     struct version version;
     return version_current(ctx->view, workload, &version) &&
            pod_assign(ctx, workload, &version, ordinal, options);
+}
+
+void pod_keep_rank(const struct reconcile_context *ctx, struct control_workload *workload,
+                   uint32_t ordinal, uint32_t attempt, struct rank_end ended)
+{
+    const struct control_member *self = member_of(ctx->view, ctx->control->config.node);
+    version_auto_t version = {.spec = NULL};
+    if (!run_is_latest_attempt(workload, attempt) || self == NULL || ctx->view->leaving ||
+        workload->deleted || workload->terminating || !workload_has_slot(workload, ordinal) ||
+        slot_declined(ctx, workload, ordinal, self->node))
+        return;
+    WORKLOAD_PODS_FOREACH (pod, workload)
+        if (pod->ordinal == ordinal && pod_is_active(pod))
+            return;
+    if (version_current(ctx->view, workload, &version) && !version.spec->run.suspended &&
+        place_eligible(version.spec, self->record) == PLACE_ELIGIBLE)
+        (void)pod_assign(ctx, workload, &version, ordinal,
+                         &(struct assign_options){.ended = ended});
 }

@@ -29,11 +29,15 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
     const struct wire_assignment *now =
         store_assignment(ctx->view->store, control->config.node, pod->uid);
     struct control_workload *workload = pod->workload;
+    struct rank_end ended = {.attempt = 0};
+    uint32_t attempt = 0;
     release_resources(control, pod->uid);
     once_note_gone(pod);
     fencing_note_stop(control, pod);
     if (now != NULL) {
         struct wire_assignment assignment = *now;
+        ended = (struct rank_end){now->ended_attempt, now->ended_by_failure};
+        attempt = pod->state != POD_ASSIGNED && !pod_is_finished(pod) ? now->attempt : 0;
         history_persist(ctx, workload, now);
         if (status != NULL && status->containers_count > 0) {
             assignment.containers = status->containers;
@@ -50,6 +54,8 @@ void pod_gone(const struct reconcile_context *ctx, struct control_pod *pod,
         (void)pod_assign_current(
             ctx, workload, ordinal,
             &(struct assign_options){.decline_if_full = true, .stop_first = true});
+    else
+        pod_keep_rank(ctx, workload, ordinal, attempt, ended);
 }
 
 void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, const char *reason,

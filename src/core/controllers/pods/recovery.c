@@ -1,5 +1,6 @@
 /* Recovers the pods that this node had before it or its agent restarted (proto/placement.md 7). */
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "control_internal.h"
@@ -71,8 +72,14 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     spec_of_assignment(assignment, extended, &names, &bare);
     const struct model_workload *spec = version.spec != NULL ? version.spec : &bare;
     struct control_pod *pod = NULL;
-    if (is_finished(assignment) ||
-        place_allocator_admit(&control->allocator, assignment->pod_uid, spec, is_running, reason)) {
+    /* A gang keeps its reservation while the pods that it preempted are still stopping. */
+    const bool preempts = workload->is_gang && workload->preempts && !is_running &&
+                          assignment->state == WIRE_ASSIGNMENT_STATE_INTENT &&
+                          !place_allocator_fits(&control->allocator, spec, reason) &&
+                          string_has_prefix(reason, PLACE_SHORTAGE_PREFIX) &&
+                          pods_stopping_grace_ms(ctx) > 0;
+    if (is_finished(assignment) || place_allocator_admit(&control->allocator, assignment->pod_uid,
+                                                         spec, is_running || preempts, reason)) {
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)
@@ -82,6 +89,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
             pod->state = is_finished(assignment) ? POD_FINISHED
                          : is_running            ? POD_STARTED
                                                  : POD_ASSIGNED;
+        pod->preempts = preempts;
         pod->finished_boot_ms = ctx->view->now.boot_ms;
         pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
         if (version.spec != NULL)
@@ -133,6 +141,8 @@ void control_adopt(struct control *control, const struct control_view *view,
     struct wire_assignment adopted = *assignment;
     adopted.adopted = true;
     adopted.ready_wall_ms = last != NULL ? last->ready_wall_ms : 0;
+    adopted.ended_attempt = (last != NULL ? last : assignment)->ended_attempt;
+    adopted.ended_by_failure = (last != NULL ? last : assignment)->ended_by_failure;
     pod_apply_status(&ctx, pod, &adopted, status);
     pod_publish(&ctx, &adopted, NULL, 0);
     if (is_finished(&adopted))
@@ -140,6 +150,9 @@ void control_adopt(struct control *control, const struct control_view *view,
     else if (last != NULL && last->state == WIRE_ASSIGNMENT_STATE_STOPPING &&
              adopted.state != WIRE_ASSIGNMENT_STATE_STOPPING)
         stop_again(&ctx, pod, last);
+    if (adopted.state == WIRE_ASSIGNMENT_STATE_FAILED && last != NULL && !is_finished(last))
+        pod_keep_rank(&ctx, pod->workload, pod->ordinal, adopted.attempt,
+                      (struct rank_end){.attempt = 0});
 }
 
 /* Returns true if the slot has already run a newer version than `assignment`. */
@@ -197,6 +210,7 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.ready_wall_ms = 0;
         resumed.ip = (struct bytes){.data = NULL};
         resumed.containers_count = 0;
+        resumed.attempt = 0; /* It may have run, and must not start alone in the same attempt. */
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
         resumed.reason = bytes_of_string("Restarting");
         resumed.message = bytes_of_string("the node restarted");

@@ -102,6 +102,7 @@ void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
     assignment.template_hash = workload->template_hash;
     assignment.object_generation = workload->generation;
     assignment.wants_move = false;
+    assignment.attempt = assignment.ended_attempt = 0;
     assignment.admission = assignment.mutation = assignment.images_hash = 0;
     pod_publish(ctx, &assignment, NULL, 0);
 }

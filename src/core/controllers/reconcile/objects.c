@@ -200,6 +200,10 @@ void control_object_written(struct control *control, const struct store *store, 
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);
     }
+    /* Another controller may have finished a Job (batch/job_progress.c). */
+    if (object != NULL && model_status_is_key(key) && model_status_subject(object->body, target) &&
+        model_key_kind(target) == object_controller_job.kind)
+        mark_key(&marking, target);
     if (kind != NULL && kind->standalone)
         pending_key_changed(control, store, key, now.boot_ms);
     if (kind != NULL && kind->affects_priority)

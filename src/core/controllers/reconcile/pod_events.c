@@ -3,6 +3,7 @@
 
 #include "control_internal.h"
 #include "controllers/control.h"
+#include "kinds/job_policy.h"
 #include "lifecycle/lease_stops.h"
 #include "lifecycle/phase.h"
 #include "scheduling/scheduling.h"
@@ -60,8 +61,8 @@ void control_pod_status(struct control *control, const struct control_view *view
         return;
     struct wire_assignment assignment = *now;
     pod_apply_status(&ctx, pod, &assignment, status);
-    if (assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod_is_finished(pod) &&
-        slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
+    const bool fails = assignment.state == WIRE_ASSIGNMENT_STATE_FAILED && !pod_is_finished(pod);
+    if (fails && slot_is_released(pod->workload, assignment.state) && was_evicted(pod, status))
         decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
     if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment.state == WIRE_ASSIGNMENT_STATE_FAILED)
@@ -77,6 +78,9 @@ void control_pod_status(struct control *control, const struct control_view *view
                      pod->uid);
     if (has_new_images)
         record_images(&ctx, pod);
+    if (fails)
+        pod_keep_rank(&ctx, pod->workload, pod->ordinal, assignment.attempt,
+                      (struct rank_end){.attempt = 0});
 }
 
 size_t control_running(const struct control *control)

@@ -134,7 +134,7 @@ static void start_due_pods(const struct reconcile_context *ctx, struct control_w
         struct control_pod *pod = pod_due_to_start(ctx, workload, view, &slots[i]);
         if (pod != NULL && pod->sequence == 0 && !workload_must_pause(ctx, workload, run_bytes) &&
             quota_allows_start(ctx, pod) && preempt_victims(ctx, workload, pod) &&
-            lease_allows(ctx, pod))
+            lease_allows(ctx, pod) && ranks_allow_start(ctx, view, pod))
             pod_start(ctx, workload, pod);
     }
 }
@@ -374,6 +374,8 @@ static bool is_settled(const struct control_workload *workload,
 {
     if (workload->controller->per_node || workload->scaling.needs_choice)
         return false;
+    if (workload->has_attempts && run_is_finished(workload))
+        return true; /* Its finished pods hold no slots. */
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool vacant =
             assignments[i].given_up || (assignments[i].count == 0 &&
@@ -410,6 +412,11 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
         once_reconcile(ctx, workload);
     proportional_divide(ctx, workload);
     workload_view_init(ctx->control, ctx->view, workload, workload->spec, &view);
+    if (ranks_stop_ended(ctx, workload, &view)) {
+        workload_view_fini(&view);
+        run_refresh(ctx->view, workload);
+        workload_view_init(ctx->control, ctx->view, workload, workload->spec, &view);
+    }
     workload->nodes_count = per_node ? view.slots_count : 0;
     if (view.occupancy != workload->occupancy)
         affinity_notify_dependents(ctx, workload);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/memory.h"
+#include "base/memory_auto.h"
 #include "control_internal.h"
 #include "lifecycle/phase.h"
 #include "placement/preemption.h"
@@ -77,17 +77,20 @@ static void take_amounts(const struct demand *demand, const struct wire_resource
 
 struct occupants {
     const struct control *control;
+    const struct control_workload *preemptor;
     const struct demand *demand;
     const uint8_t *excluded_uid; /* A pod to exclude, or NULL. */
     struct place_occupant *items;
     size_t count, capacity;
 };
 
-/* Collects a possible victim. Skips terminating pods, which free their resources anyway. */
+/* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
+ * cannot wait for that, because it needs all of its places at once. It takes such pods first. */
 static bool add_occupant(void *context, const struct wire_assignment *assignment)
 {
     struct occupants *occupants = context;
-    if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+    const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    if ((is_stopping && !occupants->preemptor->is_gang) ||
         assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         (occupants->excluded_uid != NULL &&
@@ -100,6 +103,8 @@ static bool add_occupant(void *context, const struct wire_assignment *assignment
     *occupant =
         (struct place_occupant){.priority = workload != NULL ? workload->priority : INT32_MAX,
                                 .created_wall_ms = assignment->created_wall_ms};
+    if (is_stopping && occupant->priority < occupants->preemptor->priority)
+        occupant->priority = INT32_MIN;
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
     take_amounts(occupants->demand, &assignment->requests, occupant->amounts);
     return true;
@@ -113,8 +118,11 @@ static bool choose_victims(const struct reconcile_context *ctx,
                            struct occupants *ret_occupants, struct place_cost *ret_price)
 {
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
-    *ret_occupants = (struct occupants){
-        .control = ctx->control, .demand = demand, .excluded_uid = excluded_uid, .items = NULL};
+    *ret_occupants = (struct occupants){.control = ctx->control,
+                                        .preemptor = workload,
+                                        .demand = demand,
+                                        .excluded_uid = excluded_uid,
+                                        .items = NULL};
     store_each_assignment_of_node(ctx->view->store, member->node, add_occupant, ret_occupants);
     take_amounts(demand, &member->record->capacity, capacity);
     return place_choose_victims(capacity, demand->amounts, demand->count, workload->priority,
@@ -172,22 +180,16 @@ static uint64_t cheapest_node(const struct reconcile_context *ctx,
     return has_capacity ? 0 : best_node;
 }
 
-static bool note_assignment(void *context, const struct store_assignment_brief *assignment)
-{
-    (void)assignment;
-    *(bool *)context = true;
-    return false;
-}
-
 /* Returns true if the slot is assigned. Reads the store, to see assignments made during this
  * reconciliation. */
 static bool is_assigned(const struct reconcile_context *ctx,
                         const struct control_workload *workload, uint32_t ordinal)
 {
-    struct wire_slot slot = workload_slot(workload, ordinal);
-    bool assigned = false;
-    store_each_assignment_brief_of_slot(ctx->view->store, &slot, note_assignment, &assigned);
-    return assigned;
+    MEM_AUTO struct pod_info *pods = slot_pods(ctx->view->store, workload_slot(workload, ordinal));
+    for (const struct pod_info *pod = pods; pod->present; pod++)
+        if (!slot_is_released(workload, pod->state))
+            return true;
+    return false;
 }
 
 void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -223,7 +225,6 @@ static void stop_victims(const struct reconcile_context *ctx,
     struct occupants occupants = {.items = NULL};
     struct place_cost price;
     buf_auto_t reason = BUF_INIT;
-    uint64_t grace_ms = 0;
     buf_printf(&reason, "preempted by %s, which has a higher priority", workload->key);
     bool helps =
         self != NULL && choose_victims(ctx, workload, &demand, self, pod->uid, &occupants, &price);
@@ -231,12 +232,12 @@ static void stop_victims(const struct reconcile_context *ctx,
         struct control_pod *victim = occupants.items[i].is_victim
                                          ? pod_find(ctx->control, occupants.items[i].pod_uid)
                                          : NULL;
-        if (victim == NULL)
-            continue;
-        grace_ms = victim->grace_ms > grace_ms ? victim->grace_ms : grace_ms;
-        pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
+        if (victim != NULL && !pod_is_stopping(victim))
+            pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
     }
-    pod->preempts_until_boot_ms = ctx->view->now.boot_ms + grace_ms + OVERTIME_MS;
+    /* The pod also depends on pods that were already stopping, such as a sibling's victims. */
+    pod->preempts_until_boot_ms =
+        ctx->view->now.boot_ms + pods_stopping_grace_ms(ctx) + OVERTIME_MS;
     mem_free(occupants.items);
 }
 

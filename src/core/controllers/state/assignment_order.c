@@ -18,6 +18,7 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment)
         .created_wall_ms = assignment->created_wall_ms,
         .ready_wall_ms = assignment->ready_wall_ms,
         .rank = assignment->rank,
+        .attempt = assignment->attempt,
     };
     memcpy(pod_info.pod_uid, assignment->pod_uid, sizeof(pod_info.pod_uid));
     return pod_info;
@@ -63,6 +64,8 @@ bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint
         return a_current;
     if (a_stopping != b_stopping)
         return b_stopping;
+    if (a->attempt != b->attempt)
+        return a->attempt > b->attempt;
     if ((a->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED) !=
         (b->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED))
         return a->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;

@@ -76,6 +76,20 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
     return uid_after(uid, key.uid) ? RB_NFIND(control_workload_pods, &pods, &key) : NULL;
 }
 
+uint64_t pods_stopping_grace_ms(const struct reconcile_context *ctx)
+{
+    uint64_t grace_ms = 0;
+    for (struct control_pod *pod = pods_first(ctx->control); pod != NULL;
+         pod = RB_NEXT(control_pods, NULL, pod)) {
+        /* Only the assignment shows that an adopted pod is stopping. */
+        const struct wire_assignment *assignment =
+            pod->grace_ms > grace_ms && !pod_is_finished(pod) ? pod_assignment(ctx, pod) : NULL;
+        if (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+            grace_ms = pod->grace_ms;
+    }
+    return grace_ms;
+}
+
 /* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
 void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16])
 {

@@ -12,17 +12,12 @@
 #include "base/minmax.h"
 #include "control_internal.h"
 #include "kinds/job.h"
+#include "kinds/job_policy.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "state/index_ranges.h"
-
-struct control_run {
-    struct slot_outcome *slots;
-    uint32_t slots_count;
-    struct run_progress progress;
-    uint64_t progress_hlc; /* The version of the progress object that was last read. */
-    uint32_t restarts;
-};
+#include "workload/attempts.h"
 
 void run_free(struct control_workload *workload)
 {
@@ -96,63 +91,25 @@ static void merge_object(struct merging *merging, const struct control_workload 
     run->progress.ended_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "ended"));
     (void)snprintf(run->progress.result, sizeof(run->progress.result), "%s",
                    result != NULL ? result : "");
-    if (succeeded != NULL)
+    if (json_object_get(json, "met") != NULL) {
+        run->progress.met_wall_ms = (wall_ms_t)field_number(json, "met.at", 0);
+        run->progress.met_rule = (uint32_t)field_number(json, "met.rule", 0);
+    }
+    const bool is_latest = attempts_merge(run, json_object_get(json, "gang"), merging->now_boot_ms);
+    const bool has_succeeded =
+        run->progress.met_wall_ms != 0 || strcmp(run->progress.result, RESULT_COMPLETE) == 0;
+    if (succeeded != NULL && (is_latest || has_succeeded))
         ranges_read(succeeded, run->slots_count, note_done, merging);
+    run->has_succeeded = run->has_succeeded || has_succeeded;
     merge_failures(merging, json_object_get(json, "failures"));
 }
 
 /* ---- From assignments */
 
-bool assignment_is_evicted(const struct wire_assignment *assignment)
-{
-    return bytes_equal_string(assignment->reason, "Evicted");
-}
-
-/* Returns true if the pod was lost when its node restarted, for example after a power failure. */
-static bool was_lost(const struct wire_assignment *assignment)
-{
-    for (size_t i = 0; i < assignment->containers_count; i++)
-        if (bytes_equal_string(assignment->containers[i].reason, "ContainerStatusUnknown"))
-            return true;
-    return bytes_equal_string(assignment->reason, "ContainerStatusUnknown");
-}
-
-static bool is_listed(const struct model_failure_rule *rule, int64_t code)
-{
-    for (size_t i = 0; i < rule->codes_count; i++)
-        if (rule->codes[i] == code)
-            return true;
-    return false;
-}
-
-static bool fits(const struct model_failure_rule *rule, const struct wire_assignment *assignment)
-{
-    if (rule->on_disruption)
-        return assignment_is_evicted(assignment);
-    for (size_t i = 0; i < assignment->containers_count; i++) {
-        const struct wire_container_status *container = &assignment->containers[i];
-        bool meant =
-            rule->container[0] == '\0' || bytes_equal_string(container->name, rule->container);
-        if (meant && container->exit_code != 0 &&
-            is_listed(rule, container->exit_code) != rule->others)
-            return true;
-    }
-    return false;
-}
-
-static enum model_failure_action failure_action(const struct model_job *spec,
-                                                const struct wire_assignment *assignment)
-{
-    for (size_t i = 0; i < spec->rules_count; i++)
-        if (fits(&spec->rules[i], assignment))
-            return spec->rules[i].action;
-    return MODEL_FAILURE_COUNT;
-}
-
 static bool is_disrupted(const struct merging *merging, const struct wire_assignment *assignment)
 {
     if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
-        return was_lost(assignment);
+        return assignment_was_lost(assignment);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return bytes_equal_string(assignment->reason, REASON_DISRUPTED);
     return merging->node_is_dead && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
@@ -191,7 +148,7 @@ static bool note_assignment(void *context, const struct store_assignment_brief *
     bool disrupted = is_disrupted(merging, assignment);
     if (disrupted ? disruption_counts : failed)
         note_failure(merging->run, brief->ordinal, brief->created_wall_ms, merging->now_boot_ms,
-                     disrupted ? on_disruption : failure_action(merging->spec, assignment));
+                     disrupted ? on_disruption : job_failure_action(merging->spec, assignment));
     return true;
 }
 
@@ -217,11 +174,16 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
                               .now_boot_ms = view->now.boot_ms};
     resize(workload->run, workload->slots_count);
     merge_object(&merging, workload);
+    workload->run->restarts = 0;
+    workload->run->progress.gang.applies = workload->has_attempts;
+    if (workload->has_attempts) {
+        attempts_refresh(view, workload);
+        return;
+    }
     store_each_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
     /* A pod that runs only once waits for its node instead (pods/run_once.h). */
     merging.node_is_dead = view->may_heal && !workload->once.applies;
     store_each_stale_assignment_brief_of(view->store, workload->uid, note_assignment, &merging);
-    workload->run->restarts = 0;
     if (workload->spec->restart_policy == MODEL_RESTART_ON_FAILURE)
         store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
 }
@@ -236,7 +198,17 @@ struct slot_outcome run_outcome(const struct control_workload *workload, uint32_
 bool run_has_ended(const struct control_workload *workload, uint32_t ordinal)
 {
     const struct slot_outcome outcome = run_outcome(workload, ordinal);
+    if (workload->has_attempts)
+        return run_is_finished(workload);
     return outcome.succeeded || outcome.given_up;
+}
+
+bool run_is_latest_attempt(const struct control_workload *workload, uint32_t attempt)
+{
+    const struct control_run *run = workload->run;
+    return workload->has_attempts && attempt > 0 &&
+           (run == NULL || (attempt >= run->progress.gang.begun && !run->has_succeeded &&
+                            !run_is_finished(workload)));
 }
 
 bool run_is_finished(const struct control_workload *workload)
@@ -248,8 +220,8 @@ bool run_ignores_failure(const struct control_workload *workload,
                          const struct wire_assignment *assignment)
 {
     return assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_FAILED &&
-           !was_lost(assignment) &&
-           failure_action(&workload->spec->run, assignment) == MODEL_FAILURE_IGNORE;
+           !assignment_was_lost(assignment) &&
+           job_failure_action(&workload->spec->run, assignment) == MODEL_FAILURE_IGNORE;
 }
 
 void run_note_lost(struct control_workload *workload, uint32_t ordinal, struct instant now)

@@ -7,6 +7,7 @@
 #include "batch/cron.h"
 #include "control_internal.h"
 #include "controllers/priority.h"
+#include "kinds/job_policy.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -222,6 +223,11 @@ static void priority_take(struct control *control, const struct store *store,
     control->has_priorities = control->has_priorities || priority.value != 0;
 }
 
+static bool nodes_know_attempts(const struct control_view *view)
+{
+    return view->all_know_attempts != NULL && view->all_know_attempts(view->context);
+}
+
 static void decode_spec(const struct reconcile_context *ctx, struct control_workload *workload,
                         struct bytes body)
 {
@@ -243,7 +249,11 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     workload->warm_node = model_decided_node(workload_decision(ctx->view->store, workload->key));
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);
+    workload->is_gang = workload->spec->run.gang;
+    workload->knows_attempts = workload->is_gang && nodes_know_attempts(ctx->view);
+    workload->has_attempts = workload->knows_attempts && job_has_attempts(&workload->spec->run);
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
+                             !workload->has_attempts &&
                              workload->controller->runs_once(workload->spec);
     unreachable_note_spec(ctx->control, workload);
     leases_note_spec(ctx, workload, body);
@@ -316,7 +326,9 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
     } else if (!is_known(workload, &object->version) || workload->rescaled) {
         take_version(ctx, workload, object);
     } else if (workload->spec_valid &&
-               (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
+               (workload->spec == NULL || admission_refresh(ctx, workload, object->body) ||
+                (workload->is_gang &&
+                 workload->knows_attempts != nodes_know_attempts(ctx->view)))) {
         decode_spec(ctx, workload, object->body);
     }
     store_leave(store);

@@ -188,6 +188,15 @@ static struct store_assignment_brief brief_of(const struct store *store,
         case 27:
             brief.admission = wire_peek_unsigned(&peek);
             break;
+        case 34:
+            brief.attempt = (uint32_t)wire_peek_unsigned(&peek);
+            break;
+        case 35:
+            brief.ended_attempt = (uint32_t)wire_peek_unsigned(&peek);
+            break;
+        case 36:
+            brief.ended_by_failure = wire_peek_unsigned(&peek) != 0;
+            break;
         default:
             wire_peek_skip(&peek);
         }

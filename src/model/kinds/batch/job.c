@@ -7,8 +7,11 @@
 #include "decode/decoder.h"
 #include "failure_policy.h"
 #include "kinds/common.h"
+#include "model/object/job.h"
 #include "model/pipeline/grid.h"
 #include "model/pod/identity.h"
+#include "success_policy.h"
+#include "validation/formats.h"
 
 /* Maximum completions of a Job. Controllers support no more pod slots per workload. */
 #define COMPLETIONS_MAX 10000
@@ -152,6 +155,23 @@ static void check_failed_indexes(struct model_checker *checker, const json_t *sp
                               MODEL_REASON_INVALID, "must not exceed completions");
 }
 
+/* Requires a domain-prefixed path, such as kueue.x-k8s.io/multikueue. */
+static void check_managed_by(struct model_checker *checker, const char *name,
+                             const struct model_path *path)
+{
+    static const char path_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                     "0123456789/-._~%!$&'()*+,;=:";
+    char domain[MODEL_NAME_CHARS_MAX + 1];
+    const size_t domain_bytes = strcspn(name, "/");
+    const char *rest = name + domain_bytes;
+    const bool is_valid = strlen(rest) > 1 && rest[strspn(rest, path_chars)] == '\0';
+    (void)snprintf(domain, sizeof(domain), "%.*s", (int)domain_bytes, name);
+    if (!is_valid || !model_format_fits(MODEL_FORMAT_SUBDOMAIN, domain))
+        model_check_report(checker, path,
+                           name[0] == '\0' ? MODEL_REASON_REQUIRED : MODEL_REASON_INVALID,
+                           "must be a domain-prefixed path, such as example.com/controller");
+}
+
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const char *mode = model_json_text(object, "completionMode");
@@ -172,7 +192,11 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
         model_check_report(checker, MODEL_PATH_KEY(path, "completions"), MODEL_REASON_REQUIRED,
                            "is required when completionMode is Indexed");
     model_check_failure_policy(checker, object, path);
+    model_check_success_policy(checker, object, path);
     check_failed_indexes(checker, object, path);
+    if (json_object_get(object, "managedBy") != NULL)
+        check_managed_by(checker, field_text(object, "managedBy"),
+                         MODEL_PATH_KEY(path, "managedBy"));
     if (!indexed && json_object_get(object, "backoffLimitPerIndex") != NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, "backoffLimitPerIndex"),
                            MODEL_REASON_INVALID, "is allowed only when completionMode is Indexed");
@@ -199,13 +223,19 @@ static json_t *without_directives(const json_t *job)
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
-    static const char *const fields[] = {"template", "selector", "completions", "completionMode",
-                                         "backoffLimitPerIndex"};
+    static const char *const fields[] = {
+        "template",     "selector", "completions", "completionMode", "backoffLimitPerIndex",
+        "successPolicy"};
     const bool is_suspended = field_true(before, "spec.suspend");
     json_auto_t *was = is_suspended ? without_directives(before) : json_incref(before);
     json_auto_t *is = is_suspended ? without_directives(after) : json_incref(after);
     for (size_t i = 0; i < MODEL_COUNT(fields); i++)
         model_check_unchanged(checker, was, is, fields[i],
+                              "delete the Job first or use another name");
+    /* Version 0.2.0 did not store the name of the built-in controller. */
+    if (field_at(before, "spec.managedBy") != NULL ||
+        model_job_is_external(json_object_get(after, "spec")))
+        model_check_unchanged(checker, was, is, "managedBy",
                               "delete the Job first or use another name");
 }
 
@@ -274,8 +304,11 @@ static void individualize(const json_t *object, const struct model_pod_identity 
     add_variable(json_object_get(pod_spec, "initContainers"), INDEX_VARIABLE, index);
     json_auto_t *template = json_pack("{s:O, s:O}", "metadata", metadata, "spec", pod_spec);
     model_grid_individualize(template, place->ordinal);
-    if (is_gang(json_object_get(object, "metadata")))
-        join_gang(object, index, pod_spec);
+    if (!is_gang(json_object_get(object, "metadata")))
+        return;
+    join_gang(object, index, pod_spec);
+    /* With OnFailure, a rank would restart alone. */
+    model_json_put(pod_spec, "restartPolicy", json_string("Never"));
 }
 
 /* ---- Decoding */
@@ -306,7 +339,11 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     run->ttl_seconds =
         model_decode_integer(decoder, spec, "ttlSecondsAfterFinished", -1, -1, MODEL_SECONDS_MAX);
     model_decode_failure_policy(decoder, spec, run);
-    workload->replicas = run->any_completes ? run->parallelism : run->completions;
+    model_decode_success_policy(decoder, spec, run);
+    run->is_external = model_job_is_external(spec);
+    workload->replicas = run->is_external     ? 0
+                         : run->any_completes ? run->parallelism
+                                              : run->completions;
 }
 
 /* ---- Schema */
@@ -339,12 +376,8 @@ static const struct model_schema_field job_spec[] = {
     {.name = "backoffLimitPerIndex", .type = MODEL_TYPE_INT, .keep_zero = true, .max = RETRIES_MAX},
     {.name = "maxFailedIndexes", .type = MODEL_TYPE_INT, .keep_zero = true, .max = COMPLETIONS_MAX},
     {.name = "podReplacementPolicy", MODEL_ONE_OF(replacement_policies)},
-    {.name = "managedBy",
-     .support = MODEL_REJECTED,
-     .harmless = "\"kubernetes.io/job-controller\"",
-     .reason = "external Job controllers cannot be used"},
-    {.name = "successPolicy",
-     MODEL_REJECT("a Job succeeds only when all of its completions succeed")},
+    {.name = "managedBy", .type = MODEL_TYPE_STRING, .keep_zero = true, .bytes_max = 63},
+    {.name = "successPolicy", MODEL_OBJECT(model_schema_success_policy), .keep_zero = true},
     {.name = "scheduling", MODEL_REJECT("the pods of a Job are placed individually")},
 };
 

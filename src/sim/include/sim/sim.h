@@ -59,6 +59,7 @@ struct sim_options {
     bool replicas;         /* Users create only replicated volumes and their pods. */
     bool slow;             /* Pods with leases run on slow nodes, without other faults. */
     bool on_demand;        /* The only workload is a Deployment that scales to zero. */
+    bool gangs;            /* Gangs compete with each other and with pods that stop slowly. */
     bool history;          /* Clients race for a few objects, and no pods run. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */

@@ -85,6 +85,8 @@ struct control_view {
     bool (*has_clients)(void *context, const struct wire_assignment *assignment);
     /* Returns true if every node has CORE_FEATURE_STORAGE_CLASSES. O(members). */
     bool (*all_know_classes)(void *context);
+    /* Likewise for CORE_FEATURE_GANG_ATTEMPTS. If NULL, some node lacks it. */
+    bool (*all_know_attempts)(void *context);
     /* Returns the node that decides the coordinated writes of `key`. O(members). */
     uint64_t (*coordinator)(void *context, const char *key);
     /* Processes at most `steps_max` changes of the Services. Returns NULL if more remain. */

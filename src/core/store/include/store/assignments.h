@@ -111,6 +111,8 @@ struct store_assignment_brief {
     bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
     uint32_t rank;
     uint32_t node_deaths;
+    uint32_t attempt, ended_attempt;
+    bool ended_by_failure;
     uint64_t object_generation, template_hash;
     uint64_t admission;
     wall_ms_t created_wall_ms, ready_wall_ms;

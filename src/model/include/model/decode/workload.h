@@ -117,6 +117,12 @@ struct model_failure_rule {
     size_t codes_count;
 };
 
+/* A rule of a Job's successPolicy. */
+struct model_success_rule {
+    const char *indexes; /* Such as "0,2-3". NULL if every index counts. */
+    uint32_t count;      /* How many of them must succeed; UINT32_MAX for all. */
+};
+
 /* The settings of a Job, whose pods run to completion. */
 struct model_job {
     uint32_t parallelism;
@@ -126,12 +132,15 @@ struct model_job {
     bool gang;        /* All pods start together or not at all. */
     bool has_results; /* Keep the termination message of each completion index (grid.h). */
     bool suspended;
+    bool is_external; /* managedBy names another controller, so the Job has no slots. */
     uint32_t retries, retries_per_index, failed_indexes_max; /* UINT32_MAX if unlimited. */
     bool has_deadline;
     uint32_t deadline_seconds;
     int64_t ttl_seconds; /* ttlSecondsAfterFinished, or -1 to keep the Job. */
     const struct model_failure_rule *rules;
     size_t rules_count;
+    const struct model_success_rule *success_rules;
+    size_t success_rules_count;
 };
 
 /* A PersistentVolumeClaim that each pod uses. Lists of these are sorted by name. */

@@ -1,0 +1,20 @@
+/* The part of the Job controller that treats a gang as one unit (proto/placement.md 17). */
+#ifndef SHOAL_CONTROLLERS_KINDS_GANG_H
+#define SHOAL_CONTROLLERS_KINDS_GANG_H
+
+#include "controller.h"
+
+/* Returns true if an attempt has begun and is not over. */
+static inline bool gang_is_running(const struct gang_attempts *gang, boot_ms_t now_boot_ms)
+{
+    return gang->begun > gang->ended && now_boot_ms < gang->over_boot_ms;
+}
+
+/* Returns true if the gang's pods may preempt others, join an attempt and start. After a failure,
+ * they wait until `retry_boot_ms`. */
+bool gang_may_start(const struct workload_view *workload, boot_ms_t retry_boot_ms);
+/* Limits `actions` to what the gang as a whole allows. Returns when that changes. */
+boot_ms_t gang_decide(const struct workload_view *workload, boot_ms_t retry_boot_ms,
+                      struct slot_action *actions);
+
+#endif

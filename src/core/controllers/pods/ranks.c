@@ -1,0 +1,66 @@
+/* Has the local pods of a gang join its attempts and leave them (proto/placement.md 17). */
+#include "base/bytes.h"
+#include "control_internal.h"
+#include "kinds/gang.h"
+#include "kinds/job.h"
+#include "workload/attempts.h"
+
+/* Polling interval while this node has not caught up with its peers. */
+#define CATCH_UP_MS 1000
+
+static void leave_attempt(const struct reconcile_context *ctx, struct control_pod *pod,
+                          struct wire_assignment assignment, struct rank_end ended)
+{
+    assignment.ended_attempt = ended.attempt;
+    assignment.ended_by_failure = ended.is_failure;
+    assignment.attempt = pod->state == POD_ASSIGNED ? 0 : ended.attempt;
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+    if (pod->state != POD_ASSIGNED)
+        pod_stop(ctx, pod, "the gang has lost a rank, so all of its ranks stop", false);
+}
+
+bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
+                      const struct workload_view *view)
+{
+    const struct gang_attempts *gang = &view->progress.gang;
+    bool has_changed = false;
+    if (!gang->applies || view->spec->run.suspended || job_run_of(view).is_decided)
+        return false;
+    const uint32_t last_over = gang->begun - gang_is_running(gang, view->now.boot_ms);
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *assignment = pod_assignment(ctx, pod);
+        /* A finished pod stays for its logs. One that is stopping keeps its own cause. */
+        if (assignment == NULL || pod_is_finished(pod) ||
+            assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
+            continue;
+        const uint32_t attempt = attempt_of(assignment->attempt, assignment->state);
+        if (attempt == 0 || attempt > last_over)
+            continue;
+        leave_attempt(ctx, pod, *assignment, (struct rank_end){attempt, gang->has_failed});
+        has_changed = true;
+    }
+    return has_changed;
+}
+
+bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
+                       const struct control_pod *pod)
+{
+    const struct gang_attempts *gang = &view->progress.gang;
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
+    if (!gang->applies || now == NULL)
+        return true;
+    if (gang_is_running(gang, view->now.boot_ms))
+        return now->attempt == gang->begun;
+    if (now->attempt > gang->begun)
+        return gang->is_joined;
+    if (!ctx->view->may_heal) {
+        workload_schedule(ctx->control, pod->workload, view->now.boot_ms + CATCH_UP_MS);
+        return false;
+    }
+    struct wire_assignment assignment = *now;
+    assignment.attempt = gang->begun + 1;
+    assignment.message = bytes_of_string("waiting until all pods of the gang can start");
+    if (assignment.attempt != now->attempt) /* A peer may have sent the highest number. */
+        (void)pod_publish(ctx, &assignment, NULL, 0);
+    return false;
+}

@@ -1,0 +1,16 @@
+/* What other modules need to know about the spec and status of a Job. */
+#ifndef SHOAL_MODEL_OBJECT_JOB_H
+#define SHOAL_MODEL_OBJECT_JOB_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Returns true if managedBy in the Job's `spec`, which may be NULL, names another controller. That
+ * controller then runs the Job and writes its status. */
+bool model_job_is_external(const json_t *spec);
+/* Returns how many indexes a list such as "1,3-5" has, or -1 unless they are in ascending order and
+ * below `completions`. Sets their entries in `ret_is_listed`, unless that is NULL. */
+int64_t model_job_count_indexes(const char *text, int64_t completions, bool *ret_is_listed);
+
+#endif

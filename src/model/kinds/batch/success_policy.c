@@ -1,0 +1,91 @@
+#include "success_policy.h"
+
+#include <string.h>
+
+#include "model/object/job.h"
+
+#define SUCCESS_RULES_MAX 20
+
+void model_decode_success_policy(struct model_decoder *decoder, const json_t *spec,
+                                 struct model_job *run)
+{
+    const json_t *list =
+        model_decode_list(decoder, model_decode_object(decoder, spec, "successPolicy"), "rules");
+    const size_t count = json_array_size(list);
+    if (count == 0)
+        return;
+    struct model_success_rule *rules =
+        MODEL_ARENA_ARRAY(&decoder->arena, struct model_success_rule, count);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        rules[i] = (struct model_success_rule){
+            .indexes = json_object_get(item, "succeededIndexes") != NULL
+                           ? model_decode_text(decoder, item, "succeededIndexes")
+                           : NULL,
+            .count = (uint32_t)model_decode_integer(decoder, item, "succeededCount", UINT32_MAX, 0,
+                                                    UINT32_MAX)};
+    }
+    run->success_rules = rules;
+    run->success_rules_count = count;
+}
+
+/* ---- Schema */
+
+static const struct model_schema_field success_rule[] = {
+    {.name = "succeededIndexes",
+     .type = MODEL_TYPE_STRING,
+     .keep_zero = true,
+     .bytes_max = 64 << 10},
+    {.name = "succeededCount", .type = MODEL_TYPE_INT, .keep_zero = true, .max = INT32_MAX},
+};
+static const struct model_schema_object schema_success_rule = {"SuccessPolicyRule", success_rule,
+                                                               MODEL_COUNT(success_rule), NULL};
+
+static const struct model_schema_field success_policy[] = {
+    {.name = "rules",
+     .type = MODEL_TYPE_OBJECT,
+     .shape = MODEL_SHAPE_LIST,
+     .object = &schema_success_rule,
+     .items_max = SUCCESS_RULES_MAX,
+     .required = true},
+};
+const struct model_schema_object model_schema_success_policy = {"SuccessPolicy", success_policy,
+                                                                MODEL_COUNT(success_policy), NULL};
+
+/* ---- Rules that involve the rest of the Job */
+
+static void check_success_rule(struct model_checker *checker, const json_t *rule,
+                               int64_t completions, const struct model_path *path)
+{
+    const char *indexes = model_json_text(rule, "succeededIndexes");
+    const int64_t count = field_number(rule, "succeededCount", -1);
+    const int64_t listed_count =
+        indexes != NULL ? model_job_count_indexes(indexes, completions, NULL) : INT64_MAX;
+    if (indexes == NULL && count < 0)
+        model_check_report(checker, path, MODEL_REASON_REQUIRED,
+                           "must have succeededCount or succeededIndexes");
+    if (listed_count < 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "succeededIndexes"), MODEL_REASON_INVALID,
+                           "must list indexes below completions in ascending order, such as 0,2-4");
+    if (count > completions)
+        model_check_report(checker, MODEL_PATH_KEY(path, "succeededCount"), MODEL_REASON_INVALID,
+                           "must not exceed completions");
+    if (count > 0 && count > listed_count)
+        model_check_report(checker, MODEL_PATH_KEY(path, "succeededCount"), MODEL_REASON_INVALID,
+                           "must not exceed the number of indexes in succeededIndexes");
+}
+
+void model_check_success_policy(struct model_checker *checker, const json_t *spec,
+                                const struct model_path *path)
+{
+    const json_t *rules = field_at(spec, "successPolicy.rules");
+    const struct model_path *at = MODEL_PATH_KEY(path, "successPolicy");
+    if (rules != NULL && strcmp(field_text(spec, "completionMode"), "Indexed") != 0) {
+        model_check_report(checker, at, MODEL_REASON_INVALID,
+                           "is allowed only when completionMode is Indexed");
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        check_success_rule(checker, json_array_get(rules, i), field_number(spec, "completions", 1),
+                           MODEL_PATH_INDEX(MODEL_PATH_KEY(at, "rules"), i));
+}

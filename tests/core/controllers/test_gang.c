@@ -1,0 +1,252 @@
+/* Tests the attempts of a gang of three on two nodes, each with room for two ranks. */
+#include <stdlib.h>
+
+#include "model/encoding/json_field.h"
+#include "world.h"
+
+#define IMAGE 7
+#define SIZE  3
+/* The gang notices a failure within 2 s, and backs off for 10 s. */
+#define RESTART_MS 13000
+#define ON_CODE(action, code)                                                                      \
+    "podFailurePolicy: {rules: [{action: " action ", onExitCodes: {operator: In, values: [" code   \
+    "]}}]},"
+
+static struct world world;
+
+static void setup(void)
+{
+    world_init(&world, 2);
+}
+
+static void teardown(void)
+{
+    world_fini(&world);
+}
+
+static void start_gang(const char *members)
+{
+    world_apply_gang(&world, 0, IMAGE, SIZE, members);
+    world_run(&world, 1000);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
+}
+
+struct rank_search {
+    uint32_t ordinal;
+    uint64_t node;
+    uint8_t pod_uid[16];
+};
+
+static bool find_rank(void *context, const struct wire_assignment *assignment)
+{
+    struct rank_search *search = context;
+    if (assignment->slot.ordinal != search->ordinal || !assignment->ready)
+        return true;
+    search->node = assignment->node;
+    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
+    return false;
+}
+
+/* Lets the rank exit, and 10 ms pass. */
+static void exit_rank(uint32_t ordinal, int exit_code)
+{
+    struct rank_search search = {.ordinal = ordinal};
+    store_each_assignment_of(world.nodes[0].store, world.workload_uid, find_rank, &search);
+    ck_assert_uint_ne(search.node, 0);
+    world_pod_exited(&world, search.node - 1, search.pod_uid, exit_code);
+    world_run(&world, 10);
+}
+
+static int64_t status_number(const char *name)
+{
+    json_auto_t *status = world_status(&world, 0);
+    return field_number(status, name, 0);
+}
+
+static void expect_condition(const char *type, const char *reason)
+{
+    json_auto_t *status = world_status(&world, 0);
+    ck_assert_str_eq(
+        field_text(field_find(json_object_get(status, "conditions"), "type", type), "reason"),
+        reason);
+}
+
+static void expect_attempt(int64_t attempt, int64_t failures)
+{
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
+    ck_assert_int_eq(world.pods_started, attempt * SIZE);
+    ck_assert_int_eq(status_number("attempt"), attempt);
+    ck_assert_int_eq(status_number("failed"), failures);
+}
+
+/* In the second run, the other ranks fail too. */
+START_TEST(a_failure_restarts_all_ranks_and_counts_once)
+{
+    start_gang("");
+    for (uint32_t i = 0; i < (_i == 0 ? 1 : SIZE); i++)
+        exit_rank(i, 1);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, 0);
+    ck_assert_uint_eq(world_allocated(&world, 0).pods + world_allocated(&world, 1).pods, SIZE);
+    world_run(&world, RESTART_MS - 5000);
+    expect_attempt(2, 1);
+}
+END_TEST
+
+START_TEST(ranks_that_have_succeeded_run_again)
+{
+    start_gang("");
+    exit_rank(0, 0);
+    exit_rank(2, 0);
+    world_run(&world, 3000);
+    exit_rank(1, 1);
+    world_run(&world, RESTART_MS);
+    expect_attempt(2, 1);
+    ck_assert_int_eq(status_number("succeeded"), 0);
+    for (uint32_t i = 0; i < SIZE; i++)
+        exit_rank(i, 0);
+    world_run(&world, 100);
+    expect_condition("Complete", "CompletionsReached");
+}
+END_TEST
+
+/* The assignment of a finished pod outlives its node. */
+START_TEST(a_rank_that_has_succeeded_on_a_dead_node_runs_again)
+{
+    size_t index = 0;
+    world_fini(&world);
+    world_init(&world, 3);
+    start_gang("");
+    uint32_t ordinal = 0;
+    while (world_assignment_of_slot(&world, 0, ordinal, &index) != NULL && index != 2)
+        ordinal++;
+    exit_rank(ordinal, 0);
+    world_kill(&world, 2);
+    exit_rank((ordinal + 1) % SIZE, 1);
+    world_run(&world, RESTART_MS);
+    expect_attempt(2, 1);
+}
+END_TEST
+
+START_TEST(only_the_first_failure_matches_the_policy)
+{
+    start_gang(ON_CODE("FailJob", "42"));
+    exit_rank(2, 1);
+    exit_rank(0, 42);
+    world_run(&world, RESTART_MS);
+    expect_attempt(2, 1);
+    exit_rank(2, 42);
+    exit_rank(0, 1);
+    world_run(&world, 3000);
+    expect_condition("Failed", "PodFailurePolicy");
+    ck_assert_uint_eq(world_allocated(&world, 0).pods + world_allocated(&world, 1).pods, 0);
+}
+END_TEST
+
+START_TEST(an_ignored_failure_needs_no_retries)
+{
+    start_gang("backoffLimit: 0," ON_CODE("Ignore", "42"));
+    exit_rank(1, 42);
+    exit_rank(0, 1);
+    world_run(&world, RESTART_MS);
+    expect_attempt(2, 0);
+    exit_rank(0, 1);
+    world_run(&world, 3000);
+    expect_condition("Failed", "BackoffLimitExceeded");
+}
+END_TEST
+
+START_TEST(a_suspension_ends_the_attempt_without_a_failure)
+{
+    start_gang("");
+    exit_rank(0, 0);
+    world_apply_gang(&world, 0, IMAGE, SIZE, "suspend: true,");
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_allocated(&world, 0).pods + world_allocated(&world, 1).pods, 0);
+    world_apply_gang(&world, 0, IMAGE, SIZE, "");
+    world_run(&world, 10000);
+    expect_attempt(2, 0);
+}
+END_TEST
+
+START_TEST(a_rebooted_node_does_not_start_its_ranks_alone)
+{
+    start_gang("");
+    world_kill(&world, 1);
+    world_run(&world, 500);
+    world_restart(&world, 1, false, NULL);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world.pods_started, SIZE);
+    world_run(&world, 5000);
+    expect_attempt(2, 0);
+}
+END_TEST
+
+START_TEST(a_gang_that_lacks_a_node_releases_the_others_in_the_end)
+{
+    start_gang("");
+    world_kill(&world, 1);
+    world_run(&world, 100000);
+    ck_assert_uint_eq(world_count(&world, IMAGE, 0).ready, 0);
+    ck_assert_uint_eq(world_allocated(&world, 0).pods, 2);
+    for (int i = 0; i < 60 && world_allocated(&world, 0).pods > 0; i++)
+        world_run(&world, 1000);
+    ck_assert_uint_eq(world_allocated(&world, 0).pods, 0);
+}
+END_TEST
+
+/* The workers fail before the leader's node reports that it has succeeded. */
+START_TEST(workers_may_fail_once_the_success_policy_is_met)
+{
+    start_gang("backoffLimit: 1, successPolicy: {rules: [{succeededIndexes: '0'}]},");
+    exit_rank(1, 1);
+    exit_rank(2, 1);
+    exit_rank(0, 0);
+    world_run(&world, 3000);
+    expect_condition("Complete", "SuccessPolicy");
+    ck_assert_int_eq(status_number("failed"), 0);
+}
+END_TEST
+
+START_TEST(ranks_restart_alone_until_all_nodes_are_upgraded)
+{
+    world.has_old_node = true;
+    start_gang("");
+    exit_rank(1, 1);
+    world_run(&world, RESTART_MS);
+    ck_assert_uint_eq(world.pods_started, SIZE + 1);
+    world.has_old_node = false;
+    for (size_t i = 0; i < world.nodes_count; i++)
+        control_object_changed(world.nodes[i].control, world.workload_uid, world.workload_key, 0);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world.pods_started, SIZE + 1);
+    exit_rank(0, 1);
+    world_run(&world, 2 * RESTART_MS);
+    ck_assert_uint_eq(world.pods_started, 2 * SIZE + 1);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("core/controllers/gang");
+    TCase *tcase = tcase_create("gang");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 60);
+    tcase_add_loop_test(tcase, a_failure_restarts_all_ranks_and_counts_once, 0, 2);
+    tcase_add_test(tcase, ranks_that_have_succeeded_run_again);
+    tcase_add_test(tcase, a_rank_that_has_succeeded_on_a_dead_node_runs_again);
+    tcase_add_test(tcase, only_the_first_failure_matches_the_policy);
+    tcase_add_test(tcase, an_ignored_failure_needs_no_retries);
+    tcase_add_test(tcase, a_suspension_ends_the_attempt_without_a_failure);
+    tcase_add_test(tcase, a_rebooted_node_does_not_start_its_ranks_alone);
+    tcase_add_test(tcase, a_gang_that_lacks_a_node_releases_the_others_in_the_end);
+    tcase_add_test(tcase, workers_may_fail_once_the_success_policy_is_met);
+    tcase_add_test(tcase, ranks_restart_alone_until_all_nodes_are_upgraded);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
