@@ -834,7 +834,7 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
 /* Has a pod that could start now join its gang's next attempt. Returns true once all ranks have, or
  * if the workload has no attempts. */
 bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
-                       const struct control_pod *pod);
+                       struct control_pod *pod);
 
 /* ---- pods/readiness.c */
 /* Sets the assignment's readiness from that of the pod's containers and readiness gates. */

@@ -42,8 +42,17 @@ bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_worklo
     return has_changed;
 }
 
+/* Returns false if the pod waits for its PVCs, or was stopped for them. `pod_start` deals with a
+ * version that is missing. */
+static bool rank_has_volumes(const struct reconcile_context *ctx, struct control_pod *pod)
+{
+    version_auto_t version = {.spec = NULL};
+    return !version_of(ctx->view, pod->workload, pod_assignment(ctx, pod), &version) ||
+           volumes_ready(ctx, pod->workload, pod, version.spec);
+}
+
 bool ranks_allow_start(const struct reconcile_context *ctx, const struct workload_view *view,
-                       const struct control_pod *pod)
+                       struct control_pod *pod)
 {
     const struct gang_attempts *gang = &view->progress.gang;
     const struct wire_assignment *now = pod_assignment(ctx, pod);
@@ -57,6 +66,9 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
         workload_schedule(ctx->control, pod->workload, view->now.boot_ms + CATCH_UP_MS);
         return false;
     }
+    if (!rank_has_volumes(ctx, pod))
+        return false;
+    now = pod_assignment(ctx, pod);
     struct wire_assignment assignment = *now;
     assignment.attempt = gang->begun + 1;
     assignment.message = bytes_of_string("waiting until all pods of the gang can start");
