@@ -42,7 +42,10 @@ static void run_device_scan(void *context)
 
 static void update_inventory(struct agent *agent, const struct device_table *table)
 {
-    const bool has_changed = devices_replace(agent, table);
+    const bool is_first_check =
+        table != NULL && !agent->devices->is_checked && table->gpus_count > 0;
+    const bool has_changed = devices_replace(agent, table) || is_first_check;
+    agent->devices->is_checked = agent->devices->is_checked || table != NULL;
     if (agent->closing)
         return;
     report_device_problems(agent);

@@ -170,7 +170,7 @@ case_gpus_keep_their_holders_through_changes() {
     expect_soon 30 "status names the failed GPU" status_mentions "nvidia.com/gpu 1 is unavailable: nvidia-smi"
     expect_soon 5 "one GPU is offered" eval '[[ $(gpu_count m1 m2) == 1 ]]'
     gpu_pod second
-    machine_exec m2 rm /run/gpu/smi
+    machine_exec m2 sh -c 'echo "00000000:4C:00.0, 0, 0, 81920, Disabled" >/run/gpu/smi'
     await_ready m1 2
     expect_equal "the first pod's GPU" /dev/nvidia0 "$(machine_exec m1 shoal logs first)"
     expect_soon 5 "the second pod's GPU" eval '[[ $(machine_exec m1 shoal logs second) == "/dev/nvidia1 cdi hooked" ]]'

@@ -249,6 +249,10 @@ static int grant_kind(const struct agent *agent, const struct device_kind *kind,
     struct device_share *chosen = NULL;
     if (needed == 0)
         return 0;
+    if (!agent->devices->is_checked && agent->devices->table.gpus_count > 0) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+        return error_set(error, ERROR_UNAVAILABLE, "waiting for the health check of the GPUs");
+    }
     const struct held held = find_held(agent, podspec->id);
     const size_t free_count =
         device_choose(kind, shares, held.holders, held.count, needed, &podspec->arena, &chosen);

@@ -22,6 +22,7 @@ struct devices {
     struct wire_device_count counts[DEVICE_KINDS_MAX];
     size_t counts_count;
     struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */
+    bool is_checked;        /* A scan has asked nvidia-smi, which the one at startup does not. */
     boot_ms_t scan_boot_ms; /* When the running scan began (device_scan.h); 0 if there is none. */
 };
 

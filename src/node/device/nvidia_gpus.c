@@ -23,6 +23,9 @@
 static const char disappeared[] =
     "it has disappeared; see `dmesg`, or restart the agent if you have removed it";
 
+static const char has_failed[] = "nvidia-smi reports that it has failed; look for Xid errors in "
+                                 "`dmesg`, and reset the GPU or reboot";
+
 /* Reads the start of a small file, or "" if it is missing. */
 static void read_host_file(const char *root, const char *dir, const char *name, const char *rest,
                            char text[static TEXT_BYTES_MAX])
@@ -143,12 +146,14 @@ static void parse_smi_line(const char *line, struct device_gpu *gpu)
     static const char *const failures[] = {"Unable to determine the device handle", "GPU is lost",
                                            "GPU requires reset"};
     char columns[4][32];
+    bool is_failure = false;
     for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
-        if (strstr(line, failures[i]) != NULL)
-            gpu->problem = "nvidia-smi reports that it has failed; look for Xid errors in `dmesg`, "
-                           "and reset the GPU or reboot";
-    if (sscanf(line, "%*[^,], %31[^,], %31[^,], %31[^,], %31s", columns[0], columns[1], columns[2],
-               columns[3]) != 4)
+        is_failure = is_failure || strstr(line, failures[i]) != NULL;
+    const bool is_row = sscanf(line, "%*[^,], %31[^,], %31[^,], %31[^,], %31s", columns[0],
+                               columns[1], columns[2], columns[3]) == 4;
+    if (is_failure || is_row)
+        gpu->problem = is_failure ? has_failed : NULL;
+    if (!is_row)
         return;
     gpu->utilization_percent = parse_column(columns[0], 1);
     gpu->memory_used_bytes = parse_column(columns[1], 1 << 20);
@@ -156,8 +161,8 @@ static void parse_smi_line(const char *line, struct device_gpu *gpu)
     gpu->has_mig = strcmp(columns[3], "Enabled") == 0;
 }
 
-/* A static program cannot load NVML, so this runs nvidia-smi. A GPU that it does not mention stays
- * healthy, because the program is optional. */
+/* A static program cannot load NVML, so this runs nvidia-smi. A GPU that it does not mention keeps
+ * its state, because the program is optional, and may hang on a GPU that has failed. */
 static void query_gpus(struct device_table *table, const char *root)
 {
     struct error error = ERROR_INIT;
@@ -189,6 +194,19 @@ static bool list_installed(struct device_table *table, const char *root)
     return has_managed;
 }
 
+/* Carries over what only an earlier scan can know. */
+static void remember_gpu(struct device_table *table, const struct device_gpu *earlier)
+{
+    for (struct device_gpu *gpu = table->gpus; gpu != NULL && gpu < table->gpus + table->gpus_count;
+         gpu++)
+        if (gpu->is_present && earlier->is_present && strcmp(gpu->bus, earlier->bus) == 0) {
+            gpu->problem = earlier->problem; /* NULL or `has_failed`. */
+            gpu->has_mig = earlier->has_mig;
+        }
+    if (earlier->is_present || earlier->problem == disappeared)
+        add_gpu(table, earlier->bus, (struct device_gpu){.problem = disappeared});
+}
+
 void nvidia_list_gpus(struct device_table *table, const char *root,
                       const struct device_table *previous)
 {
@@ -206,8 +224,7 @@ void nvidia_list_gpus(struct device_table *table, const char *root,
     if (table->gpus_count > 0)
         qsort(table->gpus, table->gpus_count, sizeof(table->gpus[0]), compare_gpus);
     for (size_t i = 0; previous != NULL && i < previous->gpus_count; i++)
-        if (previous->gpus[i].is_present || previous->gpus[i].problem == disappeared)
-            add_gpu(table, previous->gpus[i].bus, (struct device_gpu){.problem = disappeared});
+        remember_gpu(table, &previous->gpus[i]);
     if (previous != NULL && has_managed)
         query_gpus(table, root);
 }

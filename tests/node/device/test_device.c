@@ -323,6 +323,21 @@ START_TEST(a_gpu_that_returns_is_offered_again)
 }
 END_TEST
 
+START_TEST(a_gpu_keeps_its_state_while_nvidia_smi_fails)
+{
+    put_gpus();
+    put("/smi-output", "GPU 0000:3B:00.0: GPU is lost\n00000000:0A:00.0, 1, 2, 3, Enabled\n");
+    scan();
+    scan();
+    drop("/smi-output");
+    scan();
+    ck_assert_str_eq(free_names(gpus(), NULL), "");
+    put("/smi-output", "00000000:3B:00.0" SMI_ROW "00000000:0A:00.0" SMI_ROW);
+    scan();
+    ck_assert_str_eq(free_names(gpus(), NULL), "0000:3b:00.0 0000:0a:00.0");
+}
+END_TEST
+
 START_TEST(the_memory_module_is_loaded)
 {
     put_gpus();
@@ -557,6 +572,7 @@ int main(void)
     tcase_add_loop_test(cases, a_gpu_stays_held_under_another_name, 0, COUNT(renames));
     tcase_add_loop_test(cases, a_gpu_that_cannot_work_is_unavailable, 0, COUNT(faults));
     tcase_add_test(cases, a_gpu_that_returns_is_offered_again);
+    tcase_add_test(cases, a_gpu_keeps_its_state_while_nvidia_smi_fails);
     tcase_add_test(cases, the_memory_module_is_loaded);
     tcase_add_test(cases, a_gpu_without_a_driver_is_reported);
     tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, COUNT(namings));

@@ -74,7 +74,11 @@ static void on_container_reply(void *user, const struct shim_message *reply,
         container->started_wall_ms = reply->wall_ms;
     } else if (error->code != ERROR_UNAVAILABLE) {
         struct container_exit end = {.never_started = true, .wall_ms = wall_now_ms()};
-        snprintf(end.message, sizeof(end.message), "%s", error->message);
+        snprintf(end.message, sizeof(end.message), "%s",
+                 error->code == ERROR_UNSUPPORTED
+                     ? "the running shim is too old for the hooks of the container's devices; run "
+                       "`shoal node upgrade --replace-shims`"
+                     : error->message);
         container_on_exited(container, &end);
     }
 }
