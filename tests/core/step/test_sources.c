@@ -100,10 +100,30 @@ START_TEST(dead_nodes_leave_the_queue)
         ck_assert(plan.step == MODEL_SOURCE_FOLLOW && plan.upstream.node == c.peers[peer].node);
         cluster_kill(&c, peer);
         cluster_run(&c, 30000);
+        if (peer == 2)
+            expect_verdicts(3, 1, 1);
     }
     core_source_plan(c.peers[3].core, &own, &plan);
     ck_assert_int_eq(plan.step, MODEL_SOURCE_DOWNLOAD);
-    expect_verdicts(3, 1, 1); /* The complete copy is kept for its node's return. */
+}
+END_TEST
+
+START_TEST(a_dead_node_keeps_its_complete_copy)
+{
+    (void)publish(1, MODEL_COPY_COMPLETE);
+    cluster_kill(&c, 1);
+    cluster_run(&c, 30000);
+    expect_verdicts(3, 0, 0);
+}
+END_TEST
+
+START_TEST(a_node_that_is_alone_ends_no_download)
+{
+    (void)publish(1, MODEL_COPY_RECEIVING);
+    for (size_t peer = 0; peer < PEERS - 1; peer++)
+        cluster_kill(&c, peer);
+    cluster_run(&c, 60000);
+    expect_verdicts(PEERS - 1, 0, 0);
 }
 END_TEST
 
@@ -145,6 +165,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_complete_copy_attracts_pods_but_replicas_still_spread);
     tcase_add_test(tcase, dead_nodes_leave_the_queue);
+    tcase_add_test(tcase, a_dead_node_keeps_its_complete_copy);
+    tcase_add_test(tcase, a_node_that_is_alone_ends_no_download);
     tcase_add_test(tcase, a_new_namespace_inherits_nothing);
     tcase_add_loop_test(tcase, invalid_records_are_ignored, 0, 3);
     suite_add_tcase(suite, tcase);

@@ -13,12 +13,14 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/json_foreach.h"
 #include "base/memory_auto.h"
 #include "build/builder.h"
 #include "http/client.h"
 #include "images/images_internal.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "podspec/objects.h"
@@ -69,23 +71,26 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
 
 static bool note_limit_range(void *context, const struct core_object *object)
 {
-    (void)object;
-    *(bool *)context = true;
-    return false;
+    bool *has_defaults = context;
+    json_auto_t *range = model_body_parse(object->body);
+    JSON_ARRAY_FOREACH (limit, field_at(range, "spec.limits"))
+        *has_defaults = *has_defaults || field_at(limit, "default") != NULL ||
+                        field_at(limit, "defaultRequest") != NULL;
+    return !*has_defaults;
 }
 
-/* The pod requests nothing, because the pod that waits for it may have filled the node. A
- * LimitRange replaces these values, which might violate it. */
+/* The pod requests nothing, because the pod that waits for it may have filled the node. The
+ * defaults of a LimitRange replace these values, which might violate it. */
 static json_t *fetch_pod_resources(const struct fetch_pod *pod)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    bool has_range = false;
+    bool has_defaults = false;
     core_each_object(pod->agent->core,
                      model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix),
-                     note_limit_range, &has_range);
-    return has_range ? json_object()
-                     : json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "0", "memory",
-                                 "0", "limits", "cpu", "1", "memory", "256Mi");
+                     note_limit_range, &has_defaults);
+    return has_defaults ? json_object()
+                        : json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "0",
+                                    "memory", "0", "limits", "cpu", "1", "memory", "256Mi");
 }
 
 /* The pod meets the restricted Pod Security Standard. */

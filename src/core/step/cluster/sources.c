@@ -58,7 +58,8 @@ struct copy_survey {
     struct source_copies own, orphaned;
 };
 
-/* A dead node keeps the record of a complete copy, which it serves again if it returns. */
+/* A dead node keeps the record of a complete copy, which it serves again if it returns. To a node
+ * that is cut off, all others seem dead, although their downloads continue. */
 static bool survey_copy(void *context, const struct core_object *object)
 {
     struct copy_survey *survey = context;
@@ -67,7 +68,8 @@ static bool survey_copy(void *context, const struct core_object *object)
     if (model_source_copy_node(object->key) == core->config.self.node)
         add_copy(&survey->own, object);
     else if (status == CORE_MEMBER_LEFT ||
-             (status == CORE_MEMBER_DEAD && !model_source_copy_is_complete(object->body)))
+             (status == CORE_MEMBER_DEAD && strong_has_majority(core) &&
+              !model_source_copy_is_complete(object->body)))
         add_copy(&survey->orphaned, object);
     return true;
 }
