@@ -51,6 +51,31 @@ static bool can_open(const struct device_holder *holder, const struct device_kin
     return false;
 }
 
+/* Returns true if the holder has a device of the kind under a name that the kind does not use. */
+static bool has_foreign_name(const struct device_holder *holder, const struct device_kind *kind)
+{
+    const size_t chars = strlen(kind->name);
+    for (size_t i = 0; i < holder->names_count; i++) {
+        const char *held = holder->names[i];
+        bool is_foreign = strncmp(held, kind->name, chars) == 0 && held[chars] == '=';
+        for (size_t j = 0; j < kind->count && is_foreign; j++)
+            is_foreign = !is_part_of(held + chars + 1, kind->items[j].name);
+        if (is_foreign)
+            return true;
+    }
+    return false;
+}
+
+/* A plugin that takes over a resource renames its devices, and seldom says which files they have.
+ * An earlier holder can then have any of them. */
+static bool may_hold(const struct device_holder *holder, const struct device *device)
+{
+    for (size_t i = 0; i < device->edits.nodes_count; i++)
+        if (device_nodes_contain(holder->nodes, holder->nodes_count, &device->edits.nodes[i]))
+            return true;
+    return device->edits.nodes_count == 0;
+}
+
 /* Returns a bit for each share of the device that the holder has. A whole device uses all. */
 static uint64_t held_shares(const struct device_holder *holder, const struct device_kind *kind,
                             const struct device *device)
@@ -89,8 +114,12 @@ size_t device_choose(const struct device_kind *kind, uint32_t shares,
     struct device_share *chosen = arena_alloc(arena, count_max + 1, sizeof(*chosen));
     uint64_t used[DEVICE_ITEMS_MAX] = {0};
     size_t count = 0;
+    for (size_t j = 0; j < holders_count && kind->source == DEVICE_SOURCE_PLUGIN; j++)
+        if (has_foreign_name(&holders[j], kind))
+            for (size_t i = 0; i < kind->count; i++)
+                used[i] |= may_hold(&holders[j], &kind->items[i]) ? UINT64_MAX : 0;
     for (size_t i = 0; i < kind->count; i++) {
-        used[i] = device_is_offered(&kind->items[i]) ? 0 : UINT64_MAX;
+        used[i] |= device_is_offered(&kind->items[i]) ? 0 : UINT64_MAX;
         for (size_t j = 0; j < holders_count && used[i] != UINT64_MAX; j++)
             used[i] |= held_shares(&holders[j], kind, &kind->items[i]);
     }

@@ -551,6 +551,21 @@ START_TEST(shares_come_from_the_least_used_device)
 }
 END_TEST
 
+START_TEST(a_plugin_offers_nothing_that_an_earlier_holder_may_have)
+{
+    struct device items[] = {{.name = "a"}, {.name = "b"}};
+    const struct device_kind kind = {
+        .name = "x/gpu", .source = DEVICE_SOURCE_PLUGIN, .items = items, .count = 2};
+    const struct device_holder holder = {(const char *[]){_i == 0 ? "x/gpu=0" : "x/gpu=a"}, 1, NULL,
+                                         0};
+    struct device_share *chosen = NULL;
+    struct arena arena;
+    arena_init(&arena, 0);
+    ck_assert_uint_eq(device_choose(&kind, 1, &holder, 1, 2, &arena, &chosen), (size_t)_i);
+    arena_fini(&arena);
+}
+END_TEST
+
 START_TEST(a_device_overlaps_its_shares)
 {
     const struct device_holder holder = {(const char *[]){"x/gpu=a", "x/gpu=b::1"}, 2, NULL, 0};
@@ -578,6 +593,7 @@ int main(void)
     tcase_add_loop_test(cases, hardware_is_offered_under_one_name, 0, COUNT(namings));
     tcase_add_test(cases, slices_share_their_gpu_file);
     tcase_add_test(cases, cdi_edits_are_read);
+    tcase_add_loop_test(cases, a_plugin_offers_nothing_that_an_earlier_holder_may_have, 0, 2);
     tcase_add_test(cases, a_device_overlaps_its_shares);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
