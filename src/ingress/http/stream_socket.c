@@ -45,6 +45,8 @@ void stream_set_timeout(struct stream *stream, int timeout_ms)
 bool stream_probe(struct stream *stream)
 {
     static const int interval_s = 1;
+    static const int probes_max =
+        127; /* The most that Linux allows. The caller gives up earlier. */
     struct tcp_info info = {0};
     socklen_t size_bytes = sizeof(info);
     int fd, unread_bytes;
@@ -56,6 +58,7 @@ bool stream_probe(struct stream *stream)
     if (ioctl(fd, FIONREAD, &unread_bytes) == 0 && unread_bytes > 0)
         return true;
     if (!stream->is_probed) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes_max, sizeof(probes_max));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(interval_s));
     }
