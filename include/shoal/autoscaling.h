@@ -26,12 +26,15 @@ void core_each_on_demand(const struct core *core, const char *namespace_name,
                          void *context);
 
 /* Visits the Services whose connections wake a workload, some of them repeatedly. A NULL
- * `namespace_name` selects all. Report their connections like requests of `counted_uid`. */
-void core_each_on_demand_service(struct core *core, const char *namespace_name,
-                                 on_demand_service_visit visit, void *context);
+ * `namespace_name` selects all. Report their connections like requests of `counted_uid`. Here and
+ * below, `services` is the result of `core_services`. */
+void core_each_on_demand_service(const struct core *core, const struct services *services,
+                                 const char *namespace_name, on_demand_service_visit visit,
+                                 void *context);
 /* Returns false if NetworkPolicies would keep the client from the pods that it is about to wake.
  * O(pods) if the cluster has policies. */
-bool core_may_wake(struct core *core, const struct waking_connection *connection);
+bool core_may_wake(const struct core *core, const struct services *services,
+                   const struct waking_connection *connection);
 
 /* Visits each pair of a local pod and a `Pods` metric of its autoscaler. `identifier` is the
  * MetricIdentifier, valid during the call. Report the values in the `metrics` of an EVENT_USAGE,

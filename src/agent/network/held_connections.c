@@ -142,7 +142,7 @@ void held_check_oldest(struct held_connections *held, const struct held_context 
                                              .node_ip =
                                                  load_be32(ctx->agent->local_address.ip + 12)};
     size_t kept_count = 0;
-    if (core_may_wake(ctx->agent->core, &waking)) {
+    if (core_may_wake(ctx->agent->core, ctx->services, &waking)) {
         held->items[0].is_allowed = true;
         return;
     }

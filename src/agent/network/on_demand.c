@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bisect.h"
 #include "base/memory.h"
 #include "held_connections.h"
 #include "network_internal.h"
@@ -168,12 +169,26 @@ static void find_active(void *context)
         podnet_active_destinations(&state->active, &state->active_count, &ignored) < 0;
 }
 
+static bool has_connections_on(const struct on_demand *state, const struct held_context *ctx,
+                               uint16_t port)
+{
+    size_t at;
+    BISECT(at, state->active_count, state->active[at].port < port);
+    for (; at < state->active_count && state->active[at].port == port; at++)
+        if (held_is_for(ctx, state->active[at].ip, port))
+            return true;
+    return false;
+}
+
 static bool has_connections(const struct on_demand *state, const struct on_demand_port *entry)
 {
     const struct held_context ctx = context_of(state, entry);
-    for (size_t i = 0; i < state->active_count && ctx.service != NULL; i++)
-        if (held_is_for(&ctx, state->active[i].ip, state->active[i].port))
-            return ctx.service->endpoints_count > 0;
+    const struct service *service = ctx.service;
+    if (service != NULL &&
+        (has_connections_on(state, &ctx, service->spec->ports[ctx.port_index].port) ||
+         has_connections_on(state, &ctx, service->node_ports[ctx.port_index]) ||
+         has_connections_on(state, &ctx, service->balancer_ports[ctx.port_index])))
+        return service->endpoints_count > 0;
     return state->has_failed; /* A workload that may be in use keeps running. */
 }
 
@@ -302,9 +317,11 @@ bool on_demand_refresh(struct agent *agent)
     for (size_t i = 0; i < state->count; i++)
         state->ports[i].is_stale = json_object_get(changed, state->ports[i].namespace_name) != NULL;
     if (changed == NULL)
-        core_each_on_demand_service(agent->core, NULL, note_service, state);
+        core_each_on_demand_service(agent->core, core_services(agent->core), NULL, note_service,
+                                    state);
     for (void *at = json_object_iter(changed); at != NULL; at = json_object_iter_next(changed, at))
-        core_each_on_demand_service(agent->core, json_object_iter_key(at), note_service, state);
+        core_each_on_demand_service(agent->core, core_services(agent->core),
+                                    json_object_iter_key(at), note_service, state);
     for (size_t i = 0; i < state->count; i++)
         if (state->ports[i].is_stale)
             entry_fini(&state->ports[i], state->queue);

@@ -285,17 +285,18 @@ static void visit_on_demand_services(void *context, const char *key, const char 
     services_each_on_demand(context, key, target_key);
 }
 
-void core_each_on_demand_service(struct core *core, const char *namespace_name,
-                                 on_demand_service_visit visit, void *context)
+void core_each_on_demand_service(const struct core *core, const struct services *services,
+                                 const char *namespace_name, on_demand_service_visit visit,
+                                 void *context)
 {
-    control_each_on_demand(
-        core->store, namespace_name, visit_on_demand_services,
-        &(struct on_demand_search){core_services(core), core->store, visit, context});
+    control_each_on_demand(core->store, namespace_name, visit_on_demand_services,
+                           &(struct on_demand_search){services, core->store, visit, context});
 }
 
-bool core_may_wake(struct core *core, const struct waking_connection *connection)
+bool core_may_wake(const struct core *core, const struct services *services,
+                   const struct waking_connection *connection)
 {
-    return services_may_wake(core_services(core), core->store, connection);
+    return services_may_wake(services, core->store, connection);
 }
 
 void core_each_scrape(const struct core *core, core_scrape_visit visit, void *context)

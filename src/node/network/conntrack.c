@@ -260,7 +260,7 @@ static bool is_active_flow(const struct active_flows *flows, struct nlmsghdr *he
 
 static uint64_t destination_key(struct active_destination destination)
 {
-    return (uint64_t)destination.ip << 16 | destination.port;
+    return (uint64_t)destination.port << 32 | destination.ip;
 }
 
 static void note_active_flow(void *context, struct nlmsghdr *header)
@@ -299,5 +299,7 @@ int podnet_active_destinations(struct active_destination **ret_items, size_t *re
     nl_socket_free(socket);
     *ret_items = flows.items;
     *ret_count = flows.count;
+    if (flows.count == DESTINATIONS_MAX)
+        return error_set(error, ERROR_LIMIT, "connections have too many destinations");
     return code < 0 ? podnet_nl_error(error, code, "connection tracking") : 0;
 }

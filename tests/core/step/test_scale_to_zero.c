@@ -508,7 +508,8 @@ static void keep_service(void *context, const struct service *service, const uin
 static const struct service *on_demand_service(void)
 {
     const struct service *found = NULL;
-    core_each_on_demand_service(c.peers[1].core, NULL, keep_service, &found);
+    core_each_on_demand_service(c.peers[1].core, core_services(c.peers[1].core), NULL, keep_service,
+                                &found);
     return found;
 }
 
@@ -560,7 +561,8 @@ START_TEST(a_client_that_policies_deny_wakes_nothing)
     put("networkpolicies.networking.k8s.io/default/p", text);
     const struct waking_connection connection = {on_demand_service(), 0, DEPLOYMENT, 0xc0000207,
                                                  0xc6336401};
-    ck_assert(core_may_wake(c.peers[1].core, &connection) == waking_policies[_i].may_wake);
+    ck_assert(core_may_wake(c.peers[1].core, core_services(c.peers[1].core), &connection) ==
+              waking_policies[_i].may_wake);
 }
 END_TEST
 
