@@ -27,7 +27,7 @@ struct selection {
     const json_t *line; /* Of the object that is being visited, or NULL. */
     json_t *statuses;   /* The stored statuses by key, each with the time of its write. */
     json_t *bindings;   /* The specs of a file's VolumeBindings, by key. */
-    json_t *holders;    /* The PVC of each volume that is on a node, by volume name. */
+    json_t *holders;    /* The PVC of each volume that is on a node, by the volume's key. */
 };
 
 static bool is_in_scope(const struct selection *selection, const struct model_key *key)
@@ -145,8 +145,13 @@ static void attach_status(const struct selection *selection, struct backup_objec
 static void note_holder(const struct selection *selection, const char *volume,
                         const struct model_key *pvc)
 {
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", volume))
+        return;
+    (void)model_key_format(&key, text);
     (void)json_object_set_new(
-        selection->holders, volume,
+        selection->holders, text,
         json_pack("{s:s, s:s}", "namespace", pvc->namespace_name, "name", pvc->name));
 }
 
@@ -178,9 +183,10 @@ static void attach_volume_name(const struct selection *selection, struct backup_
 
 static void attach_holder(const struct selection *selection, struct backup_object *object)
 {
-    if (model_kind_info(object->key.kind) == &model_kind_persistentvolume &&
-        field_at(object->json, "spec.claimRef.name") == NULL)
-        object->claim_ref = json_incref(json_object_get(selection->holders, object->key.name));
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)model_key_format(&object->key, key);
+    if (field_at(object->json, "spec.claimRef.name") == NULL)
+        object->claim_ref = json_incref(json_object_get(selection->holders, key));
 }
 
 /* The name of a definition has a dot, and that of a namespace does not. */
