@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "shoal/backups.h"
 #include "shoal/volume_replicas.h"
