@@ -149,13 +149,20 @@ static int in_child(long (*call)(long a, long b), long a, long b)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 0;
 }
 
+static void on_alarm(int number)
+{
+    (void)number;
+}
+
 /* Passes invalid arguments, so that an allowed call fails with a different error than a blocked
  * one. */
 static long call_badly(long number, long unused)
 {
-    /* Some calls block. Only these are limited, because a timeout counts as allowed. */
-    struct itimerval limit = {.it_value.tv_usec = 20000};
+    /* Some calls block. They fail with EINTR, whereas a child that is only slow keeps its result.
+     */
+    struct itimerval limit = {.it_value.tv_usec = 20000, .it_interval.tv_usec = 20000};
     (void)unused;
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
     setitimer(ITIMER_REAL, &limit, NULL);
     return syscall(number, -1L, -1L, -1L, -1L, -1L, -1L);
 }
