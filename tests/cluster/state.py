@@ -23,8 +23,8 @@ from functools import partial
 TIMEOUT_S = float(os.environ.get("SHOAL_RESTORE_TIMEOUT", 60))
 UNHEALTHY = "unhealthy: "
 DIRECTORIES = ["/etc", "/etc/shoal", "/run", "/tmp", "/var/lib", "/var/lib/shoal/volumes"]
-# What the test scripts leave on purpose, and the agent's runtime directory.
-IGNORED_FILES = re.compile(r"/run/(.*\.pid|mount|shoal)|/tmp/kube")
+# What the test scripts leave on purpose, and the directories of the agent's sockets.
+IGNORED_FILES = re.compile(r"/run/(.*\.pid|mount|shoal)|/var/lib/kubelet|/tmp/kube")
 # An agent creates these links, routes, tables and its DNS listener on demand, and keeps them.
 IGNORED_NETWORK = re.compile(r"shoal0( |$|-services|-forwarding)|proto 83 |^port 53$")
 
