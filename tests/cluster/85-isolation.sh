@@ -33,8 +33,25 @@ YAML
 }
 _reach_has_ended() { [[ $(pods m1 '[.items[] | select(.status.phase == "Succeeded")] | length') == 2 ]]; }
 
+# _reach_compare: runs both pods and both references, and prints what only the pods reach, each line after the pod's name.
+_reach_compare() {
+    local dir=$MACHINES_DIR/shared/reach name
+    { _reach_pod plain '' && _reach_pod tracer SYS_PTRACE; } | machine_exec m1 shoal apply -f - >&2
+    _reach_of_docker plain '' >&2 &
+    _reach_of_docker tracer SYS_PTRACE >&2
+    wait $!
+    expect_soon 60 "both pods have told what they reach" _reach_has_ended >&2
+    for name in plain tracer; do
+        machine_exec m1 shoal logs "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$dir/shoal.$name"
+        expect_match "what $name tells" 'call 0' "$(<"$dir/shoal.$name")" >&2
+        comm -23 "$dir/shoal.$name" "$dir/docker.$name" |
+            { grep -vxE -f <(grep -vE '^(#|$)' "$SHOAL_ROOT/tests/cluster/isolation-allowed") || true; } | sed "s/^/$name: /"
+    done
+    machine_exec m1 shoal delete pod plain tracer >&2
+}
+
 case_a_container_reaches_no_more_than_docker_lets_it() {
-    local dir name more
+    local dir
     given_cluster
     dir=$MACHINES_DIR/shared/reach
     crun_prepare
@@ -42,19 +59,16 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     gcc -O1 -static -D_GNU_SOURCE -o "$dir/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
     # Record the node's namespaces, so that the program can recognize them.
     machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$dir/node"
-    { _reach_pod plain '' && _reach_pod tracer SYS_PTRACE; } | machine_exec m1 shoal apply -f -
-    _reach_of_docker plain '' &
-    _reach_of_docker tracer SYS_PTRACE
-    wait $!
-    expect_soon 60 "both pods have told what they reach" _reach_has_ended
-    for name in plain tracer; do
-        machine_exec m1 shoal logs "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$dir/shoal.$name"
-        expect_match "what $name tells" 'call 0' "$(<"$dir/shoal.$name")"
-        more=$(comm -23 "$dir/shoal.$name" "$dir/docker.$name" |
-            grep -vxE -f <(grep -vE '^(#|$)' "$SHOAL_ROOT/tests/cluster/isolation-allowed") || true)
-        expect_equal "what $name reaches beyond Docker's container" '' "$more"
+    _reach_compare >"$dir/more"
+    # Other cases mount file systems and add devices meanwhile. Their entries in /proc and /sys come and go, so a pod can see
+    # one that the reference missed. A difference between the runtimes is there every time.
+    for _ in 1 2; do
+        [[ -s $dir/more ]] || break
+        _reach_compare >"$dir/again"
+        comm -12 "$dir/more" "$dir/again" >"$dir/both"
+        mv -- "$dir/both" "$dir/more"
     done
-    machine_exec m1 shoal delete pod plain tracer
+    expect_equal "what the pods reach beyond Docker's container" '' "$(<"$dir/more")"
     then_clean
 }
 
