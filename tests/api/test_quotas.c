@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "model/admission/limit_range.h"
 
 #define RANGES  "/api/v1/namespaces/default/limitranges"
 #define QUOTAS  "/api/v1/namespaces/default/resourcequotas"
@@ -60,6 +61,34 @@ START_TEST(containers_get_the_defaults_of_the_namespace)
     expect_text("\"requests\":{\"cpu\":\"500m\",\"memory\":\"1Gi\"}");
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
     expect_text("\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}");
+}
+END_TEST
+
+START_TEST(the_least_resources_are_admitted)
+{
+    static const struct {
+        const char *range, *requests;
+    } cases[] = {
+        {RANGE("{\"type\":\"Container\",\"defaultRequest\":{\"cpu\":\"2\"}}"),
+         "\"requests\":{\"cpu\":\"0\",\"memory\":\"0\"}"},
+        {RANGE("{\"type\":\"Container\",\"max\":{\"cpu\":\"100m\",\"memory\":\"64Mi\"}}"),
+         "\"requests\":{\"cpu\":\"0\",\"memory\":\"0\"}"},
+        {RANGE("{\"type\":\"Pod\",\"min\":{\"cpu\":\"10m\",\"memory\":\"1Gi\"}}"),
+         "\"requests\":{\"cpu\":\"10m\",\"memory\":\"1Gi\"}"},
+        {RANGE(
+             "{\"type\":\"Container\",\"maxLimitRequestRatio\":{\"cpu\":\"3\",\"memory\":\"3\"}}"),
+         "\"requests\":{\"cpu\":\"334m\",\"memory\":\"89478486\"}"},
+    };
+    char body[512];
+    json_auto_t *range = json_loads(cases[_i].range, 0, NULL);
+    json_auto_t *least = model_limitrange_least(
+        json_object_get(json_object_get(range, "spec"), "limits"), 1000, 256 << 20);
+    char text[256] = "";
+    const size_t chars = json_dumpb(least, text, sizeof(text) - 1, JSON_COMPACT);
+    snprintf(body, sizeof(body), POD("p", "%.*s"), (int)chars - 2, text + 1);
+    again("POST", RANGES, cases[_i].range, 201);
+    again("POST", PODS, body, 201);
+    expect_text(cases[_i].requests);
 }
 END_TEST
 
@@ -253,6 +282,7 @@ int main(void)
     tcase_set_timeout(c, 60);
     tcase_add_checked_fixture(c, setup, teardown);
     tcase_add_test(c, containers_get_the_defaults_of_the_namespace);
+    tcase_add_loop_test(c, the_least_resources_are_admitted, 0, 4);
     tcase_add_test(c, pods_outlive_a_change_of_the_defaults);
     tcase_add_test(c, a_limit_range_violation_names_its_field);
     tcase_add_test(c, a_quota_counts_desired_replicas);

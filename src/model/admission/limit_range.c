@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "base/pod_rules.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
@@ -117,6 +118,44 @@ void model_limitrange_keep(json_t *before, const struct model_kind_info *info, j
     }
     if (text != NULL)
         annotate(new, text);
+}
+
+/* ---- The smallest pod */
+
+/* `unit_milli` is the resource's smallest amount. */
+static void put_least(json_t *resources, const json_t *items, const char *resource,
+                      uint64_t limit_milli, uint64_t unit_milli)
+{
+    char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    uint64_t request_milli = 0, max_milli = UINT64_MAX, ratio_milli = UINT64_MAX;
+    JSON_ARRAY_FOREACH (item, items) {
+        const json_t *min = json_object_get(json_object_get(item, "min"), resource);
+        const json_t *max = json_object_get(json_object_get(item, "max"), resource);
+        const json_t *ratio =
+            json_object_get(json_object_get(item, "maxLimitRequestRatio"), resource);
+        request_milli = max_u64(request_milli, model_quota_milli(min));
+        max_milli = max != NULL ? min_u64(max_milli, model_quota_milli(max)) : max_milli;
+        ratio_milli = ratio != NULL ? min_u64(ratio_milli, model_quota_milli(ratio)) : ratio_milli;
+    }
+    limit_milli = min_u64(max_u64(limit_milli, request_milli), max_milli);
+    if (ratio_milli != UINT64_MAX) {
+        const __uint128_t divisor = (__uint128_t)max_u64(ratio_milli, 1000) * unit_milli;
+        const uint64_t units =
+            (uint64_t)(((__uint128_t)limit_milli * 1000 + divisor - 1) / divisor);
+        request_milli = max_u64(request_milli, units * unit_milli);
+    }
+    model_json_put(part(resources, "requests"), resource,
+                   json_string(model_quota_format(resource, request_milli, text)));
+    model_json_put(part(resources, "limits"), resource,
+                   json_string(model_quota_format(resource, limit_milli, text)));
+}
+
+json_t *model_limitrange_least(const json_t *items, uint64_t cpu_milli, uint64_t memory_bytes)
+{
+    json_t *resources = model_json_require(json_object());
+    put_least(resources, items, "cpu", cpu_milli, 1);
+    put_least(resources, items, "memory", memory_bytes * 1000, 1000);
+    return resources;
 }
 
 /* ---- Enforcement */

@@ -13,12 +13,12 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "base/json_foreach.h"
 #include "base/memory_auto.h"
 #include "build/builder.h"
 #include "http/client.h"
 #include "images/images_internal.h"
 #include "jobs.h"
+#include "model/admission/limit_range.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/pod/build_pod.h"
@@ -28,6 +28,8 @@
 #include "runtime/join.h"
 #include "state/submit.h"
 
+#define LIMIT_CPU_MILLI    1000
+#define LIMIT_MEMORY_BYTES ((uint64_t)256 << 20)
 #define START_MS_MAX       120000
 #define READ_BYTES         ((size_t)128 << 10)
 #define RESPONSE_BYTES_MAX ((size_t)1 << 20)
@@ -69,28 +71,23 @@ void fetch_pod_delete(struct agent *agent, const struct model_source_copy *copy)
     host_submit(agent, &(struct core_request){.verb = CORE_DELETE, .key = key}, NULL, NULL);
 }
 
-static bool note_limit_range(void *context, const struct core_object *object)
+static bool add_limit_range(void *items, const struct core_object *object)
 {
-    bool *has_defaults = context;
     json_auto_t *range = model_body_parse(object->body);
-    JSON_ARRAY_FOREACH (limit, field_at(range, "spec.limits"))
-        *has_defaults = *has_defaults || field_at(limit, "default") != NULL ||
-                        field_at(limit, "defaultRequest") != NULL;
-    return !*has_defaults;
+    (void)json_array_extend(items, field_at(range, "spec.limits"));
+    return true;
 }
 
-/* The pod requests nothing, because the pod that waits for it may have filled the node. The
- * defaults of a LimitRange replace these values, which might violate it. */
+/* The pod requests as little as it may, because the pod that waits for it may have filled the node.
+ */
 static json_t *fetch_pod_resources(const struct fetch_pod *pod)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    bool has_defaults = false;
+    json_auto_t *items = json_array();
     core_each_object(pod->agent->core,
                      model_key_prefix(&model_kind_limitrange, pod->namespace_name, prefix),
-                     note_limit_range, &has_defaults);
-    return has_defaults ? json_object()
-                        : json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "0",
-                                    "memory", "0", "limits", "cpu", "1", "memory", "256Mi");
+                     add_limit_range, items);
+    return model_limitrange_least(items, LIMIT_CPU_MILLI, LIMIT_MEMORY_BYTES);
 }
 
 /* The pod meets the restricted Pod Security Standard. */

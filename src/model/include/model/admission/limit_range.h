@@ -23,4 +23,9 @@ void model_limitrange_keep(json_t *before, const struct model_kind_info *info, j
 size_t model_limitrange_check(const json_t *range, json_t *object,
                               const struct model_kind_info *info, struct model_issues *issues);
 
+/* Returns the `resources` of the only container of a pod, with the smallest requests of CPU and
+ * memory that `items` allow, and the limits that are closest to the given ones. `items` are the
+ * `spec.limits` of all LimitRanges of the namespace. The caller owns the result. */
+json_t *model_limitrange_least(const json_t *items, uint64_t cpu_milli, uint64_t memory_bytes);
+
 #endif
