@@ -46,6 +46,10 @@ void place_source_plan(const struct model_source_copy *copies, size_t count,
             ret_plan->size_bytes = max_u64(ret_plan->size_bytes, copy->size_bytes);
         }
     }
+    if (own->avoids_peers) {
+        ret_plan->step = MODEL_SOURCE_DOWNLOAD;
+        return;
+    }
     const struct model_source_copy *upstream = previous;
     ret_plan->step = MODEL_SOURCE_FOLLOW;
     if (complete != NULL) {

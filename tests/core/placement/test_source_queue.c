@@ -84,6 +84,18 @@ START_TEST(a_failure_concerns_only_the_nodes_that_were_waiting)
 }
 END_TEST
 
+START_TEST(a_node_that_received_damaged_data_reads_the_source)
+{
+    struct model_source_plan plan;
+    struct model_source_copy copies[] = {copy_of(1, MODEL_COPY_COMPLETE, 1, "a"),
+                                         copy_of(2, MODEL_COPY_RECEIVING, 2, ""),
+                                         copy_of(3, MODEL_COPY_RECEIVING, 3, "")};
+    copies[2].avoids_peers = true;
+    place_source_plan(copies, 3, &copies[2], &plan);
+    ck_assert(plan.step == MODEL_SOURCE_DOWNLOAD && plan.complete.node == 0);
+}
+END_TEST
+
 START_TEST(the_least_recently_used_copies_expire)
 {
     enum { COUNT = PLACE_COPIES_MAX + 2 };
@@ -107,6 +119,7 @@ int main(void)
     TCase *tests = tcase_create("source_queue");
     tcase_add_test(tests, receivers_form_one_chain);
     tcase_add_test(tests, a_failure_concerns_only_the_nodes_that_were_waiting);
+    tcase_add_test(tests, a_node_that_received_damaged_data_reads_the_source);
     tcase_add_test(tests, the_least_recently_used_copies_expire);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);

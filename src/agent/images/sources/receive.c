@@ -1,5 +1,6 @@
 #include "receive.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -223,8 +224,14 @@ static int verify_layer(void *context, const char *digest, uint64_t size_bytes, 
 {
     struct reception *reception = context;
     struct model_source_copy *own = &reception->own;
-    if (!reception->has_downloaded && strcmp(digest, reception->plan.complete.blob) != 0)
+    if (!reception->has_downloaded && strcmp(digest, reception->plan.complete.blob) != 0) {
+        /* Nothing repairs a copy that is in use, so asking again could fail forever. */
+        own->avoids_peers = reception->must_restart = true;
+        agent_warn("source volume %s: the data from node %016" PRIx64
+                   " has the wrong digest; reading the source instead",
+                   own->name, reception->plan.upstream.node);
         return error_set(error, ERROR_CORRUPT, "the data from another node has the wrong digest");
+    }
     own->state = MODEL_COPY_COMPLETE;
     own->size_bytes = size_bytes;
     (void)snprintf(own->blob, sizeof(own->blob), "%s", digest);

@@ -24,6 +24,7 @@ struct model_source_copy {
     uint64_t size_bytes; /* Until the copy is complete, an estimate or 0. */
     wall_ms_t used_wall_ms;
     char error[400];
+    bool avoids_peers; /* They have sent damaged data. This field is not published. */
 };
 
 /* Formats the key of a node's record, or the prefix of all of the source's if `node` is 0. */
