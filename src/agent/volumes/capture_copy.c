@@ -109,9 +109,11 @@ static int choose_for_filesystem(struct capture_tree *tree, struct error *error)
 int capture_copy_begin(struct capture_tree *tree, struct error *error)
 {
     capture_copy_drop(tree);
-    if (tree->source.filesystem_id != 0)
-        return choose_for_filesystem(tree, error);
-    return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
+    if (tree->source.filesystem_id == 0)
+        return tree->mirror == NULL ? choose_for_directory(tree, error) : 0;
+    (void)volume_fs_settle(tree->agent->options->data_dir, tree->source.filesystem_id,
+                           &tree->round->cancelled);
+    return choose_for_filesystem(tree, error);
 }
 
 /* ---- Passes */

@@ -2,13 +2,19 @@
 #include <dirent.h>
 #include <errno.h>
 #include <linux/btrfs.h>
+#include <linux/btrfs_tree.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "filesystem_internal.h"
+#include "os/clock.h"
 #include "os/file.h"
+
+#define SETTLE_MS_MAX  10000
+#define SETTLE_POLL_MS 50
 
 /* This also wakes the thread that frees the space of removed snapshots. */
 int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error)
@@ -17,6 +23,34 @@ int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error)
     if (fd >= 0 && ioctl(fd, BTRFS_IOC_SYNC) < 0)
         return error_set_errno(error, errno, "cannot write the volume's data to disk");
     return fd < 0 ? -1 : 0;
+}
+
+/* A removed subvolume has an orphan item in the root tree until its space has been freed. */
+static bool is_freeing_snapshots(int fd)
+{
+    struct btrfs_ioctl_search_args search = {.key = {.tree_id = BTRFS_ROOT_TREE_OBJECTID,
+                                                     .min_objectid = BTRFS_ORPHAN_OBJECTID,
+                                                     .max_objectid = BTRFS_ORPHAN_OBJECTID,
+                                                     .min_type = BTRFS_ORPHAN_ITEM_KEY,
+                                                     .max_type = BTRFS_ORPHAN_ITEM_KEY,
+                                                     .max_offset = UINT64_MAX,
+                                                     .max_transid = UINT64_MAX,
+                                                     .nr_items = 1}};
+    return ioctl(fd, BTRFS_IOC_TREE_SEARCH, &search) == 0 && search.key.nr_items > 0;
+}
+
+bool volume_fs_settle(const char *data_dir, uint64_t id, const atomic_bool *cancelled)
+{
+    fd_auto_t fd = volume_fs_open(data_dir, id, DATA, &ERROR_INIT);
+    if (fd < 0 || ioctl(fd, BTRFS_IOC_SYNC) < 0)
+        return false;
+    const uint64_t end_ms = monotonic_ms() + SETTLE_MS_MAX;
+    while (is_freeing_snapshots(fd)) {
+        if (monotonic_ms() >= end_ms || atomic_load(cancelled))
+            return false;
+        (void)usleep(SETTLE_POLL_MS * 1000);
+    }
+    return true;
 }
 
 /* Any user can create a subvolume, and it is an empty directory in a snapshot of its parent. */

@@ -251,6 +251,22 @@ START_TEST(only_the_last_link_takes_the_file_system_with_it)
 }
 END_TEST
 
+START_TEST(settling_waits_until_a_removed_snapshot_is_freed)
+{
+    const atomic_bool cancelled = false;
+    uint64_t id = create_volume(MIB);
+    shell("cd " VOLUME " && mkdir many && cd many && seq 2000 | xargs touch");
+    int fd = volume_fs_snapshot("a", id, 1, &error);
+    shell("rm -r " VOLUME "/many");
+    volume_fs_remove_snapshot("a", id, 1);
+    /* An open snapshot cannot be freed. */
+    ck_assert(!volume_fs_settle("a", id, &(atomic_bool){true}));
+    ck_assert_int_eq(close(fd), 0);
+    ck_assert(volume_fs_settle("a", id, &cancelled));
+    shell("test -z \"$(btrfs subvolume list -d " VOLUME "/)\"");
+}
+END_TEST
+
 START_TEST(a_snapshot_refuses_to_omit_a_subvolume)
 {
     uint64_t id = create_volume(MIB);
@@ -529,6 +545,7 @@ int main(void)
         tcase_add_test(tcase, a_trash_entry_holds_its_data);
         tcase_add_test(tcase, a_retired_file_system_keeps_only_its_data);
         tcase_add_test(tcase, only_the_last_link_takes_the_file_system_with_it);
+        tcase_add_test(tcase, settling_waits_until_a_removed_snapshot_is_freed);
         tcase_add_test(tcase, a_snapshot_refuses_to_omit_a_subvolume);
         tcase_add_test(tcase, a_compaction_frees_overwritten_data_once);
         tcase_add_test(tcase, a_refresh_reads_only_the_extents_that_changed);

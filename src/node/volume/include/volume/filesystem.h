@@ -14,6 +14,7 @@
 #define SHOAL_VOLUME_FILESYSTEM_H
 
 #include <fcntl.h>
+#include <stdatomic.h>
 
 #include "os/space.h"
 #include "volume/volume.h"
@@ -83,6 +84,9 @@ uint64_t volume_fs_compact(const char *data_dir, uint64_t id, const atomic_bool 
 
 /* Writes the file system's dirty data, so that a snapshot has little left to write. */
 int volume_fs_flush(const char *data_dir, uint64_t id, struct error *error);
+/* Flushes, and waits up to 10 s until the space of removed snapshots has been freed. Returns false
+ * if it has not. A snapshot that is taken earlier has to wait for much of that work. */
+bool volume_fs_settle(const char *data_dir, uint64_t id, const atomic_bool *cancelled);
 /* Takes a snapshot, and returns a descriptor of its `data`. It has every write that completed
  * before the call. Of later ones, it has what a power failure could leave. Fails with
  * ERROR_UNSUPPORTED if a pod has created a subvolume, which it would lack. */
