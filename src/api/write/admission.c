@@ -279,15 +279,22 @@ bool admission_allows_privileges(struct api_request *request, const struct model
     return allowed;
 }
 
-/* An older agent cannot decode a pod with a source volume. */
-static bool nodes_support(struct api_request *request, struct bytes body)
+static bool has_sources(struct bytes body)
 {
     struct model_workload workload = {.memory = NULL};
-    struct error ignored = ERROR_INIT;
+    const bool has =
+        model_workload_decode(body, &workload, &ERROR_INIT) == 0 && workload.sources_count > 0;
+    model_workload_fini(&workload);
+    return has;
+}
+
+/* An older agent cannot decode a pod with a source volume. A workload that has one stays writable
+ * if such an agent joins later. */
+static bool nodes_support(struct api_request *request, const char *key, struct bytes body)
+{
     const bool is_supported =
         core_all_support(request->api->host.core, CORE_FEATURE_SOURCE_VOLUMES) ||
-        model_workload_decode(body, &workload, &ignored) < 0 || workload.sources_count == 0;
-    model_workload_fini(&workload);
+        !has_sources(body) || has_sources(object_body(request->api, key));
     if (!is_supported)
         respond_error(request, ERROR_UNSUPPORTED,
                       "source volumes need a newer agent on every node; finish the upgrade first");
@@ -309,7 +316,7 @@ bool admission_allows_usage(struct api_request *request, const char *key,
         return jobs_are_allowed(request, key, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!nodes_support(request, after) || !admission_allows_privileges(request, object) ||
+    if (!nodes_support(request, key, after) || !admission_allows_privileges(request, object) ||
         !runtime_class_allows(request, object) || !hash_is_unique(request, info, key, after))
         return false;
     const struct model_pod_security warned =
