@@ -55,6 +55,9 @@ static const char *attribute_problem(const char *name, const char *value, enum t
         {"endpoint", TARGET_ANY & ~TARGET_FILE, "applies only to s3:// and hf://"},
         {"region", TARGET_OBJECT | TARGET_PREFIX, "applies only to s3://"},
     };
+    for (const char *at = value; *at != '\0'; at++)
+        if ((unsigned char)*at < ' ')
+            return "must not contain control characters";
     if (strcmp(name, "sha256") == 0 &&
         (strlen(value) != 64 || strspn(value, "0123456789abcdef") != 64))
         return "must be 64 lowercase hexadecimal digits";
