@@ -21,6 +21,7 @@
 #include "model/admission/limit_range.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/owner.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
 #include "podspec/objects.h"
@@ -41,6 +42,7 @@ struct fetch_pod {
     struct agent *agent;
     const struct fetch_pod_request *request;
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1], key[POD_KEY_BYTES];
+    uint8_t uid[16];
     json_t *attributes, *secret, *manifest;
     struct builder builder; /* `pid` is 0 until it has started. */
     int stream_fd;
@@ -136,8 +138,20 @@ static void prepare_pod(void *owner, void *context)
     }
 }
 
+/* The builder joins the first container of exactly this pod. */
+static int note_created(struct fetch_pod *pod, const json_t *created, struct error *error)
+{
+    if (json_array_size(field_at(created, "spec.containers")) == 1 &&
+        json_array_size(field_at(created, "spec.initContainers")) == 0 &&
+        model_uid_parse(field_text(created, "metadata.uid"), pod->uid))
+        return 0;
+    return error_set(
+        error, ERROR_UNSUPPORTED,
+        "admission added a container; exempt pods with the label " MODEL_SOURCE_POD_LABEL);
+}
+
 /* Uses the node's API socket, so that quotas, LimitRanges, webhooks and policies apply. */
-static int create_pod(const struct fetch_pod *pod, struct error *error)
+static int create_pod(struct fetch_pod *pod, struct error *error)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct http_url url = {.host = "localhost", .port = 80};
@@ -162,6 +176,8 @@ static int create_pod(const struct fetch_pod *pod, struct error *error)
     json_auto_t *status = json_loadb(buf_text(&response), response.size_bytes, 0, NULL);
     if (result == 0 && http_status(exchange) != 201)
         result = error_set(error, ERROR_DENIED, "%s", field_text(status, "message"));
+    if (result == 0)
+        result = note_created(pod, status, error);
     http_end(exchange);
     return result < 0 ? error_prefix(error, "cannot create the pod for the download") : 0;
 }
@@ -186,6 +202,14 @@ static int start_fetcher(struct fetch_pod *pod, const struct runtime_join *join,
     return 0;
 }
 
+/* The name is not enough, because a user of the namespace can replace the Pod. */
+static bool is_instance(const struct fetch_pod *pod, const struct agent_pod *local)
+{
+    const struct wire_assignment *assignment = core_assignment_of_pod(pod->agent->core, local->uid);
+    return assignment != NULL &&
+           memcmp(assignment->slot.workload_uid, pod->uid, sizeof(pod->uid)) == 0;
+}
+
 /* Starts the builder if the pod is running. Runs on the event loop. */
 static void join_pod(void *owner, void *context)
 {
@@ -196,8 +220,7 @@ static void join_pod(void *owner, void *context)
     struct arena arena;
     struct runtime_join join;
     struct error not_running = ERROR_INIT;
-    while (!agent->closing && (local = pods_next(agent, local)) != NULL &&
-           (local->key == NULL || strcmp(local->key, pod->key) != 0))
+    while (!agent->closing && (local = pods_next(agent, local)) != NULL && !is_instance(pod, local))
         continue;
     if (local == NULL)
         return;
