@@ -21,7 +21,9 @@ void prune_or_remove(void *context, const char *name,
  * Does nothing while an earlier call is in progress. */
 void prune_copies(struct agent *agent, struct image_strings *names);
 
-/* Removes unused images when less than PRUNE_FREE_PERCENT of the disk is free, which is the
+/* Removes unused images, unless that was done within the last minute. */
+void prune_for_space(struct agent *agent);
+/* Does so when less than PRUNE_FREE_PERCENT of the disk is free, which is the
  * kubelet's threshold. */
 void prune_if_full(struct agent *agent);
 #define PRUNE_FREE_PERCENT 15

@@ -17,6 +17,7 @@
 #include "model/encoding/json_field.h"
 #include "podspec/pod_table.h"
 #include "pool/pool.h"
+#include "prune.h"
 #include "pulls.h"
 
 /* Maximum concurrent pulls; the rest are queued. Each uses three connections. The sources of each
@@ -225,15 +226,62 @@ struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request
     return pull;
 }
 
-bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
+static struct pull *pull_of_pod(struct agent *agent, struct agent_pod *pod,
+                                const struct fetch_request *request)
 {
     for (size_t i = 0; i < pod->pulls_count; i++)
         if (fetch_request_equal(&pod->pulls[i]->request, request))
-            return pod->pulls[i]->state == PULL_DONE;
-    struct pull *pull = pulls_hold(agent, request);
+            return pod->pulls[i];
+    struct pull *pull = find_or_create(agent->images->pulls, request);
+    pull->pods_count++;
     pod->pulls = mem_realloc(pod->pulls, pod->pulls_count + 1, sizeof(pod->pulls[0]));
-    pod->pulls[pod->pulls_count++] = pull;
+    return pod->pulls[pod->pulls_count++] = pull;
+}
+
+static bool is_stored(const struct agent *agent, const char *image)
+{
+    struct image_reference reference;
+    struct image_known known;
+    return image_reference_parse(image, &reference, &ERROR_INIT) == 0 &&
+           image_store_has(agent->image_store, &reference, &known);
+}
+
+static void fail(struct pull *pull)
+{
+    uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
+    for (unsigned int i = 0; i < pull->failures_count && pause_ms < PAUSE_MAX_MS; i++)
+        pause_ms *= 2;
+    pull->failures_count++;
+    pull->state = PULL_FAILED;
+    pull->failed_boot_ms = agent_now().boot_ms;
+    pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+    agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
+    /* A source needs its space at once, so it can fail long before the disk counts as full. */
+    if (pull->error.code == ERROR_NO_SPACE)
+        prune_for_space(pull->pulls->agent);
+}
+
+bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
+{
+    struct pull *pull = pull_of_pod(agent, pod, request);
+    const bool is_missing = !is_stored(agent, request->image);
+    if (pull->state == PULL_DONE && is_missing) {
+        (void)error_set(&pull->error, ERROR_NOT_FOUND, "it was removed before the pod started");
+        fail(pull);
+    } else if (pull->state != PULL_RUNNING && pull->source != NULL && !is_missing) {
+        pull->state = PULL_DONE; /* A source is never checked for changes. */
+    }
+    if (pull->state == PULL_QUEUED)
+        start_queued(agent->images->pulls);
     return pull->state == PULL_DONE;
+}
+
+void pulls_add_sources(const struct agent *agent, struct image_strings *images)
+{
+    const struct pull *pull = NULL;
+    TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
+        if (pull->source != NULL)
+            image_strings_add(images, pull->image);
 }
 
 void pulls_release(struct pull *pull)
@@ -394,18 +442,6 @@ void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
 }
 
 /* ---- On the event loop */
-
-static void fail(struct pull *pull)
-{
-    uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
-    for (unsigned int i = 0; i < pull->failures_count && pause_ms < PAUSE_MAX_MS; i++)
-        pause_ms *= 2;
-    pull->failures_count++;
-    pull->state = PULL_FAILED;
-    pull->failed_boot_ms = agent_now().boot_ms;
-    pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-    agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
-}
 
 static void finish(struct pull *pull)
 {

@@ -4,6 +4,7 @@
 
 #include "api/host/images.h"
 #include "fetch.h"
+#include "image/image.h"
 #include "loaded_images.h"
 #include "runtime/pod.h"
 
@@ -20,7 +21,7 @@ void pulls_open(struct agent *agent);
 void pulls_close(struct agent *agent);
 
 /* Makes the pod wait for this image. Returns true if the image has been pulled. Each finished pull
- * makes WORK_WAITING_PODS due. */
+ * makes WORK_WAITING_PODS due. An image that has been removed since is pulled again. */
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request);
 /* Retries failed pulls that use this Secret, given as "NAMESPACE/NAME". */
 void pulls_secret_changed(struct agent *agent, const char *secret);
@@ -48,6 +49,8 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
                      void **ret_handle, struct error *error);
 void pull_client_leave(void *context, void *handle);
 
+/* Adds the names of the source volumes of the pods that have not started yet. */
+void pulls_add_sources(const struct agent *agent, struct image_strings *images);
 bool pulls_is_running(const struct agent *agent, const char *image);
 bool pulls_are_running(const struct agent *agent);
 /* Deletes downloaded data that no image needs, in a worker. */

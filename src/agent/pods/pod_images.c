@@ -92,25 +92,22 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
     return false;
 }
 
-/* Returns true if the node has the data of a source volume. Otherwise starts getting it. */
+/* Returns true if the node has the data of a source volume. Otherwise starts getting it. Either
+ * way, the node keeps the data while the pod waits. */
 static bool has_source(struct agent *agent, struct agent_pod *pod, const char *namespace_name,
                        const char *description)
 {
     char name[MODEL_SOURCE_NAME_BYTES], image[IMAGE_REFERENCE_BYTES_MAX];
-    struct image_reference reference;
-    struct image_known known;
-    struct error ignored = ERROR_INIT;
     core_source_name(agent->core, namespace_name, description, name);
-    if (image_reference_parse(source_copy_image(name, image), &reference, &ignored) == 0 &&
-        image_store_has(agent->image_store, &reference, &known))
-        return true;
+    source_copy_note_use(agent, name);
     /* A change of the Secret ends the backoff. */
     buf_auto_t secret = BUF_INIT;
     json_auto_t *attributes = json_loads(description, 0, NULL);
     buf_printf(&secret, "%s/%s", namespace_name, field_text(attributes, "secret"));
     return pulls_join(agent, pod,
-                      &(struct fetch_request){
-                          .image = image, .secrets = buf_text(&secret), .source = description});
+                      &(struct fetch_request){.image = source_copy_image(name, image),
+                                              .secrets = buf_text(&secret),
+                                              .source = description});
 }
 
 /* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
@@ -187,7 +184,6 @@ static int find_volume_image(struct agent *agent, const struct podspec *podspec,
     const char *namespace_name = podspec->spec.namespace_name;
     if (volume->kind == MODEL_VOLUME_SOURCE) {
         core_source_name(agent->core, namespace_name, volume->source, source);
-        source_copy_note_use(agent, source);
         return image_store_find(agent->image_store, source_copy_image(source, buffer), ret_image,
                                 error);
     }

@@ -9,7 +9,6 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/defaults.h"
 #include "model/pod/scheduling.h"
-#include "model/pod/source_volume.h"
 #include "model/pod/status.h"
 #include "model/schema/limits.h"
 #include "pod/pvc_templates.h"
@@ -107,15 +106,16 @@ static void check_mount_names(struct model_checker *checker, const json_t *conta
  * placement compares each unbound PVC with every PersistentVolume. */
 #define CLAIMS_MAX 64
 
-static void check_volume_count(struct model_checker *checker, const json_t *spec, const char *type,
-                               const char *plural, size_t count_max, const struct model_path *path)
+static void check_claims(struct model_checker *checker, const json_t *spec,
+                         const struct model_path *path)
 {
     size_t count = 0;
     JSON_ARRAY_FOREACH (volume, json_object_get(spec, "volumes"))
-        count += json_object_get(volume, type) != NULL;
-    if (count > count_max)
+        count += json_object_get(volume, "persistentVolumeClaim") != NULL;
+    if (count > CLAIMS_MAX)
         model_check_report(checker, MODEL_PATH_KEY(path, "volumes"), MODEL_REASON_TOO_MANY,
-                           "a pod may have at most %zu %s, not %zu", count_max, plural, count);
+                           "a pod may have at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
+                           count);
 }
 
 /* Maximum JSON values in a pod's affinity and spread rules, which are costly because they are
@@ -350,9 +350,7 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
         model_check_report(checker, MODEL_PATH_KEY(path, "containers"), MODEL_REASON_TOO_MANY,
                            "a pod may have at most %d containers, including init containers",
                            POD_CONTAINERS_MAX);
-    check_volume_count(checker, object, "persistentVolumeClaim", "PersistentVolumeClaims",
-                       CLAIMS_MAX, path);
-    check_volume_count(checker, object, "csi", "source volumes", MODEL_POD_SOURCES_MAX, path);
+    check_claims(checker, object, path);
     check_rules(checker, object, path);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);

@@ -8,7 +8,7 @@
 
 /* A node keeps a copy for this long after its last use, and this many for each namespace. */
 #define PLACE_COPY_UNUSED_MS ((uint64_t)7 * 24 * 3600 * 1000)
-#define PLACE_COPIES_MAX     MODEL_POD_SOURCES_MAX
+#define PLACE_COPIES_MAX     32
 /* Longer than the backoff between attempts. */
 #define PLACE_COPY_FAILED_MS 600000
 

@@ -15,10 +15,6 @@
 /* The label of the pods that download sources, for NetworkPolicies. */
 #define MODEL_SOURCE_POD_LABEL "shoal.dev/fetch"
 
-/* Source volumes per pod. A node caches this many, so the first is still there when the last
- * arrives. */
-#define MODEL_POD_SOURCES_MAX 32
-
 #define MODEL_SOURCE_HASH_CHARS 32
 /* Fits "NAMESPACE.UID.HASH", with 32 hex digits of the Namespace's UID. */
 #define MODEL_SOURCE_NAME_BYTES (MODEL_NAMESPACE_CHARS_MAX + 34 + MODEL_SOURCE_HASH_CHARS + 1)
