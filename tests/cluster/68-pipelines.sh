@@ -120,6 +120,7 @@ case_a_run_is_sent_to_mlflow() {
     machine_exec m2 shoal pipeline run tracked --name one --wait
     expect_soon 30 "MLflow's name of the run" _is_tracked m3 one .runID abc
     expect_equal "requests" "experiments/create runs/search runs/create runs/log-batch runs/update" "$(jq -r .path "$log" | xargs)"
+    expect_equal "the Host header" tracker.default.svc:5000 "$(jq -r .host "$log" | sort -u)"
     expect_equal "parameters" epochs=3 "$(_sent "$log" 'params[] | "\(.key)=\(.value)"')"
     expect_equal "metrics" train/accuracy=0.93 "$(_sent "$log" 'metrics[] | "\(.key)=\(.value)"')"
     expect_match "tags" "train/model=a.* train/image=sha256:" "$(_sent "$log" 'tags[] | "\(.key)=\(.value)"')"

@@ -24,7 +24,7 @@ class Handler(BaseHTTPRequestHandler):
         path = self.path.removeprefix("/api/2.0/mlflow/")
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         with open(sys.argv[1], "a") as log:
-            print(json.dumps({"path": path, "type": self.headers["Content-Type"], "body": body}), file=log)
+            print(json.dumps({"path": path, "host": self.headers["Host"], "type": self.headers["Content-Type"], "body": body}), file=log)
         self.answer(200, ANSWERS[path])
 
     def answer(self, status, document):

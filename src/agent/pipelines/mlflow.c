@@ -28,8 +28,9 @@ struct mlflow_export {
     char run_key[MODEL_KEY_TEXT_BYTES_MAX], progress_key[MODEL_KEY_TEXT_BYTES_MAX];
     char uid[MODEL_UID_TEXT_BYTES];
     json_t *run, *status;
-    char base[HTTP_TARGET_BYTES_MAX]; /* "http://10.0.0.1:5000" */
-    struct address server;            /* Resolved and checked once, then used for all requests. */
+    char base[HTTP_TARGET_BYTES_MAX]; /* "http://mlflow.ml.svc:5000" */
+    struct http_url lookup; /* `base`, with the address of a Service in place of its name. */
+    struct address server;  /* Resolved and checked once, then used for all requests. */
     struct buf headers;
     char run_id[64];
     struct error error;
@@ -41,9 +42,7 @@ struct mlflow_export {
 static void resolve(void *context)
 {
     struct mlflow_export *task = context;
-    struct http_url url;
-    if (http_url_parse(task->base, &url, &task->error) == 0)
-        (void)http_resolve(&url, jobs_closing(task->agent->jobs), &task->server, &task->error);
+    (void)http_resolve(&task->lookup, jobs_closing(task->agent->jobs), &task->server, &task->error);
 }
 
 /* Sends a POST if there is a body, or else a GET. Returns NULL on error, with ERROR_NOT_FOUND for
@@ -252,21 +251,21 @@ static int read_secret(struct mlflow_export *task, const char *namespace_name, s
     return 0;
 }
 
-/* Builds the base URL. A Service name, as in "http://mlflow.ml.svc:5000/x", is replaced by its
- * address, because the host cannot resolve it. */
-static void build_base_url(struct mlflow_export *task)
+/* The host cannot resolve the name of a Service, so its address is looked up here. Requests keep
+ * the name, because MLflow checks the Host header and a certificate must match it. */
+static int read_uri(struct mlflow_export *task, struct error *error)
 {
     const char *uri = field_text(task->run, "spec.mlflow.uri");
-    const char *host = strstr(uri, "://") != NULL ? strstr(uri, "://") + 3 : uri;
-    size_t host_bytes = strcspn(host, ":/"), uri_bytes = strlen(uri);
-    char name[HTTP_HOST_BYTES_MAX], address[ADDRESS_TEXT_BYTES_MAX];
+    size_t uri_bytes = strlen(uri);
+    char address[ADDRESS_TEXT_BYTES_MAX];
     while (uri_bytes > 0 && uri[uri_bytes - 1] == '/')
         uri_bytes--;
-    (void)snprintf(name, sizeof(name), "%.*s", (int)host_bytes, host);
-    bool found = remote_servers_find_service(task->agent, name, address);
-    (void)snprintf(task->base, sizeof(task->base), "%.*s%s%.*s", (int)(host - uri), uri,
-                   found ? address : name, (int)(uri_bytes - (size_t)(host - uri) - host_bytes),
-                   host + host_bytes);
+    (void)snprintf(task->base, sizeof(task->base), "%.*s", (int)uri_bytes, uri);
+    if (http_url_parse(task->base, &task->lookup, error) < 0)
+        return -1;
+    if (remote_servers_find_service(task->agent, task->lookup.host, address))
+        (void)snprintf(task->lookup.host, sizeof(task->lookup.host), "%s", address);
+    return 0;
 }
 
 static bool is_exporting(const struct agent *agent, const char *progress_key)
@@ -296,14 +295,13 @@ void mlflow_send(struct agent *agent, const char *run_key)
     task->run = configs_object(agent, run_key, &ignored);
     json_auto_t *progress = configs_object(agent, progress_key, &ignored);
     task->status = json_incref(json_object_get(progress, "status"));
-    build_base_url(task);
     if (agent->closing || is_exporting(agent, progress_key) || task->status == NULL) {
         export_free(task);
         return;
     }
     task->next = agent->mlflow_exports;
     agent->mlflow_exports = task;
-    if (read_secret(task, key.namespace_name, &task->error) < 0)
+    if (read_uri(task, &task->error) < 0 || read_secret(task, key.namespace_name, &task->error) < 0)
         finish(task);
     else
         start(task, resolve, on_resolved);
