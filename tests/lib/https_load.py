@@ -1,4 +1,4 @@
-"""Sends HTTPS requests until SIGTERM: https_load.py ROOTS HOST ADDRESS...
+"""Sends HTTPS requests until SIGTERM: https_load.py ROOTS HOST[/PATH] ADDRESS...
 
 Each address gets two clients. One keeps a single connection and never reconnects. The other connects for each request.
 Both verify the certificate. Prints each failure, and then "N requests, M failed, K certificates", where K is the smallest
@@ -12,7 +12,8 @@ import ssl
 import sys
 import threading
 
-ROOTS, HOST, *ADDRESSES = sys.argv[1:]
+ROOTS, URL, *ADDRESSES = sys.argv[1:]
+HOST, _, PATH = URL.partition("/")
 context = ssl.create_default_context(cafile=ROOTS)
 stop = threading.Event()
 results = []
@@ -32,7 +33,7 @@ def run(address, keeps):
     while not stop.wait(0.1):
         try:
             connection = connection or connect(address)
-            connection.request("GET", "/")
+            connection.request("GET", "/" + PATH)
             response = connection.getresponse()
             response.read()
             failure = None if response.status == 200 else f"status {response.status}"
