@@ -81,7 +81,7 @@ int doctor_check_gpu(struct cli *cli, const struct cli_arguments *arguments)
                   "command", "python3", "-c", (const char *)doctor_gpu_script,
                   sizeof(doctor_gpu_script), "resources", "limits", GPU_RESOURCE, "1"));
     print_finding(cli, code == CLI_OK ? "ok" : "FAIL", "pod", "with the image %s", image);
-    cli_print(cli, code != CLI_OK ? "\nPods cannot use a GPU here."
+    cli_print(cli, code != CLI_OK ? "\nNo pod has computed on a GPU here."
                    : is_complete
                        ? "\nA pod has computed on a GPU here."
                        : "\nA pod has computed on a GPU here, but some devices are unavailable.");

@@ -90,6 +90,14 @@ GETTER(nvmlDeviceGetMigDeviceHandleByIndex, SLICE + index, uintptr_t device, uns
 GETTER(nvmlDeviceGetDeviceHandleFromMigDeviceHandle, 2, uintptr_t device, uintptr_t *ret)
 GETTER(nvmlDeviceGetGpuInstanceId, (unsigned)device, uintptr_t device, unsigned *ret)
 GETTER(nvmlDeviceGetComputeInstanceId, 0, uintptr_t device, unsigned *ret)
+GETTER(nvmlDeviceGetMemoryInfo, UINT64_C(80) << 30, uintptr_t device, uint64_t *ret)
+NOTHING(nvmlDeviceGetAttributes)
+NOTHING(nvmlDeviceGetGpuInstanceById)
+NOTHING(nvmlDeviceGetGpuInstanceProfileInfo)
+NOTHING(nvmlGpuInstanceGetInfo)
+NOTHING(nvmlGpuInstanceGetComputeInstanceById)
+NOTHING(nvmlGpuInstanceGetComputeInstanceProfileInfo)
+NOTHING(nvmlComputeInstanceGetInfo)
 /* clang-format on */
 
 int nvmlDeviceGetHandleByUUID(const char *uuid, uintptr_t *ret)
