@@ -183,3 +183,24 @@ case_gpus_keep_their_holders_through_changes() {
     then_clean
     gpu_uninstall m2
 }
+
+case_a_reboot_may_renumber_the_gpus() {
+    # shellcheck disable=SC2034 # Used in a condition.
+    local expected=$'/dev/nvidia0 GPU-4c\n/dev/nvidia1 GPU-3b'
+    given_disposable_cluster
+    gpu_install m2
+    gpu_plug m2 3b 0
+    gpu_plug m2 4c 1
+    gpu_rescan m2
+    accelerated_pods | sed 's/replicas: 4/replicas: 2/; s|example.com/gpu|nvidia.com/gpu|' | machine_exec m1 shoal apply -f -
+    await_ready m1 2
+    # The agent starts before the driver is loaded.
+    machine_power_off m2
+    machine_power_on m2
+    cluster_agent_start m2
+    gpu_install m2
+    gpu_plug m2 3b 1
+    gpu_plug m2 4c 0
+    expect_soon 60 "each pod has a GPU under its new number" eval '[[ $(for pod in $(pods m1 ".items[] | select(ready) | .metadata.name"); do
+        machine_exec m1 shoal exec "$pod" -- sh -c "echo /dev/nvidia[0-9] \$NVIDIA_VISIBLE_DEVICES"; done | sort) == "$expected" ]]'
+}
