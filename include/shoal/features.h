@@ -18,5 +18,7 @@
 #define CORE_FEATURE_GANG_ATTEMPTS 13
 /* The successPolicy and managedBy of Jobs (docs/adr/0200). */
 #define CORE_FEATURE_JOB_POLICIES 13
+/* The resources hugepages-SIZE, and emptyDirs with huge pages. */
+#define CORE_FEATURE_HUGE_PAGES 13
 
 #endif

@@ -14,6 +14,7 @@
 #include "model/units/quantity.h"
 #include "os/space.h"
 #include "podspec/devices.h"
+#include "runtime/huge_pages.h"
 
 #define PODS_DEFAULT 250
 /* Memory reserved for the system and the agent: 5% of the total, within these bounds. */
@@ -103,6 +104,9 @@ uint64_t host_pods_memory_bytes(void)
     if (sysinfo(&info) != 0)
         return 0;
     uint64_t total_bytes = (uint64_t)info.totalram * info.mem_unit;
+    struct runtime_huge_pages pools[RUNTIME_PAGE_SIZES_MAX];
+    for (size_t i = 0, count = runtime_host_huge_pages(pools); i < count; i++)
+        total_bytes -= pools[i].bytes < total_bytes ? pools[i].bytes : 0;
     uint64_t reserve_bytes = total_bytes / RESERVE_SHARE;
     if (reserve_bytes < RESERVE_MEMORY_BYTES_MIN)
         reserve_bytes = RESERVE_MEMORY_BYTES_MIN;

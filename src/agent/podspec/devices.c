@@ -7,13 +7,18 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/integer.h"
 #include "base/memory_auto.h"
 #include "device/plugins.h"
 #include "device/shares.h"
 #include "images/pulls.h"
+#include "model/pod/huge_pages.h"
+#include "model/units/quantity.h"
 #include "pod_table.h"
 #include "podspec/grant.h"
 #include "runtime/active_pods.h"
+#include "runtime/huge_pages.h"
+#include "shoal/features.h"
 
 _Static_assert(AGENT_SHARES_MAX <= DEVICE_SHARES_MAX, "every allowed share must fit");
 
@@ -40,6 +45,15 @@ static void count_devices(const struct agent *agent)
                                            .count = (uint32_t)device_kind_offered_count(kind) *
                                                     shares_of(agent->options, kind->name)};
     }
+    /* An older node would show the number of pages as bytes. */
+    if (devices->huge_pages_count == 0 ||
+        (agent->core != NULL && !core_all_support(agent->core, CORE_FEATURE_HUGE_PAGES)))
+        return;
+    for (size_t i = 0; i < devices->huge_pages_count && devices->counts_count < DEVICE_KINDS_MAX;
+         i++)
+        devices->counts[devices->counts_count++] =
+            (struct wire_device_count){.name = bytes_of_string(devices->huge_pages[i].name),
+                                       .count = devices->huge_pages[i].count};
 }
 
 /* Appends the capacity and the problems, as lines for the log. */
@@ -65,10 +79,24 @@ static void log_devices(const struct buf *description)
         agent_log("devices: %s", line);
 }
 
+static void read_huge_pages(struct devices *devices)
+{
+    struct runtime_huge_pages pools[RUNTIME_PAGE_SIZES_MAX];
+    char size[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    devices->huge_pages_count = runtime_host_huge_pages(pools);
+    for (size_t i = 0; i < devices->huge_pages_count; i++) {
+        (void)snprintf(devices->huge_pages[i].name, sizeof(devices->huge_pages[i].name),
+                       MODEL_HUGE_PAGES_PREFIX "%s",
+                       model_quantity_format_whole(pools[i].page_bytes, size));
+        devices->huge_pages[i].count = saturate_u32(pools[i].bytes / pools[i].page_bytes);
+    }
+}
+
 void devices_open(struct agent *agent)
 {
     buf_auto_t description = BUF_INIT;
     agent->devices = MEM_NEW(struct devices);
+    read_huge_pages(agent->devices);
     device_table_find("", NULL, &agent->devices->table);
     count_devices(agent);
     describe_devices(agent, &description);

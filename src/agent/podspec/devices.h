@@ -18,7 +18,13 @@ struct pulls_wait;
 
 struct devices {
     struct device_table table;
-    /* What the kinds that are in effect offer. Derived from `table`. */
+    /* Read only at startup, like the memory that they are taken from. */
+    struct {
+        char name[48];
+        uint32_t count;
+    } huge_pages[RUNTIME_PAGE_SIZES_MAX];
+    size_t huge_pages_count;
+    /* What the kinds that are in effect offer, and the huge pages. */
     struct wire_device_count counts[DEVICE_KINDS_MAX];
     size_t counts_count;
     struct device_plugins *plugins; /* NULL unless this agent serves device plugins. */

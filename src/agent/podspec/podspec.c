@@ -12,6 +12,7 @@
 #include "ingress_proxy/service_entries.h"
 #include "model/kind.h"
 #include "model/pod/finish_requests.h"
+#include "model/pod/huge_pages.h"
 #include "model/pod/process.h"
 #include "model/pod/user.h"
 #include "podspec/grant.h"
@@ -271,6 +272,25 @@ static int build_writable_dirs(const struct image *image, struct runtime_contain
     return 0;
 }
 
+static int build_huge_pages(struct podspec *podspec, const struct model_container *spec,
+                            struct runtime_resources *resources, struct error *error)
+{
+    struct runtime_huge_pages *list =
+        arena_alloc(&podspec->arena, spec->resources.extended_count + 1, sizeof(*list));
+    resources->huge_pages = list;
+    for (size_t i = 0; i < spec->resources.extended_count; i++) {
+        const struct model_resource *resource = &spec->resources.extended[i];
+        const uint64_t page_bytes = model_huge_page_bytes(resource->name);
+        if (page_bytes != 0)
+            list[resources->huge_pages_count++] =
+                (struct runtime_huge_pages){page_bytes, resource->count * page_bytes};
+    }
+    if (resources->huge_pages_count > RUNTIME_PAGE_SIZES_MAX)
+        return error_set(error, ERROR_LIMIT, "container %s: no node has more than %d page sizes",
+                         spec->name, RUNTIME_PAGE_SIZES_MAX);
+    return 0;
+}
+
 static const char *user_of(const struct podspec *podspec, const struct model_container *spec,
                            const struct image *image)
 {
@@ -315,7 +335,8 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
         .oom_score_adj = model_oom_score_adj(&podspec->spec, spec, place->pods_memory_bytes),
     };
     if (build_process(podspec, spec, image, container, &process, error) < 0 ||
-        check_sub_paths(spec, &process, error) < 0)
+        check_sub_paths(spec, &process, error) < 0 ||
+        build_huge_pages(podspec, spec, &container->resources, error) < 0)
         return -1;
     build_security(podspec, spec, container);
     if (podspec->grants[index] != NULL)

@@ -20,6 +20,10 @@ static void build_empty_dir(const struct volume_context *context, struct runtime
 {
     built->kind = context->volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
     built->size_limit_bytes = context->volume->size_limit_bytes;
+    if (context->volume->has_huge_pages) {
+        built->kind = RUNTIME_VOLUME_HUGE_PAGES;
+        built->page_bytes = context->volume->page_bytes;
+    }
 }
 
 static void build_host_path(const struct volume_context *context, struct runtime_volume *built)
@@ -139,8 +143,14 @@ int podspec_build_volumes(struct podspec *podspec, const struct podspec_place *p
         const struct model_volume *volume = &spec->volumes[i];
         const struct volume_context context = {podspec, place, volume, podspec->volume_images[i]};
         if (volume->has_unknown_medium)
+            return error_set(
+                error, ERROR_INVALID,
+                "volume %s: the medium of an emptyDir must be Memory, HugePages or empty",
+                volume->name);
+        if (volume->has_huge_pages && volume->page_bytes == 0)
             return error_set(error, ERROR_INVALID,
-                             "volume %s: the medium of an emptyDir must be Memory or empty",
+                             "volume %s: the medium must match exactly one size of huge pages that "
+                             "the pod requests",
                              volume->name);
         volumes[i] = (struct runtime_volume){.name = volume->name};
         volume_builders[volume->kind](&context, &volumes[i]);

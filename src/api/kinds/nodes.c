@@ -10,6 +10,7 @@
 #include "changes/changes.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/huge_pages.h"
 #include "model/pod/qos.h"
 #include "model/units/quantity.h"
 #include "shoal/quarantine.h"
@@ -27,9 +28,13 @@ static json_t *resources(const struct wire_resources *amounts)
         "memory", model_quantity_format_whole(amounts->memory_bytes, memory), "ephemeral-storage",
         model_quantity_format_whole(amounts->ephemeral_bytes, disk), "pods", pods);
     for (size_t i = 0; i < amounts->devices_count; i++) {
-        char count[16];
+        char count[MODEL_QUANTITY_TEXT_BYTES_MAX];
         json_auto_t *name = present_text(amounts->devices[i].name);
-        (void)snprintf(count, sizeof(count), "%" PRIu32, amounts->devices[i].count);
+        const uint64_t amount = model_extended_amount(json_text(name), amounts->devices[i].count);
+        if (model_huge_page_bytes(json_text(name)) != 0)
+            (void)model_quantity_format_whole(amount, count);
+        else
+            (void)snprintf(count, sizeof(count), "%" PRIu64, amount);
         (void)json_object_set_new(json, json_text(name), json_string(count));
     }
     return json;

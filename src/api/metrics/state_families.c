@@ -13,6 +13,7 @@
 #include "base/memory_auto.h"
 #include "metrics.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "model/units/timestamp.h"
 
@@ -199,7 +200,8 @@ static void put_node_info(const struct sample *sample)
 static void put_resource(const struct sample *sample, const char *name, const char *quantity)
 {
     const bool is_cpu = strcmp(name, "cpu") == 0;
-    const bool is_size = string_in_list(name, LABELS("memory", "ephemeral-storage"));
+    const bool is_size = string_in_list(name, LABELS("memory", "ephemeral-storage")) ||
+                         model_huge_page_bytes(name) != 0;
     MEM_AUTO char *label = mem_strdup(name);
     uint64_t amount = 0;
     for (char *c = label; (c = strpbrk(c, "-./")) != NULL;)

@@ -14,6 +14,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
+#include "model/pod/huge_pages.h"
 #include "shared_volume_warning.h"
 #include "shoal/features.h"
 #include "strategies/strategies.h"
@@ -301,6 +302,18 @@ static bool nodes_support(struct api_request *request, const char *key, struct b
     return is_supported;
 }
 
+/* An older agent would misread the amounts, in quotas too, or run the pod without its pages. */
+static bool huge_pages_allow(struct api_request *request, const struct model_kind_info *info,
+                             struct bytes body)
+{
+    if (info->is_custom || core_all_support(request->api->host.core, CORE_FEATURE_HUGE_PAGES) ||
+        !model_mentions_huge_pages(body))
+        return true;
+    respond_error(request, ERROR_UNSUPPORTED,
+                  "huge pages need a newer agent on every node; finish the upgrade first");
+    return false;
+}
+
 bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object)
 {
@@ -310,7 +323,7 @@ bool admission_allows_usage(struct api_request *request, const char *key,
     if (info->namespaced &&
         (!limitranges_allow(request, object) || !quotas_allow(request, key, object)))
         return false;
-    if (!exposure_allows(request, key, object))
+    if (!exposure_allows(request, key, object) || !huge_pages_allow(request, info, after))
         return false;
     if (info->jobs != NULL)
         return jobs_are_allowed(request, key, object);

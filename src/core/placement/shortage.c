@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/pod/huge_pages.h"
 #include "model/units/display.h"
 #include "model/units/quantity.h"
 
@@ -31,6 +32,12 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t requested
         return false;
     if (reason == NULL)
         return true;
+    if (model_huge_page_bytes(resource) != 0) { /* They are counted in pages, but shown in bytes. */
+        unit = AMOUNT_BYTES;
+        requested = model_extended_amount(resource, requested);
+        free = model_extended_amount(resource, free);
+        capacity = model_extended_amount(resource, capacity);
+    }
     format(unit, requested, false, requested_text);
     format(unit, free, false, free_text);
     /* Use exact numbers if rounding would make both amounts read the same. */

@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "decode/decoder.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/huge_pages.h"
 #include "resource_amounts.h"
 #include "schema/tables.h"
 
@@ -28,6 +29,8 @@ static const char *container_resource(const char *resource, const char **ret_lis
     for (size_t i = 0; i < MODEL_COUNT(plain); i++)
         if (strcmp(name, plain[i]) == 0)
             return name;
+    if (!limit && model_huge_page_bytes(name) != 0)
+        return name;
     return request && strchr(name, '/') != NULL && strstr(name, CLASS_INFIX) == NULL ? name : NULL;
 }
 

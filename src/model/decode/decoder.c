@@ -8,6 +8,7 @@
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_slice.h"
+#include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "validation/formats.h"
 
@@ -212,12 +213,14 @@ const struct model_resource *model_decode_extended(struct model_decoder *decoder
     struct model_resource *resources = NULL;
     size_t count = 0;
     JSON_OBJECT_FOREACH (name, value, map) {
-        if (model_resource_kind(name) != MODEL_RESOURCE_COUNT)
+        const uint64_t page_bytes = model_huge_page_bytes(name);
+        if (page_bytes == 0 && model_resource_kind(name) != MODEL_RESOURCE_COUNT)
             continue;
         if (resources == NULL)
             resources =
                 MODEL_ARENA_ARRAY(&decoder->arena, struct model_resource, json_object_size(map));
-        uint64_t units = model_decode_whole(decoder, map, name);
+        uint64_t units =
+            model_decode_whole(decoder, map, name) / (page_bytes != 0 ? page_bytes : 1);
         if (units == 0)
             continue;
         resources[count].name = model_arena_text(&decoder->arena, name, strlen(name));

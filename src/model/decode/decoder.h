@@ -62,7 +62,7 @@ void model_decode_affinity(struct model_decoder *decoder, const json_t *pod_spec
  * is missing. */
 uint64_t model_decode_cpu(struct model_decoder *decoder, const json_t *map, const char *key);
 uint64_t model_decode_whole(struct model_decoder *decoder, const json_t *map, const char *key);
-/* Decodes the extended resources (devices) in the map. */
+/* Decodes the extended resources in the map: devices, and huge pages as a number of pages. */
 const struct model_resource *model_decode_extended(struct model_decoder *decoder, json_t *map,
                                                    size_t *ret_count);
 

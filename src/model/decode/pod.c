@@ -2,6 +2,8 @@
 
 #include "container.h"
 #include "decoder.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/huge_pages.h"
 #include "pod/pvc_templates.h"
 #include "validation/formats.h"
 #include "volumes/source.h"
@@ -11,8 +13,13 @@ static void decode_volumes(struct model_decoder *decoder, const json_t *spec, st
     const json_t *list = model_decode_list(decoder, spec, "volumes");
     size_t count = json_array_size(list);
     struct model_volume *volumes = MODEL_ARENA_ARRAY(&decoder->arena, struct model_volume, count);
-    for (size_t i = 0; i < count; i++)
-        volumes[i] = model_decode_volume(decoder, model_decode_item(decoder, list, i));
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = model_decode_item(decoder, list, i);
+        volumes[i] = model_decode_volume(decoder, item);
+        if (volumes[i].has_huge_pages)
+            volumes[i].page_bytes =
+                model_huge_page_bytes_of_medium(spec, field_text(item, "emptyDir.medium"));
+    }
     pod->volumes = volumes;
     pod->volumes_count = count;
 }

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/json_foreach.h"
 #include "model/pod/config_refs.h"
+#include "model/pod/huge_pages.h"
 #include "model/pod/volume_type.h"
 
 #define MODE_DEFAULT 0644
@@ -70,8 +71,11 @@ static void decode_amount(struct model_decoder *decoder, const json_t *from,
 {
     value->source = MODEL_VALUE_AMOUNT;
     value->text = model_decode_text(decoder, from, "containerName");
-    value->amount = (enum model_amount_name)model_decode_choice(decoder, from, "resource",
-                                                                model_amount_names, 0);
+    value->page_bytes =
+        model_huge_page_bytes_of_amount(model_decode_text(decoder, from, "resource"));
+    value->amount = value->page_bytes != 0 ? MODEL_AMOUNT_HUGE_PAGES
+                                           : (enum model_amount_name)model_decode_choice(
+                                                 decoder, from, "resource", model_amount_names, 0);
     bool is_cpu =
         value->amount == MODEL_AMOUNT_CPU_LIMIT || value->amount == MODEL_AMOUNT_CPU_REQUEST;
     value->divisor = is_cpu ? model_decode_cpu(decoder, from, "divisor")

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/pod/config_refs.h"
+#include "model/pod/huge_pages.h"
 
 static const char *or_empty(const char *text)
 {
@@ -49,7 +50,16 @@ static const struct model_container *find_container(const struct model_pod *pod,
     return NULL;
 }
 
-static uint64_t amount_of(enum model_amount_name name,
+static uint64_t huge_bytes_of(const struct model_container_resources *resources,
+                              uint64_t page_bytes)
+{
+    for (size_t i = 0; i < resources->extended_count; i++)
+        if (page_bytes != 0 && model_huge_page_bytes(resources->extended[i].name) == page_bytes)
+            return resources->extended[i].count * page_bytes;
+    return 0;
+}
+
+static uint64_t amount_of(const struct model_value *value,
                           const struct model_container_resources *resources,
                           const struct model_pod_facts *facts)
 {
@@ -62,7 +72,9 @@ static uint64_t amount_of(enum model_amount_name name,
         [MODEL_AMOUNT_MEMORY_REQUEST] = {resources->memory_request_bytes, 0},
         [MODEL_AMOUNT_EPHEMERAL_LIMIT] = {resources->ephemeral_limit_bytes, facts->ephemeral_bytes},
         [MODEL_AMOUNT_EPHEMERAL_REQUEST] = {resources->ephemeral_request_bytes, 0},
+        [MODEL_AMOUNT_HUGE_PAGES] = {huge_bytes_of(resources, value->page_bytes), 0},
     };
+    const enum model_amount_name name = value->amount;
     return amounts[name].own != 0 ? amounts[name].own : amounts[name].node;
 }
 
@@ -73,7 +85,7 @@ static void append_amount(struct buf *text, const struct model_value *value,
 {
     if (container == NULL)
         return; /* Not reached: validation rejects unknown containers. */
-    uint64_t amount = amount_of(value->amount, &container->resources, facts);
+    uint64_t amount = amount_of(value, &container->resources, facts);
     uint64_t rest = amount % value->divisor != 0 ? 1 : 0;
     buf_printf(text, "%" PRIu64, amount / value->divisor + rest);
 }

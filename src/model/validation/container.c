@@ -10,6 +10,7 @@
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
+#include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 
 /* --- environment --- */
@@ -33,17 +34,39 @@ static uint64_t amount_of(const char *name, const json_t *json)
     return amount;
 }
 
-static void check_device(struct model_checker *checker, const struct model_path *path,
-                         const char *name, const json_t *limit, uint64_t requested)
+static void check_exclusive(struct model_checker *checker, const struct model_path *path,
+                            const char *name, const json_t *limit, uint64_t requested)
 {
+    const bool is_device = model_huge_page_bytes(name) == 0;
     if (limit == NULL)
         model_check_report_as(checker, MODEL_CAUSES(MODEL_AT("limits", REQUIRED, NULL)), path,
-                              MODEL_REASON_REQUIRED,
-                              "a device request requires a matching entry in limits");
+                              MODEL_REASON_REQUIRED, "%s requires a matching entry in limits",
+                              is_device ? "a device request" : "a request for huge pages");
     else if (amount_of(name, limit) != requested)
-        model_check_report_as(
-            checker, MODEL_CAUSES(MODEL_AT("requests", INVALID, NULL)), path, MODEL_REASON_INVALID,
-            "must equal the limit of %s: devices cannot be shared", json_text(limit));
+        model_check_report_as(checker, MODEL_CAUSES(MODEL_AT("requests", INVALID, NULL)), path,
+                              MODEL_REASON_INVALID,
+                              "must equal the limit of %s: %s cannot be shared", json_text(limit),
+                              is_device ? "devices" : "huge pages");
+}
+
+static void check_huge_pages(struct model_checker *checker, json_t *resources,
+                             const struct model_path *path)
+{
+    static const char *const lists[] = {"limits", "requests"};
+    bool has_pages = false, has_compute = false;
+    for (size_t i = 0; i < MODEL_COUNT(lists); i++)
+        JSON_OBJECT_FOREACH (name, amount, json_object_get(resources, lists[i])) {
+            const uint64_t page_bytes = model_huge_page_bytes(name);
+            has_pages = has_pages || page_bytes != 0;
+            has_compute = has_compute || strcmp(name, "cpu") == 0 || strcmp(name, "memory") == 0;
+            if (page_bytes != 0 && amount_of(name, amount) % page_bytes != 0)
+                model_check_report(
+                    checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, lists[i]), name),
+                    MODEL_REASON_INVALID, "%s is not a whole number of pages", json_text(amount));
+        }
+    if (has_pages && !has_compute)
+        model_check_report(checker, path, MODEL_REASON_FORBIDDEN,
+                           "huge pages require a request or a limit for cpu or memory");
 }
 
 void model_check_resources(struct model_checker *checker, json_t *object,
@@ -54,13 +77,14 @@ void model_check_resources(struct model_checker *checker, json_t *object,
         const struct model_path *at = MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, "requests"), name);
         const json_t *limit = json_object_get(limits, name);
         uint64_t requested = amount_of(name, request);
-        if (model_resource_kind(name) == MODEL_RESOURCE_COUNT)
-            check_device(checker, at, name, limit, requested);
+        if (model_resource_kind(name) == MODEL_RESOURCE_COUNT || model_huge_page_bytes(name) != 0)
+            check_exclusive(checker, at, name, limit, requested);
         else if (limit != NULL && requested > amount_of(name, limit))
             model_check_report_as(checker, MODEL_CAUSES(MODEL_AT("requests", INVALID, NULL)), at,
                                   MODEL_REASON_INVALID, "%s exceeds the limit of %s",
                                   json_text(request), json_text(limit));
     }
+    check_huge_pages(checker, object, path);
     const json_t *memory = json_object_get(limits, "memory");
     uint64_t memory_bytes = memory != NULL ? amount_of("memory", memory) : 0;
     if (memory_bytes > 0 && memory_bytes < POD_MEMORY_BYTES_MIN)

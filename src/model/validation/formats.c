@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/pod_rules.h"
 #include "model/kind.h"
+#include "model/pod/huge_pages.h"
 #include "model/validation/suggest.h"
 
 #define LABEL_CHARS_MAX     63
@@ -222,20 +223,22 @@ enum model_resource_kind model_resource_kind(const char *name)
             name += strlen(prefixes[i]);
     if (strcmp(name, "cpu") == 0 && slash == NULL)
         return MODEL_RESOURCE_CPU;
-    if (strcmp(name, "storage") == 0 ||
+    if (strcmp(name, "storage") == 0 || (slash == NULL && model_huge_page_bytes(name) != 0) ||
         (slash == NULL && (strcmp(name, "memory") == 0 || strcmp(name, "ephemeral-storage") == 0)))
         return MODEL_RESOURCE_BYTES;
     return MODEL_RESOURCE_COUNT;
 }
 
-/* Returns true for cpu, memory, ephemeral-storage or a device in a vendor domain other than
- * kubernetes.io. */
+/* Returns true for cpu, memory, ephemeral-storage, huge pages or a device in a vendor domain other
+ * than kubernetes.io. */
 static bool is_resource(const char *text)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
     for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
         if (strcmp(text, plain[i]) == 0)
             return true;
+    if (model_huge_page_bytes(text) != 0)
+        return is_qualified(text, false);
     const char *slash = strchr(text, '/');
     if (slash == NULL || !is_qualified(text, false) || strncmp(text, "requests.", 9) == 0)
         return false;
@@ -361,10 +364,10 @@ const char *model_format_expected(enum model_format format)
         [MODEL_FORMAT_HEADER_VALUE] = "one line without control characters",
         [MODEL_FORMAT_CAPABILITY] = "a Linux capability, such as NET_ADMIN",
         [MODEL_FORMAT_RESOURCE] =
-            "cpu, memory, ephemeral-storage, or a device with its domain such "
+            "cpu, memory, ephemeral-storage, hugepages-SIZE, or a device with its domain such "
             "as nvidia.com/gpu",
         [MODEL_FORMAT_AMOUNT] =
-            "cpu, memory, ephemeral-storage, storage, or a device with its domain "
+            "cpu, memory, ephemeral-storage, hugepages-SIZE, storage, or a device with its domain "
             "such as nvidia.com/gpu",
         [MODEL_FORMAT_PERCENT] = "a count or a percentage, such as 1 or 25%",
         [MODEL_FORMAT_CONFIG_KEY] = "at most 253 letters, digits, '-', '_' or '.', not starting "

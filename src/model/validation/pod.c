@@ -8,6 +8,7 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/defaults.h"
+#include "model/pod/huge_pages.h"
 #include "model/pod/scheduling.h"
 #include "model/pod/status.h"
 #include "model/schema/limits.h"
@@ -321,6 +322,20 @@ static void check_scheduling(struct model_checker *checker, json_t *object,
                            "cannot be set while the pod has schedulingGates");
 }
 
+static void check_huge_volumes(struct model_checker *checker, const json_t *spec,
+                               const struct model_path *path)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const char *medium = field_text(json_array_get(volumes, i), "emptyDir.medium");
+        if (model_is_huge_medium(medium) && model_huge_page_bytes_of_medium(spec, medium) == 0)
+            model_check_dubious(
+                checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i), MODEL_REASON_INVALID,
+                "the medium %.*s must match exactly one size of huge pages that the pod requests",
+                MODEL_SHOWN_CHARS_MAX, medium);
+    }
+}
+
 void model_check_pod_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
 {
@@ -351,6 +366,7 @@ void model_check_pod_spec(struct model_checker *checker, json_t *object,
                            "a pod may have at most %d containers, including init containers",
                            POD_CONTAINERS_MAX);
     check_claims(checker, object, path);
+    check_huge_volumes(checker, object, path);
     check_rules(checker, object, path);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);

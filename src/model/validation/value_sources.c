@@ -7,6 +7,7 @@
 #include "decode/value_sources.h"
 #include "encoding/json/json.h"
 #include "formats.h"
+#include "model/pod/huge_pages.h"
 #include "model/units/quantity.h"
 #include "model/validation/suggest.h"
 
@@ -86,7 +87,7 @@ void model_check_amount_ref(struct model_checker *checker, json_t *object,
         return;
     while (model_amount_names[index] != NULL && strcmp(model_amount_names[index], resource) != 0)
         index++;
-    if (model_amount_names[index] == NULL) {
+    if (model_amount_names[index] == NULL && model_huge_page_bytes_of_amount(resource) == 0) {
         model_check_report(checker, MODEL_PATH_KEY(path, "resource"), MODEL_REASON_NOT_SUPPORTED,
                            "unsupported value '%.*s': must be a limit or request of cpu, memory or "
                            "ephemeral-storage, such as limits.memory",

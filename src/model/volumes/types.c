@@ -6,6 +6,7 @@
 #include "decode/value_sources.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/huge_pages.h"
 #include "source.h"
 #include "validation/checker.h"
 #include "validation/formats.h"
@@ -16,17 +17,11 @@ static void check_empty_dir(struct model_checker *checker, json_t *object,
                             const struct model_path *path)
 {
     const char *medium = model_json_text(object, "medium");
-    if (medium == NULL || strcmp(medium, "Memory") == 0)
-        return;
-    const struct model_path *at = MODEL_PATH_KEY(path, "medium");
-    if (strncmp(medium, "HugePages", 9) == 0)
-        model_check_report(checker, at, MODEL_REASON_NOT_SUPPORTED,
-                           "not supported: huge pages cannot be allocated");
-    else
-        model_check_dubious(
-            checker, at, MODEL_REASON_NOT_SUPPORTED,
-            "unsupported value '%.*s': must be Memory, or empty for the node's disk",
-            MODEL_SHOWN_CHARS_MAX, medium);
+    if (medium != NULL && strcmp(medium, "Memory") != 0 && !model_is_huge_medium(medium))
+        model_check_dubious(checker, MODEL_PATH_KEY(path, "medium"), MODEL_REASON_NOT_SUPPORTED,
+                            "unsupported value '%.*s': must be Memory, HugePages, HugePages-SIZE, "
+                            "or empty for the node's disk",
+                            MODEL_SHOWN_CHARS_MAX, medium);
 }
 
 static const struct model_schema_field empty_dir[] = {
@@ -46,7 +41,8 @@ static void decode_empty_dir(struct model_decoder *decoder, const json_t *source
 {
     const char *medium = model_decode_text(decoder, source, "medium");
     volume->memory = strcmp(medium, "Memory") == 0;
-    volume->has_unknown_medium = medium[0] != '\0' && !volume->memory;
+    volume->has_huge_pages = model_is_huge_medium(medium);
+    volume->has_unknown_medium = medium[0] != '\0' && !volume->memory && !volume->has_huge_pages;
     volume->size_limit_bytes = model_decode_whole(decoder, source, "sizeLimit");
 }
 

@@ -9,6 +9,7 @@
 #include "model/admission/quota.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/pod/huge_pages.h"
 #include "store/count.h"
 
 /* A waiting pod is checked again after RETRY_MS, and later if the check was expensive. */
@@ -114,7 +115,7 @@ static uint64_t request_of(const struct wire_resources *requests, const char *na
         return requests->ephemeral_bytes * 1000;
     for (size_t i = 0; i < requests->devices_count; i++)
         if (bytes_equal_string(requests->devices[i].name, name))
-            return (uint64_t)requests->devices[i].count * 1000;
+            return model_extended_amount(name, requests->devices[i].count) * 1000;
     return strcmp(name, "pods") == 0 || strcmp(name, "count/pods") == 0 ? 1000 : 0;
 }
 

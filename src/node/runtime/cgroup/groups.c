@@ -151,29 +151,32 @@ static int enable_below(const char *directory, const char *controller, struct er
     return -1;
 }
 
-/* Enables the v2 controllers at each level (cgroup-v2.rst, "Top-down Constraint"). libcgroup 2.0.2
- * starts one level below the root, which fails unless the root has already enabled them. */
+int groups_enable_down_to(const char *mount, const char *name, const char *controller,
+                          struct error *error)
+{
+    char directory[GROUPS_NAME_BYTES_MAX + 600];
+    snprintf(directory, sizeof(directory), "%s", mount);
+    for (const char *at = name; enable_below(directory, controller, error) == 0;) {
+        if (*at == 0)
+            return 0;
+        at += strcspn(at, "/");
+        snprintf(directory, sizeof(directory), "%s/%.*s", mount, (int)(at - name), name);
+        at += strspn(at, "/");
+        if (fs_create_dirs(directory, 0755) < 0)
+            return error_set_errno(error, errno, "cgroup %s", directory);
+    }
+    return -1;
+}
+
+/* libcgroup 2.0.2 starts one level below the root, which fails unless the root has already enabled
+ * the controllers. */
 static int enable_controllers(const struct groups *groups, struct error *error)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        char directory[GROUPS_NAME_BYTES_MAX + 600];
-        const char *at = groups->pods;
-        if (!hierarchy->v2 || hierarchy->unmanaged)
-            continue;
-        snprintf(directory, sizeof(directory), "%s", hierarchy->mount);
-        for (;;) {
-            if (enable_below(directory, hierarchy->controller, error) < 0)
-                return -1;
-            if (*at == 0)
-                break;
-            at += strcspn(at, "/");
-            snprintf(directory, sizeof(directory), "%s/%.*s", hierarchy->mount,
-                     (int)(at - groups->pods), groups->pods);
-            at += strspn(at, "/");
-            if (fs_create_dirs(directory, 0755) < 0)
-                return error_set_errno(error, errno, "cgroup %s", directory);
-        }
+        if (hierarchy->v2 && !hierarchy->unmanaged &&
+            groups_enable_down_to(hierarchy->mount, groups->pods, hierarchy->controller, error) < 0)
+            return -1;
     }
     return 0;
 }
@@ -333,15 +336,17 @@ static void collect_paths(const struct groups *groups, struct arena *arena, cons
     }
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        bool seen = hierarchy->v2 || !in_scope(hierarchy, scope);
+        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
+        /* Only some containers have a hugetlb cgroup (huge_pages.c). */
+        const bool is_optional = strcmp(hierarchy->controller, "hugetlb") == 0;
+        bool seen = hierarchy->v2 ||
+                    !(in_scope(hierarchy, scope) || (is_optional && access(path, F_OK) == 0));
         /* Co-mounted controllers share one directory. */
         for (unsigned j = 0; !seen && j < i; j++)
             seen = strcmp(groups->hierarchies[j].mount, hierarchy->mount) == 0 &&
                    in_scope(&groups->hierarchies[j], scope);
-        if (seen)
-            continue;
-        snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
-        paths[count++] = arena_text(arena, path);
+        if (!seen)
+            paths[count++] = arena_text(arena, path);
     }
     ret_cgroups->v1 = paths;
     ret_cgroups->v1_count = count;

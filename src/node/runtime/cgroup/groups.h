@@ -70,6 +70,11 @@ int groups_create_pod(const struct groups *groups, const char *pod_id, struct er
  * if a limit needs a missing controller. */
 int groups_create_container(const struct groups *groups, const char *pod_id, const char *leaf,
                             const struct runtime_container *container, struct error *error);
+/* Then limits the huge pages of the container and its pod, if the node has any. Does nothing if the
+ * hugetlb controller is not available, as in containerd. */
+int groups_limit_huge_pages(const struct groups *groups, const struct runtime_pod *pod,
+                            const char *leaf, const struct runtime_container *container,
+                            struct error *error);
 
 /* Formats "<container>.<attempt>". */
 void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint32_t attempt);

@@ -22,6 +22,10 @@ enum groups_scope {
 /* Creates a cgroup and writes `values`. */
 int groups_create(const struct groups *groups, const char *name, enum groups_scope scope,
                   const struct limit_value *values, size_t values_count, struct error *error);
+/* Enables a v2 controller for the children of `name`, and so at each level above it (cgroup-v2.rst,
+ * "Top-down Constraint"). Creates the levels that are missing. */
+int groups_enable_down_to(const char *mount, const char *name, const char *controller,
+                          struct error *error);
 /* Tests on the pods' parent cgroup whether BPF device filtering works. */
 void groups_try_device_filter(struct groups *groups);
 /* Formats the path of a pod's cgroup, or of `leaf` in it, relative to the hierarchy root. */

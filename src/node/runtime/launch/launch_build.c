@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/ip.h"
+#include "policy/requests.h"
 #include "volumes/driver.h"
 
 #define HOSTNAME_CHARS_MAX 63
@@ -78,6 +79,9 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (volume_driver_of(&spec->volumes[i])->mount != NULL)
             volumes[count++] = spec->volumes[i];
+    for (size_t i = 0; i < count; i++)
+        if (volumes[i].kind == RUNTIME_VOLUME_HUGE_PAGES)
+            volumes[i].size_limit_bytes = requests_huge_bytes(spec, volumes[i].page_bytes);
     *ret_launch = (struct launch_pod){
         .pod_id = spec->id,
         .hostname = launch_hostname(pod, arena),

@@ -298,6 +298,8 @@ static void run_prepare_container(struct worker_job *worker_job)
                   create_message_file(pod, container->name, &job->error) < 0 ||
                   groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
                                           &job->error) < 0 ||
+                  groups_limit_huge_pages(&pod->runtime->groups, &pod->spec, leaf, container,
+                                          &job->error) < 0 ||
                   build_launch(job, &job->error) < 0;
     if (job->failed)
         (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);

@@ -58,6 +58,20 @@ static int mount_memory(const struct volume_mount *request, struct step_failure 
                        launch->users_base + launch->fs_group, 0, failure);
 }
 
+static int mount_huge_pages(const struct volume_mount *request, struct step_failure *failure)
+{
+    const struct launch_pod *launch = request->launch;
+    char options[160];
+    snprintf(options, sizeof(options), "mode=777,uid=%u,gid=%u,pagesize=%llu,size=%llu",
+             launch->users_base, launch->users_base + launch->fs_group,
+             (unsigned long long)request->volume->page_bytes,
+             (unsigned long long)request->volume->size_limit_bytes);
+    if (mount("nodev", request->target, "hugetlbfs", MS_NOSUID | MS_NODEV, options) < 0)
+        return step_fail(failure, STEP_VOLUME, errno, "cannot mount hugetlbfs for %s",
+                         request->volume->name);
+    return 0;
+}
+
 /* ---- Host paths */
 
 static int validate_host_path(const struct runtime_volume *volume, struct error *error)
@@ -169,6 +183,8 @@ const struct runtime_volume *volume_find_remote(const struct runtime_volume *vol
 static const struct volume_driver drivers[] = {
     {RUNTIME_VOLUME_EMPTY_DIR, .prepare = prepare_empty_dir},
     {RUNTIME_VOLUME_MEMORY, .prepare = prepare_empty_dir, .mount = mount_memory,
+     .has_node_ids = true},
+    {RUNTIME_VOLUME_HUGE_PAGES, .prepare = prepare_empty_dir, .mount = mount_huge_pages,
      .has_node_ids = true},
     {RUNTIME_VOLUME_HOST_PATH, .validate = validate_host_path, .prepare = prepare_host_path},
     {RUNTIME_VOLUME_IMAGE, .validate = validate_image, .mount = volume_mount_image,

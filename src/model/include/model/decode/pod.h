@@ -43,6 +43,7 @@ enum model_amount_name {
     MODEL_AMOUNT_MEMORY_REQUEST,
     MODEL_AMOUNT_EPHEMERAL_LIMIT,
     MODEL_AMOUNT_EPHEMERAL_REQUEST,
+    MODEL_AMOUNT_HUGE_PAGES, /* The request and the limit are equal. */
 };
 
 struct model_value {
@@ -54,7 +55,8 @@ struct model_value {
     const char *object; /* For KEY, the object as named in model/pod/config_refs.h: "secrets/db". */
     bool optional;      /* For KEY, omit the variable or file if the key is missing. */
     enum model_amount_name amount;
-    uint64_t divisor; /* For AMOUNT, the value is divided by this (in millicores for CPU). */
+    uint64_t page_bytes; /* For MODEL_AMOUNT_HUGE_PAGES. */
+    uint64_t divisor;    /* For AMOUNT, the value is divided by this (in millicores for CPU). */
 };
 
 struct model_env {
@@ -130,6 +132,8 @@ struct model_volume {
     bool read_only; /* Applies to all containers. */
     /* For EMPTY_DIR. */
     bool memory;               /* It is on tmpfs. */
+    bool has_huge_pages;       /* It is on hugetlbfs. */
+    uint64_t page_bytes;       /* For that; 0 if the pod's requests do not determine it. */
     bool has_unknown_medium;   /* It cannot be created. */
     uint64_t size_limit_bytes; /* 0 if unlimited. */
     /* For HOST_PATH. The path may be relative, which the runtime rejects. */

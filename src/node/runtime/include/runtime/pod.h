@@ -35,6 +35,7 @@
 #define RUNTIME_FILES_MAX         256 /* Maximum host files per container. */
 #define RUNTIME_HOOKS_MAX         128
 #define RUNTIME_HOOK_STRINGS_MAX  256 /* Limits both the arguments and the variables of a hook. */
+#define RUNTIME_PAGE_SIZES_MAX    8   /* Of huge pages. ARM64 has four. */
 #define RUNTIME_WRITABLE_DIRS_MAX 64
 #define RUNTIME_USERS_COUNT       65536u /* Number of IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
@@ -100,6 +101,11 @@ struct runtime_probe {
     uint32_t grace_ms; /* Grace period after a failed startup or liveness probe. */
 };
 
+/* An amount of huge pages of one size. */
+struct runtime_huge_pages {
+    uint64_t page_bytes, bytes;
+};
+
 struct runtime_resources {
     uint32_t cpu_request_milli;  /* Sets cpu.shares or cpu.weight; 0 for the minimum. */
     uint32_t cpu_limit_milli;    /* CPU quota; 0 for no limit. */
@@ -109,6 +115,8 @@ struct runtime_resources {
     uint64_t disk_limit_bytes;
     uint64_t
         disk_request_bytes; /* Disk pressure evicts only pods that use more than they request. */
+    const struct runtime_huge_pages *huge_pages; /* The limit for any other size is 0. */
+    size_t huge_pages_count;
 };
 #define RUNTIME_PIDS_MAX_DEFAULT 4096
 
@@ -117,8 +125,9 @@ enum runtime_volume_kind {
     RUNTIME_VOLUME_EMPTY_DIR = 0, /* A directory with the pod's lifetime. */
     RUNTIME_VOLUME_MEMORY,        /* An emptyDir on tmpfs. */
     RUNTIME_VOLUME_HOST_PATH,
-    RUNTIME_VOLUME_REMOTE, /* A network file system. */
-    RUNTIME_VOLUME_IMAGE,  /* An image's files, read-only. */
+    RUNTIME_VOLUME_REMOTE,     /* A network file system. */
+    RUNTIME_VOLUME_IMAGE,      /* An image's files, read-only. */
+    RUNTIME_VOLUME_HUGE_PAGES, /* An emptyDir on hugetlbfs, as large as the pod's request. */
     RUNTIME_VOLUME_KINDS_COUNT,
 };
 
@@ -163,6 +172,7 @@ struct runtime_volume {
     /* IMAGE only: layer directories, as in `runtime_container`. */
     const char *const *layers;
     size_t layers_count;
+    uint64_t page_bytes; /* HUGE_PAGES only. */
 };
 
 /* Mount propagation: where mounts that a container creates under a volume are visible. */

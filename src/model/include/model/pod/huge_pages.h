@@ -1,0 +1,27 @@
+/* Huge pages, as in Kubernetes: the resources "hugepages-SIZE", and emptyDirs with the medium
+ * "HugePages" or "HugePages-SIZE". Objects give amounts in bytes. Placement treats them as extended
+ * resources, which count whole pages. */
+#ifndef SHOAL_MODEL_POD_HUGE_PAGES_H
+#define SHOAL_MODEL_POD_HUGE_PAGES_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+
+#define MODEL_HUGE_PAGES_PREFIX "hugepages-"
+
+/* Returns the page size of a resource such as "hugepages-2Mi", or 0 for any other name. */
+uint64_t model_huge_page_bytes(const char *resource);
+/* Likewise for "requests.hugepages-2Mi" or "limits.hugepages-2Mi". */
+uint64_t model_huge_page_bytes_of_amount(const char *amount);
+bool model_is_huge_medium(const char *medium);
+/* Returns the page size of an emptyDir with such a medium. Returns 0 if the pod does not request
+ * that size, or if the medium names none and the pod does not request exactly one. */
+uint64_t model_huge_page_bytes_of_medium(const json_t *pod_spec, const char *medium);
+/* Converts a count of an extended resource to the amount that objects show. Saturates. */
+uint64_t model_extended_amount(const char *resource, uint64_t count);
+
+/* Returns true if a string or a key in canonical JSON names huge pages. */
+bool model_mentions_huge_pages(struct bytes canonical);
+
+#endif

@@ -1,0 +1,83 @@
+#include "model/pod/huge_pages.h"
+
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "model/encoding/json_field.h"
+#include "model/units/quantity.h"
+
+#define HUGE_MEDIUM    "HugePages"
+#define NAME_BYTES_MAX 80 /* A resource name has at most 63, and may follow "requests.". */
+
+static uint64_t size_after(const char *text, const char *prefix)
+{
+    uint64_t bytes = 0;
+    return string_has_prefix(text, prefix) &&
+                   model_quantity_parse_count(text + strlen(prefix), &bytes) == MODEL_QUANTITY_OK
+               ? bytes
+               : 0;
+}
+
+uint64_t model_huge_page_bytes(const char *resource)
+{
+    return size_after(resource, MODEL_HUGE_PAGES_PREFIX);
+}
+
+uint64_t model_huge_page_bytes_of_amount(const char *amount)
+{
+    return size_after(amount, amount[0] == 'r' ? "requests." MODEL_HUGE_PAGES_PREFIX
+                                               : "limits." MODEL_HUGE_PAGES_PREFIX);
+}
+
+bool model_is_huge_medium(const char *medium)
+{
+    return strcmp(medium, HUGE_MEDIUM) == 0 || size_after(medium, HUGE_MEDIUM "-") != 0;
+}
+
+uint64_t model_huge_page_bytes_of_medium(const json_t *pod_spec, const char *medium)
+{
+    static const char *const lists[] = {"initContainers", "containers"};
+    const uint64_t named_bytes = size_after(medium, HUGE_MEDIUM "-");
+    uint64_t found_bytes = 0;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        JSON_ARRAY_FOREACH (container, json_object_get(pod_spec, lists[i]))
+            JSON_OBJECT_FOREACH (name, limit, field_at(container, "resources.limits")) {
+                const uint64_t bytes = model_huge_page_bytes(name);
+                if (bytes == 0 || (named_bytes != 0 && bytes != named_bytes) ||
+                    strcmp(json_text(limit), "0") == 0)
+                    continue;
+                if (found_bytes != 0 && found_bytes != bytes)
+                    return 0;
+                found_bytes = bytes;
+            }
+    return found_bytes;
+}
+
+uint64_t model_extended_amount(const char *resource, uint64_t count)
+{
+    const uint64_t page_bytes = model_huge_page_bytes(resource);
+    return page_bytes == 0                  ? count
+           : count > INT64_MAX / page_bytes ? INT64_MAX
+                                            : count * page_bytes;
+}
+
+bool model_mentions_huge_pages(struct bytes canonical)
+{
+    char word[NAME_BYTES_MAX];
+    size_t length = 0;
+    for (size_t i = 0; i < canonical.size_bytes; i++) {
+        if (canonical.data[i] != '"') {
+            if (length < sizeof(word) - 1)
+                word[length++] = (char)canonical.data[i];
+            continue;
+        }
+        word[length] = '\0';
+        length = 0;
+        if (model_huge_page_bytes(word) != 0 || model_huge_page_bytes_of_amount(word) != 0 ||
+            model_is_huge_medium(word))
+            return true;
+    }
+    return false;
+}
