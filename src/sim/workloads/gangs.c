@@ -17,6 +17,7 @@
 #define TICK_MS       50
 #define RANK_GRACE_S  20
 #define CRASHES_MAX   2
+#define RETRIES_MAX   99
 /* The time for a gang to start, besides that in which pods stop. It covers the detection of a dead
  * node, the backoff after two such deaths or after two failures, and one round of placement. */
 #define RECOVERY_MS 40000
@@ -71,7 +72,7 @@ static void create_filler(struct sim *sim, uint32_t grace_s)
 }
 
 static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *priority_class,
-                                    uint64_t work_ms)
+                                    uint64_t work_ms, uint32_t retries)
 {
     const uint32_t number = sim->gangs->count++;
     char text[640];
@@ -82,10 +83,11 @@ static struct sim_gang *create_gang(struct sim *sim, uint32_t size, const char *
     (void)snprintf(text, sizeof(text),
                    "{apiVersion: batch/v1, kind: Job, metadata: {name: g%u, annotations: {"
                    "shoal.dev/gang: 'true'}}, spec: {completions: %u, parallelism: %u, "
-                   "completionMode: Indexed, backoffLimit: 99, template: {spec: {restartPolicy: "
+                   "completionMode: Indexed, backoffLimit: %u, template: {spec: {restartPolicy: "
                    "Never, priorityClassName: '%s', terminationGracePeriodSeconds: %u, containers: "
                    "[{name: c, image: i, resources: {requests: {cpu: %um}}}]}}}}",
-                   number, size, size, priority_class, RANK_GRACE_S, (unsigned)POD_CPU_MILLI);
+                   number, size, size, retries, priority_class, RANK_GRACE_S,
+                   (unsigned)POD_CPU_MILLI);
     sim_trace(sim, "user creates %s with %u ranks and priority '%s'", gang->key, size,
               priority_class);
     write_somewhere(sim, gang->key, text);
@@ -189,7 +191,7 @@ static void act_at_random(struct sim *sim)
     if (gangs->count < GANGS_MAX / 2 && (gangs->count == 0 || pick(sim, 0, 2) == 0)) {
         const uint32_t size = (uint32_t)pick(sim, 2, places_count(sim, 0));
         const char *class = classes[pick(sim, 0, 2)];
-        struct sim_gang *gang = create_gang(sim, size, class, pick(sim, 1000, 30000));
+        struct sim_gang *gang = create_gang(sim, size, class, pick(sim, 1000, 30000), RETRIES_MAX);
         gang->fails_at_end = pick(sim, 0, 3) == 0;
         return;
     }
@@ -295,13 +297,16 @@ static bool check_urgent_gang(struct sim *sim)
     if (!play_for(sim, 5000))
         return false;
     const uint32_t size = (uint32_t)pick(sim, 2, places_count(sim, has_spare));
-    struct sim_gang *gang = create_gang(sim, size, "system-cluster-critical", UINT64_MAX);
+    /* A gang without retries outlives every mishap that is not its own failure. */
+    const uint32_t retries = pick(sim, 0, 2) == 0 ? 0 : RETRIES_MAX;
+    const enum mishap first = retries > 0 ? CRASH : DELETION;
+    struct sim_gang *gang = create_gang(sim, size, "system-cluster-critical", UINT64_MAX, retries);
     if (grace_s > 20 && pick(sim, 0, 1) == 0 && play_for(sim, 10000))
         fault_crash(sim, &sim->nodes[pick(sim, 0, sim->options.nodes - 1)], 100);
     bool is_well = await_group(sim, gang, 0, RECOVERY_MS + grace_s * UINT64_C(1000));
     for (int i = 0; i < CRASHES_MAX && is_well; i++)
         is_well = survive(sim, gang,
-                          (enum mishap)pick(sim, CRASH, has_spare ? POWER_FAILURE : AGENT_RESTART),
+                          (enum mishap)pick(sim, first, has_spare ? POWER_FAILURE : AGENT_RESTART),
                           grace_s * UINT64_C(1000));
     return is_well && finish(sim, gang);
 }
@@ -310,7 +315,7 @@ static bool check_urgent_gang(struct sim *sim)
 static bool check_plain_gang(struct sim *sim)
 {
     static const enum mishap mishaps[] = {CRASH, DELETION, AGENT_RESTART, AGENT_OUTAGE};
-    struct sim_gang *gang = create_gang(sim, places_count(sim, 0), "", UINT64_MAX);
+    struct sim_gang *gang = create_gang(sim, places_count(sim, 0), "", UINT64_MAX, RETRIES_MAX);
     if (!await_group(sim, gang, 0, RECOVERY_MS))
         return false;
     create_filler(sim, 1);
@@ -325,7 +330,7 @@ static bool check_rivals(struct sim *sim)
 {
     const uint32_t first = sim->gangs->count;
     for (int i = 0; i < 2; i++)
-        (void)create_gang(sim, places_count(sim, 0), "", 5000);
+        (void)create_gang(sim, places_count(sim, 0), "", 5000, 0);
     return await_completion(sim, first, SETTLE_MS_MAX);
 }
 

@@ -156,6 +156,30 @@ START_TEST(an_ignored_failure_needs_no_retries)
 }
 END_TEST
 
+/* In the second run, a rule makes the disruption count. */
+START_TEST(a_gang_without_retries_outlives_a_node_but_no_failure)
+{
+    world_fini(&world);
+    world_init(&world, 3);
+    start_gang(_i == 0 ? "backoffLimit: 0,"
+                       : "backoffLimit: 0, podFailurePolicy: {rules: [{action: Count, "
+                         "onPodConditions: [{type: DisruptionTarget}]}]},");
+    ck_assert_uint_eq(world_count(&world, IMAGE, 2).ready, 1);
+    world_kill(&world, 2);
+    world_run(&world, RESTART_MS);
+    if (_i == 0) {
+        expect_attempt(2, 0);
+        exit_rank(0, 1);
+        exit_rank(1, 1);
+        world_run(&world, RESTART_MS);
+    }
+    expect_condition("Failed", "BackoffLimitExceeded");
+    ck_assert_int_eq(status_number("failed"), 1);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, 0);
+    ck_assert_uint_eq(world.pods_started, _i == 0 ? 2 * SIZE : SIZE);
+}
+END_TEST
+
 START_TEST(a_suspension_ends_the_attempt_without_a_failure)
 {
     start_gang("");
@@ -238,6 +262,7 @@ int main(void)
     tcase_add_test(tcase, a_rank_that_has_succeeded_on_a_dead_node_runs_again);
     tcase_add_test(tcase, only_the_first_failure_matches_the_policy);
     tcase_add_test(tcase, an_ignored_failure_needs_no_retries);
+    tcase_add_loop_test(tcase, a_gang_without_retries_outlives_a_node_but_no_failure, 0, 2);
     tcase_add_test(tcase, a_suspension_ends_the_attempt_without_a_failure);
     tcase_add_test(tcase, a_rebooted_node_does_not_start_its_ranks_alone);
     tcase_add_test(tcase, a_gang_that_lacks_a_node_releases_the_others_in_the_end);

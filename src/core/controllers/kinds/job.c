@@ -134,10 +134,6 @@ struct job_run job_run_of(const struct workload_view *workload)
         run.failed_indexes += index_failed(workload, i);
     }
     run.failures += progress->gang.outcome.failures;
-    /* The first failure ends such a gang. The other ranks failed because they lost a peer. */
-    if (workload->spec->run.gang && !job_has_attempts(&workload->spec->run) &&
-        progress->gang.outcome.failures == 0)
-        run.failures = (uint32_t)min_u64(run.failures, 1);
     if (workload->spec->run.has_deadline && progress->started_wall_ms > 0) {
         wall_ms_t end_wall_ms = progress->started_wall_ms + deadline_ms;
         run.deadline_boot_ms =

@@ -55,25 +55,29 @@ static bool job_has_retries(const struct model_job *spec)
     return spec->retries > 0 && spec->retries_per_index > 0;
 }
 
-enum model_failure_action job_disruption_action(const struct model_job *spec)
+static enum model_failure_action disruption_rule_or(const struct model_job *spec,
+                                                    enum model_failure_action otherwise)
 {
     for (size_t i = 0; i < spec->rules_count; i++)
         if (spec->rules[i].on_disruption)
             return spec->rules[i].action;
-    return job_has_retries(spec) ? MODEL_FAILURE_IGNORE : MODEL_FAILURE_COUNT;
+    return otherwise;
+}
+
+enum model_failure_action job_disruption_action(const struct model_job *spec)
+{
+    return disruption_rule_or(spec,
+                              job_has_retries(spec) ? MODEL_FAILURE_IGNORE : MODEL_FAILURE_COUNT);
+}
+
+enum model_failure_action job_attempt_disruption_action(const struct model_job *spec)
+{
+    return disruption_rule_or(spec, MODEL_FAILURE_IGNORE);
 }
 
 bool job_runs_once(const struct model_job *spec)
 {
     return !job_has_retries(spec) && job_disruption_action(spec) != MODEL_FAILURE_IGNORE;
-}
-
-bool job_has_attempts(const struct model_job *spec)
-{
-    bool may_restart = job_has_retries(spec);
-    for (size_t i = 0; i < spec->rules_count; i++)
-        may_restart = may_restart || spec->rules[i].action == MODEL_FAILURE_IGNORE;
-    return spec->gang && may_restart;
 }
 
 /* ---- Success */

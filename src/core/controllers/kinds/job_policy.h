@@ -17,11 +17,11 @@ enum model_failure_action job_failure_action(const struct model_job *spec,
 /* Returns what a disrupted pod means for the Job. Without a podFailurePolicy rule, it counts as a
  * failure only if the Job has no retries (docs/adr/0049). */
 enum model_failure_action job_disruption_action(const struct model_job *spec);
-/* Returns true if each slot is started at most once (pods/run_once.h). */
+/* Likewise for the attempt of a gang, for which only a rule makes it count (docs/adr/0208). */
+enum model_failure_action job_attempt_disruption_action(const struct model_job *spec);
+/* Returns true if each slot is started at most once (pods/run_once.h). The attempts of a gang take
+ * precedence, once all nodes support them. */
 bool job_runs_once(const struct model_job *spec);
-/* Returns true for a gang that can outlive the loss of a rank. Once all nodes support attempts,
- * this takes precedence over `job_runs_once`. */
-bool job_has_attempts(const struct model_job *spec);
 
 /* Returns the index of the first rule of the successPolicy that is met. O(rules * slots). */
 #define JOB_NO_RULE UINT32_MAX

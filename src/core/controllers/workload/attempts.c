@@ -209,7 +209,7 @@ static void count_end(const struct roll_call *call, struct control_run *run)
         gang->counted = gang->begun;
         return;
     }
-    enum model_failure_action action = job_disruption_action(spec);
+    enum model_failure_action action = job_attempt_disruption_action(spec);
     if (is_explained && call->failed_node != 0)
         action = job_failure_action(
             spec, store_assignment(call->view->store, call->failed_node, call->failed_uid));

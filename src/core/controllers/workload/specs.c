@@ -250,8 +250,7 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);
     workload->is_gang = workload->spec->run.gang;
-    workload->knows_attempts = workload->is_gang && nodes_know_attempts(ctx->view);
-    workload->has_attempts = workload->knows_attempts && job_has_attempts(&workload->spec->run);
+    workload->has_attempts = workload->is_gang && nodes_know_attempts(ctx->view);
     workload->once.applies = workload->controller->runs_once != NULL && !workload->is_mirror &&
                              !workload->has_attempts &&
                              workload->controller->runs_once(workload->spec);
@@ -327,8 +326,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
         take_version(ctx, workload, object);
     } else if (workload->spec_valid &&
                (workload->spec == NULL || admission_refresh(ctx, workload, object->body) ||
-                (workload->is_gang &&
-                 workload->knows_attempts != nodes_know_attempts(ctx->view)))) {
+                (workload->is_gang && workload->has_attempts != nodes_know_attempts(ctx->view)))) {
         decode_spec(ctx, workload, object->body);
     }
     store_leave(store);
