@@ -818,8 +818,13 @@ void pod_evict(const struct reconcile_context *ctx, struct control_pod *pod, con
  * instead. */
 void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, const char *cause,
                const char *reason);
-/* Releases the resources of a pod that succeeded or failed permanently. */
-void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod);
+/* Returns true for a rank that has succeeded, and keeps its resources for its gang. */
+bool assignment_keeps_resources(const struct wire_assignment *assignment);
+/* Releases the resources of a pod that succeeded or failed permanently, unless it keeps them. */
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod,
+                const struct wire_assignment *assignment);
+/* Releases the resources that a finished pod has kept, if any. */
+void pod_release_kept(const struct reconcile_context *ctx, const struct control_pod *pod);
 void pods_free(struct control *control);
 
 /* ---- pods/failed.c: failed pods that give up their slots */

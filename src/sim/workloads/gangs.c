@@ -314,14 +314,14 @@ static bool check_urgent_gang(struct sim *sim)
 /* A gang keeps its place, although pods of the same priority wait for it. */
 static bool check_plain_gang(struct sim *sim)
 {
-    static const enum mishap mishaps[] = {CRASH, DELETION, AGENT_RESTART, AGENT_OUTAGE};
+    static const enum mishap mishaps[] = {CRASH, LATE_CRASH, DELETION, AGENT_RESTART, AGENT_OUTAGE};
     struct sim_gang *gang = create_gang(sim, places_count(sim, 0), "", UINT64_MAX, RETRIES_MAX);
     if (!await_group(sim, gang, 0, RECOVERY_MS))
         return false;
     create_filler(sim, 1);
     bool is_well = play_for(sim, 2000);
     for (int i = 0; i < CRASHES_MAX && is_well; i++)
-        is_well = survive(sim, gang, mishaps[pick(sim, 0, sim->options.nodes >= 3 ? 3 : 2)], 0);
+        is_well = survive(sim, gang, mishaps[pick(sim, 0, sim->options.nodes >= 3 ? 4 : 3)], 0);
     return is_well && finish(sim, gang);
 }
 

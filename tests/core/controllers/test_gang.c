@@ -110,6 +110,50 @@ START_TEST(ranks_that_have_succeeded_run_again)
 }
 END_TEST
 
+/* Another pod waits for two places. In the second run, the agents restart. */
+START_TEST(a_rank_that_has_succeeded_keeps_its_place_until_the_end)
+{
+    start_gang("");
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 2, .image = 1, .cpu = "2"});
+    world_run(&world, 2000);
+    exit_rank(0, 0);
+    for (size_t i = 0; i < world.nodes_count && _i == 1; i++) {
+        world_kill(&world, i);
+        world_restart(&world, i, true, NULL);
+        world_run(&world, 500);
+    }
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
+    exit_rank(1, 1);
+    world_run(&world, RESTART_MS);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE);
+    for (uint32_t i = 0; i < SIZE; i++)
+        exit_rank(i, 0);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_allocated(&world, 0).pods + world_allocated(&world, 1).pods, 2);
+}
+END_TEST
+
+START_TEST(an_urgent_pod_takes_the_place_of_a_rank_that_has_succeeded)
+{
+    start_gang("");
+    exit_rank((uint32_t)_i, 0);
+    world_apply_other(
+        &world, 0, 1,
+        &(struct world_spec){.replicas = 2,
+                             .image = 1,
+                             .cpu = "2",
+                             .pod = "\"priorityClassName\":\"system-cluster-critical\","});
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
+    ck_assert_uint_eq(world_count(&world, IMAGE, SIZE_MAX).ready, SIZE - 1);
+    size_t finished_count = 0; /* The pod stays, for its logs. */
+    for (size_t i = 0; i < 2 * WORLD_PODS_MAX; i++)
+        finished_count += world.nodes[i % 2].pods[i / 2].finished;
+    ck_assert_uint_eq(finished_count, 1);
+}
+END_TEST
+
 /* The assignment of a finished pod outlives its node. */
 START_TEST(a_rank_that_has_succeeded_on_a_dead_node_runs_again)
 {
@@ -259,6 +303,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_failure_restarts_all_ranks_and_counts_once, 0, 2);
     tcase_add_test(tcase, ranks_that_have_succeeded_run_again);
+    tcase_add_loop_test(tcase, a_rank_that_has_succeeded_keeps_its_place_until_the_end, 0, 2);
+    tcase_add_loop_test(tcase, an_urgent_pod_takes_the_place_of_a_rank_that_has_succeeded, 0, SIZE);
     tcase_add_test(tcase, a_rank_that_has_succeeded_on_a_dead_node_runs_again);
     tcase_add_test(tcase, only_the_first_failure_matches_the_policy);
     tcase_add_test(tcase, an_ignored_failure_needs_no_retries);

@@ -116,14 +116,34 @@ void pod_expel(const struct reconcile_context *ctx, struct control_pod *pod, con
     pod_evict(ctx, pod, cause, reason);
 }
 
-void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod)
+bool assignment_keeps_resources(const struct wire_assignment *assignment)
+{
+    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && assignment->attempt > 0 &&
+           assignment->has_requests;
+}
+
+void pod_release_kept(const struct reconcile_context *ctx, const struct control_pod *pod)
+{
+    const struct wire_assignment *now = pod_assignment(ctx, pod);
+    if (now == NULL || !assignment_keeps_resources(now))
+        return;
+    struct wire_assignment assignment = *now;
+    assignment.has_requests = false;
+    assignment.requests = (struct wire_resources){.pods = 0};
+    release_resources(ctx->control, pod->uid);
+    (void)pod_publish(ctx, &assignment, NULL, 0);
+}
+
+void pod_finish(const struct reconcile_context *ctx, struct control_pod *pod,
+                const struct wire_assignment *assignment)
 {
     if (pod_is_finished(pod))
         return;
     pod_set_state(pod, pod_is_stopping(pod) ? POD_REMOVING : POD_FINISHED);
     fencing_note_stop(ctx->control, pod);
     pod->finished_boot_ms = ctx->view->now.boot_ms;
-    release_resources(ctx->control, pod->uid);
+    if (!assignment_keeps_resources(assignment))
+        release_resources(ctx->control, pod->uid);
     lease_detach(ctx->control, pod);
 }
 

@@ -19,14 +19,39 @@ static void leave_attempt(const struct reconcile_context *ctx, struct control_po
         pod_stop(ctx, pod, "the gang has lost a rank, so all of its ranks stop", false);
 }
 
+/* Passes the resources of the ranks that succeeded in an attempt up to `last_over` to the next one.
+ * Frees them all if there is none. */
+static bool pass_on_resources(const struct reconcile_context *ctx,
+                              struct control_workload *workload, uint32_t last_over, bool continues)
+{
+    bool has_changed = false;
+    WORKLOAD_PODS_FOREACH (pod, workload) {
+        const struct wire_assignment *assignment =
+            pod->state == POD_FINISHED ? pod_assignment(ctx, pod) : NULL;
+        if (assignment == NULL || !assignment_keeps_resources(assignment) ||
+            (continues && assignment->attempt > last_over))
+            continue;
+        const uint32_t attempt = assignment->attempt;
+        pod_release_kept(ctx, pod);
+        if (continues)
+            pod_keep_rank(ctx, workload, pod->ordinal, attempt, (struct rank_end){.attempt = 0});
+        has_changed = true;
+    }
+    return has_changed;
+}
+
 bool ranks_stop_ended(const struct reconcile_context *ctx, struct control_workload *workload,
                       const struct workload_view *view)
 {
     const struct gang_attempts *gang = &view->progress.gang;
-    bool has_changed = false;
-    if (!gang->applies || view->spec->run.suspended || job_run_of(view).is_decided)
+    if (!workload->is_gang)
         return false;
+    const bool continues =
+        gang->applies && !view->spec->run.suspended && !job_run_of(view).is_decided;
     const uint32_t last_over = gang->begun - gang_is_running(gang, view->now.boot_ms);
+    bool has_changed = pass_on_resources(ctx, workload, last_over, continues);
+    if (!continues)
+        return has_changed;
     WORKLOAD_PODS_FOREACH (pod, workload) {
         const struct wire_assignment *assignment = pod_assignment(ctx, pod);
         /* A finished pod stays for its logs. One that is stopping keeps its own cause. */

@@ -78,8 +78,10 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
                           !place_allocator_fits(&control->allocator, spec, reason) &&
                           string_has_prefix(reason, PLACE_SHORTAGE_PREFIX) &&
                           pods_stopping_grace_ms(ctx) > 0;
-    if (is_finished(assignment) || place_allocator_admit(&control->allocator, assignment->pod_uid,
-                                                         spec, is_running || preempts, reason)) {
+    const bool keeps = assignment_keeps_resources(assignment);
+    if ((is_finished(assignment) && !keeps) ||
+        place_allocator_admit(&control->allocator, assignment->pod_uid, spec,
+                              is_running || preempts || keeps, reason)) {
         control->allocator_changed = true;
         pod = pod_find(control, assignment->pod_uid);
         if (pod == NULL)
@@ -146,7 +148,7 @@ void control_adopt(struct control *control, const struct control_view *view,
     pod_apply_status(&ctx, pod, &adopted, status);
     pod_publish(&ctx, &adopted, NULL, 0);
     if (is_finished(&adopted))
-        pod_finish(&ctx, pod);
+        pod_finish(&ctx, pod, &adopted);
     else if (last != NULL && last->state == WIRE_ASSIGNMENT_STATE_STOPPING &&
              adopted.state != WIRE_ASSIGNMENT_STATE_STOPPING)
         stop_again(&ctx, pod, last);

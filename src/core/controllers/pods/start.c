@@ -87,6 +87,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
 void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
                 struct control_workload *workload)
 {
+    pod_release_kept(ctx, pod);
     struct wire_assignment assignment = *pod_assignment(ctx, pod);
     if (pod->lease != NULL && !workload->has_leased_name) {
         lease_detach(ctx->control, pod);

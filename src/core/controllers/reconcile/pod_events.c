@@ -66,7 +66,7 @@ void control_pod_status(struct control *control, const struct control_view *view
         decline_with_message(&ctx, pod->workload, pod->ordinal, status->message, FAILED_HOLD_MS);
     if (assignment.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
         assignment.state == WIRE_ASSIGNMENT_STATE_FAILED)
-        pod_finish(&ctx, pod);
+        pod_finish(&ctx, pod, &assignment);
     if (wire_assignment_equal(&assignment, now))
         return;
     lease_stops_observe(control, &assignment);

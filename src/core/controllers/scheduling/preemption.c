@@ -85,13 +85,15 @@ struct occupants {
 };
 
 /* Collects a possible victim. Skips terminating pods, which free their resources anyway. A gang
- * cannot wait for that, because it needs all of its places at once. It takes such pods first. */
+ * cannot wait for that, because it needs all of its places at once. It takes such pods first.
+ * Any pod first takes what a rank has kept after it succeeded. */
 static bool add_occupant(void *context, const struct wire_assignment *assignment)
 {
     struct occupants *occupants = context;
     const bool is_stopping = assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING;
+    const bool is_idle = assignment_keeps_resources(assignment);
     if ((is_stopping && !occupants->preemptor->is_gang) ||
-        assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+        (assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED && !is_idle) ||
         assignment->state == WIRE_ASSIGNMENT_STATE_FAILED ||
         (occupants->excluded_uid != NULL &&
          memcmp(occupants->excluded_uid, assignment->pod_uid, 16) == 0))
@@ -103,7 +105,7 @@ static bool add_occupant(void *context, const struct wire_assignment *assignment
     *occupant =
         (struct place_occupant){.priority = workload != NULL ? workload->priority : INT32_MAX,
                                 .created_wall_ms = assignment->created_wall_ms};
-    if (is_stopping && occupant->priority < occupants->preemptor->priority)
+    if ((is_stopping || is_idle) && occupant->priority < occupants->preemptor->priority)
         occupant->priority = INT32_MIN;
     memcpy(occupant->pod_uid, assignment->pod_uid, sizeof(occupant->pod_uid));
     take_amounts(occupants->demand, &assignment->requests, occupant->amounts);
@@ -232,7 +234,9 @@ static void stop_victims(const struct reconcile_context *ctx,
         struct control_pod *victim = occupants.items[i].is_victim
                                          ? pod_find(ctx->control, occupants.items[i].pod_uid)
                                          : NULL;
-        if (victim != NULL && !pod_is_stopping(victim))
+        if (victim != NULL && pod_is_finished(victim))
+            pod_release_kept(ctx, victim);
+        else if (victim != NULL && !pod_is_stopping(victim))
             pod_expel(ctx, victim, CAUSE_PREEMPTION, buf_text(&reason));
     }
     /* The pod also depends on pods that were already stopping, such as a sibling's victims. */

@@ -119,6 +119,10 @@ const struct wire_message *pods_keep_phase(const struct core *core,
 
 void pods_update_tag(struct wire_assignment *tag, const struct wire_assignment *last)
 {
+    if (memcmp(tag->slot.workload_uid, last->slot.workload_uid, 16) != 0)
+        tag->attempt = 0; /* The pod has left its gang. */
+    tag->has_requests = last->has_requests;
+    tag->requests = last->requests;
     tag->slot = last->slot;
     tag->pod_name = last->pod_name;
     tag->separate_uid = last->separate_uid;
