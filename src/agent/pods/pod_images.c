@@ -24,6 +24,7 @@
 #include "podspec/pod_table.h"
 #include "service_account.h"
 #include "service_links.h"
+#include "shoal/gangs.h"
 #include "shoal/priority.h"
 #include "volumes/pvc.h"
 #include "volumes/remote_servers.h"
@@ -141,6 +142,20 @@ static bool all_are_available(struct agent *agent, struct agent_pod *pod,
         pulls_describe(pod, &wait);
     *ret_wait = wait;
     return ready;
+}
+
+/* The result is final once it is true. Otherwise the ranks could keep waiting for each other,
+ * because each reports other messages from then on. */
+static bool gang_is_ready(struct agent *agent, struct agent_pod *pod, struct pulls_wait *wait)
+{
+    const char *message =
+        pod->gang != AGENT_GANG_READY ? core_gang_wait(agent->core, pod->uid) : NULL;
+    pod->gang = message != NULL ? AGENT_GANG_AWAITED : AGENT_GANG_READY;
+    if (message == NULL)
+        return true;
+    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    (void)snprintf(wait->message, sizeof(wait->message), "%s", message);
+    return false;
 }
 
 /* ---- Pinning */
@@ -306,7 +321,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     pod_object_read(agent, &place, podspec);
     service_links_add(agent, podspec);
     service_account_add(agent, podspec);
-    bool complete = all_are_available(agent, pod, podspec, wait);
+    bool complete = all_are_available(agent, pod, podspec, wait) && gang_is_ready(agent, pod, wait);
     int result = complete ? configs_read(agent, podspec, &place, error)
                           : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
     if (result == 0)

@@ -19,6 +19,7 @@
 #include "podspec/pod_table.h"
 #include "podspec/podspec.h"
 #include "runtime/reboot.h"
+#include "shoal/gangs.h"
 #include "shoal/leases.h"
 #include "state/crash_quarantine.h"
 #include "state/step.h"
@@ -33,6 +34,8 @@
 #define STARTS_CPU_US_MAX 20000
 /* If a failed attempt to start a pod used this much CPU time, the pod is retried with backoff. */
 #define START_COSTLY_US 100000
+/* The agent does not follow assignments, so a rank polls for the others. */
+#define GANG_POLL_MS 100
 
 static bool is_leftover(const struct agent_pod *pod)
 {
@@ -83,6 +86,7 @@ void agent_pods_init(struct agent *agent)
     struct pods *pods = agent->pods = MEM_NEW(struct pods);
     TAILQ_INIT(&pods->start_queue);
     agent_timer_init(agent, &pods->start_timer);
+    agent_timer_init(agent, &pods->gang_timer);
     agent_timer_init(agent, &pods->configs_timer);
 }
 
@@ -235,6 +239,25 @@ static void start_soon(struct agent *agent)
     (void)uv_timer_start(&agent->pods->start_timer, on_start_timer, 1, 0);
 }
 
+static void on_gang_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    bool has_waiting = false;
+    for (struct agent_pod *pod = NULL; !agent->closing && (pod = pods_next(agent, pod)) != NULL;) {
+        if (pod->gang != AGENT_GANG_AWAITED)
+            continue;
+        if (core_gang_wait(agent->core, pod->uid) != NULL) {
+            has_waiting = true;
+            continue;
+        }
+        pod->gang = AGENT_GANG_UNCHECKED;
+        pods_enqueue(agent, pod);
+        start_soon(agent);
+    }
+    if (!has_waiting)
+        (void)uv_timer_stop(timer);
+}
+
 /* Tries to start the queued pods in order, until this loop iteration has used its CPU budget. If a
  * start is expensive and fails, that pod backs off, so that its retries do not keep the loop
  * busy. */
@@ -247,6 +270,10 @@ static void start_queued(struct agent *agent)
         pods_dequeue(agent, pod);
         if (pod->state == AGENT_POD_WAITING)
             try_start(agent, pod);
+        if (pod->gang == AGENT_GANG_AWAITED && !agent->closing &&
+            !uv_is_active((uv_handle_t *)&agent->pods->gang_timer))
+            (void)uv_timer_start(&agent->pods->gang_timer, on_gang_timer, GANG_POLL_MS,
+                                 GANG_POLL_MS);
         uint64_t spent_us = iterations_cpu_us() - began_us;
         agent->pods->starts_cpu_us += spent_us;
         if (pod->state == AGENT_POD_WAITING && spent_us >= START_COSTLY_US &&

@@ -35,6 +35,8 @@ struct agent_pod {
         warning[RUNTIME_MESSAGE_BYTES_MAX]; /* See compose_settings.h. Lost when the agent exits. */
     struct pull **pulls;                    /* Pulls that the pod is waiting for. */
     size_t pulls_count;
+    /* The pod has its images, and waits or has waited for those of its gang (shoal/gangs.h). */
+    enum { AGENT_GANG_UNCHECKED, AGENT_GANG_AWAITED, AGENT_GANG_READY } gang;
     boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
     uint64_t retry_pause_ms;
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */

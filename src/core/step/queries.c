@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "controllers/gangs.h"
 #include "controllers/priority.h"
 #include "controllers/quota_usage.h"
 #include "controllers/successors.h"
@@ -8,6 +9,7 @@
 #include "shoal/autoscaling.h"
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
+#include "shoal/gangs.h"
 #include "shoal/priority.h"
 #include "shoal/quotas.h"
 #include "shoal/stranded_pods.h"
@@ -438,6 +440,11 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
 }
 
 /* ---- Statistics */
+
+const char *core_gang_wait(const struct core *core, const uint8_t pod_uid[static 16])
+{
+    return control_gang_wait(core->store, pod_uid);
+}
 
 int32_t core_priority(const struct core *core, const char *class_name)
 {

@@ -1,6 +1,7 @@
 /* Tests the attempts of a gang of three on two nodes, each with room for two ranks. */
 #include <stdlib.h>
 
+#include "controllers/gangs.h"
 #include "model/encoding/json_field.h"
 #include "world.h"
 
@@ -224,6 +225,38 @@ START_TEST(a_gang_without_retries_outlives_a_node_but_no_failure)
 }
 END_TEST
 
+static const char *wait_of_rank(uint32_t ordinal, size_t *ret_index, uint8_t ret_uid[static 16])
+{
+    memcpy(ret_uid, world_assignment_of_slot(&world, 0, ordinal, ret_index)->pod_uid, 16);
+    return control_gang_wait(world.nodes[*ret_index].store, ret_uid);
+}
+
+/* The ranks get their images one after the other. */
+START_TEST(ranks_wait_for_the_last_download)
+{
+    size_t index = 0;
+    uint8_t uid[16];
+    world.broken[IMAGE] = true;
+    world_apply_gang(&world, 0, IMAGE, SIZE, "");
+    world_run(&world, 1000);
+    (void)wait_of_rank(SIZE - 1, &index, uid);
+    world_pod_waits(&world, index, uid, "pulling");
+    for (uint32_t i = 0; i < SIZE - 1; i++) {
+        const char *message = wait_of_rank(i, &index, uid);
+        ck_assert_ptr_nonnull(message);
+        world_pod_waits(&world, index, uid, message);
+        world_run(&world, 10000);
+    }
+    ck_assert_ptr_nonnull(wait_of_rank(0, &index, uid));
+    ck_assert_ptr_null(wait_of_rank(SIZE - 1, &index, uid));
+    world_pod_exited(&world, index, uid, 0);
+    world_run(&world, 10);
+    for (uint32_t i = 0; i < SIZE - 1; i++)
+        ck_assert_ptr_null(wait_of_rank(i, &index, uid));
+    ck_assert_int_eq(status_number("attempt"), 1);
+}
+END_TEST
+
 START_TEST(a_suspension_ends_the_attempt_without_a_failure)
 {
     start_gang("");
@@ -309,6 +342,7 @@ int main(void)
     tcase_add_test(tcase, only_the_first_failure_matches_the_policy);
     tcase_add_test(tcase, an_ignored_failure_needs_no_retries);
     tcase_add_loop_test(tcase, a_gang_without_retries_outlives_a_node_but_no_failure, 0, 2);
+    tcase_add_test(tcase, ranks_wait_for_the_last_download);
     tcase_add_test(tcase, a_suspension_ends_the_attempt_without_a_failure);
     tcase_add_test(tcase, a_rebooted_node_does_not_start_its_ranks_alone);
     tcase_add_test(tcase, a_gang_that_lacks_a_node_releases_the_others_in_the_end);

@@ -165,6 +165,9 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
 /* Reports that the pod was evicted. All its containers have terminated, but the pod still
  * exists. */
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
+/* Reports that the pod waits, and is not in the runtime yet. */
+void world_pod_waits(struct world *world, size_t index, const uint8_t pod_uid[static 16],
+                     const char *message);
 /* Reports that the pod's container has exited now. */
 void world_pod_exited(struct world *world, size_t index, const uint8_t pod_uid[static 16],
                       int exit_code);

@@ -1,12 +1,15 @@
 /* Has the local pods of a gang join its attempts and leave them (proto/placement.md 17). */
 #include "base/bytes.h"
 #include "control_internal.h"
+#include "controllers/gangs.h"
 #include "kinds/gang.h"
 #include "kinds/job.h"
 #include "workload/attempts.h"
 
 /* Polling interval while this node has not caught up with its peers. */
 #define CATCH_UP_MS 1000
+/* Part of the protocol, because other nodes compare it. */
+#define DOWNLOADED_MESSAGE "waiting until all pods of the gang have their images and volumes"
 
 static void leave_attempt(const struct reconcile_context *ctx, struct control_pod *pod,
                           struct wire_assignment assignment, struct rank_end ended)
@@ -100,4 +103,39 @@ bool ranks_allow_start(const struct reconcile_context *ctx, const struct workloa
     if (assignment.attempt != now->attempt) /* A peer may have sent the highest number. */
         (void)pod_publish(ctx, &assignment, NULL, 0);
     return false;
+}
+
+struct download_search {
+    const struct store *store;
+    const uint8_t *pod_uid;
+    uint32_t attempt;
+    bool is_found;
+};
+
+/* A pod has no container statuses until it is in its node's runtime. */
+static bool find_download(void *context, const struct store_assignment_brief *brief)
+{
+    struct download_search *search = context;
+    if (brief->attempt != search->attempt || memcmp(brief->pod_uid, search->pod_uid, 16) == 0 ||
+        (brief->state != WIRE_ASSIGNMENT_STATE_INTENT &&
+         brief->state != WIRE_ASSIGNMENT_STATE_STARTING &&
+         brief->state != WIRE_ASSIGNMENT_STATE_WAITING))
+        return true;
+    const struct wire_assignment *rank =
+        store_assignment(search->store, brief->node, brief->pod_uid);
+    search->is_found = rank != NULL && rank->containers_count == 0 &&
+                       !bytes_equal_string(rank->message, DOWNLOADED_MESSAGE);
+    return !search->is_found;
+}
+
+const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[static 16])
+{
+    const struct wire_assignment *own = store_assignment_of_pod(store, pod_uid);
+    uint8_t workload_uid[16];
+    if (own == NULL || own->attempt == 0)
+        return NULL;
+    struct download_search search = {.store = store, .pod_uid = pod_uid, .attempt = own->attempt};
+    memcpy(workload_uid, own->slot.workload_uid, sizeof(workload_uid));
+    store_each_assignment_brief_of(store, workload_uid, find_download, &search);
+    return search.is_found ? DOWNLOADED_MESSAGE : NULL;
 }
