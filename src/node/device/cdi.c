@@ -37,7 +37,7 @@ static bool has_same_variables(const struct device_edits *a, const struct device
     return same;
 }
 
-static bool is_mig_slice(const struct device *device)
+bool device_is_mig_slice(const struct device *device)
 {
     for (size_t i = 0; i < device->edits.nodes_count; i++)
         if (string_has_prefix(device->edits.nodes[i].path, "/dev/nvidia-caps/"))
@@ -59,7 +59,7 @@ static bool is_second_name(const struct device *device, const struct device *oth
 /* Returns true if `device` is a whole GPU, and `other` is one of its MIG slices. */
 static bool is_parent(const struct device *device, const struct device *other)
 {
-    return !is_mig_slice(device) && is_mig_slice(other) &&
+    return !device_is_mig_slice(device) && device_is_mig_slice(other) &&
            device_nodes_contain(device->edits.nodes, device->edits.nodes_count,
                                 &other->edits.nodes[0]);
 }
@@ -109,7 +109,7 @@ static const char *check_gpu(struct device_table *table, const struct device *de
             return gpu->problem;
         if ((string_has_prefix(device->name, "GPU-") && gpu->uuid[0] != '\0' &&
              strcmp(gpu->uuid, device->name) != 0) ||
-            (gpu->has_mig && !is_mig_slice(device)))
+            (gpu->has_mig && !device_is_mig_slice(device)))
             return device_format(table, "%s is outdated; generate it again", file);
     }
     return NULL;

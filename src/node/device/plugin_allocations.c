@@ -1,6 +1,7 @@
 /* Asks device plugins to prepare the devices of containers that are about to start. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "internal.h"
@@ -121,6 +122,27 @@ static struct plugin_allocation *current_allocation(struct device_plugins *plugi
     return is_current ? found : NULL;
 }
 
+static int fail_allocation(const struct plugin_allocation *allocation, struct error *error)
+{
+    return error_set(error, ERROR_UNAVAILABLE, "the device plugin of %s has failed: %s",
+                     allocation->resource, allocation->error.message);
+}
+
+/* Fails if neither the plugin nor another source has the files of a GPU or a MIG slice. The
+ * container would start without it. */
+static int check_nvidia_files(const struct device_request *request,
+                              const struct device_edits *edits, struct error *error)
+{
+    const char *id = request->shares[0].device->name;
+    if (edits->nodes_count > 0 || !string_has_prefix(request->kind->name, NVIDIA_VENDOR) ||
+        !(string_has_prefix(id, "GPU-") || string_has_prefix(id, "MIG-")))
+        return 0;
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "the device files of %s are unknown; run `nvidia-ctk cdi generate "
+                     "--device-name-strategy=uuid --output=/run/cdi/nvidia.yaml` on the node",
+                     id);
+}
+
 int device_plugins_allocate(struct device_plugins *plugins, const struct device_table *table,
                             const struct device_request *request, struct arena *arena,
                             struct device_edits *edits, struct error *error)
@@ -130,12 +152,11 @@ int device_plugins_allocate(struct device_plugins *plugins, const struct device_
         begin_allocation(plugins, request);
     if (allocation == NULL || allocation->call != NULL)
         return 0;
-    if (allocation->error.code == ERROR_NONE &&
+    if (allocation->error.code != ERROR_NONE ||
         plugin_read_allocation(bytes_of_buf(&allocation->response), table, arena, edits,
-                               &allocation->error) == 0)
-        return 1;
-    return error_set(error, ERROR_UNAVAILABLE, "the device plugin of %s has failed: %s",
-                     allocation->resource, allocation->error.message);
+                               &allocation->error) < 0)
+        return fail_allocation(allocation, error);
+    return check_nvidia_files(request, edits, error) < 0 ? -1 : 1;
 }
 
 void device_plugins_each_reservation(const struct device_plugins *plugins, const char *pod_id,

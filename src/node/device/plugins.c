@@ -21,7 +21,6 @@
 /* As in the kubelet, a resource whose plugin has been gone for this long is removed. */
 #define LOST_MS_MAX   300000
 #define LOST_CHECK_MS 10000
-#define NVIDIA_VENDOR "nvidia.com/"
 
 static const char *path_in(const char *dir, const char *name, struct buf *path)
 {
@@ -219,23 +218,41 @@ static void on_lost_check(uv_timer_t *timer)
 
 /* ---- Publishing */
 
-/* NVIDIA's plugin names a GPU by its UUID, followed by "::N" if it is shared, and leaves the device
- * files and libraries to NVIDIA's container runtime. Shoal has them from its other sources. */
+/* Finds the device for a UUID. A CDI file may name a GPU only by its index. */
+static const struct device *find_by_uuid(const struct device_table *table, const char *uuid)
+{
+    const struct device_kind *kind = device_table_get(table, NVIDIA_VENDOR "gpu");
+    const struct device *named = kind != NULL ? device_find(kind, uuid) : NULL;
+    if (kind == NULL || named != NULL)
+        return named;
+    for (size_t i = 0; i < table->gpus_count; i++)
+        for (size_t j = 0; j < kind->count && strcmp(table->gpus[i].uuid, uuid) == 0; j++) {
+            const struct device *device = &kind->items[j];
+            if (!device->is_alias && !device_is_mig_slice(device) &&
+                device_nodes_contain(device->edits.nodes, device->edits.nodes_count,
+                                     &table->gpus[i].node))
+                return device;
+        }
+    return NULL;
+}
+
+/* NVIDIA's plugin names a GPU or a MIG slice by its UUID, followed by "::N" if it is shared, and
+ * leaves the device files and libraries to NVIDIA's container runtime. Shoal has them from its
+ * other sources, which also know whether they work. */
 static void link_nvidia_device(const struct device_table *table, struct device *device)
 {
+    static const struct device none = {.name = NULL};
     const char *separator = strstr(device->name, "::");
     MEM_AUTO char *uuid =
         mem_strndup(device->name,
                     separator != NULL ? (size_t)(separator - device->name) : strlen(device->name));
-    const struct device_kind *gpus = device_table_get(table, NVIDIA_VENDOR "gpu");
-    device->common = NULL;
-    device->edits = (struct device_edits){.nodes = NULL};
-    for (size_t i = 0; gpus != NULL && i < gpus->count; i++)
-        if (strcmp(gpus->items[i].name, uuid) == 0 ||
-            strcmp(gpus->items[i].listed_name, uuid) == 0) {
-            device->common = gpus->items[i].common;
-            device->edits = gpus->items[i].edits;
-        }
+    const struct device *linked = find_by_uuid(table, uuid);
+    linked = linked != NULL ? linked : &none;
+    device->common = linked->common;
+    device->edits = linked->edits;
+    device->follows_link = device->follows_link || device->problem == NULL;
+    if (device->follows_link)
+        device->problem = linked->problem;
 }
 
 void device_plugins_publish(struct device_plugins *plugins, struct device_table *table)

@@ -7,6 +7,8 @@
 #include "device/plugins.h"
 #include "grpc/socket.h"
 
+#define NVIDIA_VENDOR "nvidia.com/"
+
 #define PLUGIN_METHOD(name) "/v1beta1.DevicePlugin/" name
 /* The kubelet's limit for PreStartContainer. It has none for the other calls. */
 #define PLUGIN_CALL_MS_MAX 30000

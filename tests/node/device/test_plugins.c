@@ -11,6 +11,7 @@
 #include "grpc/socket.h"
 #include "model/encoding/protobuf.h"
 #include "plugin_messages.h"
+#include "plugins_internal.h"
 
 static struct device_table table;
 static struct buf message;
@@ -105,6 +106,34 @@ START_TEST(an_allocation_becomes_edits)
 }
 END_TEST
 
+/* The CDI file names the whole GPU only by its index. */
+START_TEST(the_devices_of_nvidia_follow_the_other_sources)
+{
+    struct device_gpu gpu = {.uuid = "GPU-1", .node = {.major = 195, .minor = 1}};
+    struct device items[] = {{.name = "GPU-1::3"},
+                             {.name = "MIG-a"},
+                             {.name = "GPU-1::4", .problem = "own"},
+                             {.name = "GPU-2"}};
+    struct device_plugins all = {
+        .entries = {{.resource = "nvidia.com/shared",
+                     .kind = {"nvidia.com/shared", DEVICE_SOURCE_PLUGIN, NULL, items, 4}}}};
+    table.gpus = &gpu;
+    table.gpus_count = 1;
+    add_gpu("nvidia.com/gpu", DEVICE_SOURCE_CDI, "0", 0);
+    add_gpu("nvidia.com/gpu", DEVICE_SOURCE_CDI, "1", 1);
+    add_gpu("nvidia.com/gpu", DEVICE_SOURCE_CDI, "MIG-a", 2);
+    for (int i = 0; i < 3; i++) {
+        table.kinds[0].items[1].problem = i == 1 ? "failed" : NULL;
+        device_plugins_publish(&all, &table);
+        ck_assert(items[0].edits.nodes_count == 1 && items[0].edits.nodes[0].minor == 1);
+        ck_assert(items[1].edits.nodes_count == 1 && items[1].edits.nodes[0].minor == 2);
+        ck_assert_pstr_eq(items[0].problem, i == 1 ? "failed" : NULL);
+        ck_assert_str_eq(items[2].problem, "own");
+        ck_assert_uint_eq(items[3].edits.nodes_count, 0);
+    }
+}
+END_TEST
+
 /* ---- With a plugin */
 
 static uv_loop_t loop;
@@ -172,6 +201,8 @@ static void check_allocation(void)
     const struct device_share share = {&kind->items[0], "nvidia.com/gpu=GPU-1"};
     const struct device_request request = {"pod", 0, kind, &share, 1};
     struct device_edits edits = {.nodes = NULL};
+    struct error error = ERROR_INIT;
+    device_edits_merge(&table.arena, &edits, &table.kinds[0].items[0].edits);
     for (int i = 0; i < 4; i++) {
         if (i == 2)
             await_events(3);
@@ -179,6 +210,10 @@ static void check_allocation(void)
             device_plugins_allocate(plugins, &table, &request, &table.arena, &edits, &ERROR_INIT),
             i / 2);
     }
+    edits = (struct device_edits){.nodes = NULL};
+    ck_assert_int_eq(
+        device_plugins_allocate(plugins, &table, &request, &table.arena, &edits, &error), -1);
+    ck_assert_ptr_nonnull(strstr(error.message, "the device files of GPU-1 are unknown"));
     ck_assert_str_eq(buf_text(&methods),
                      "/GetDevicePluginOptions/ListAndWatch/Allocate/PreStartContainer");
     ck_assert(reserved_from("pod") == 0 && reserved_from("other") == 1);
@@ -233,6 +268,7 @@ int main(void)
                         sizeof(bad_registrations) / sizeof(bad_registrations[0]));
     tcase_add_test(tcase, only_healthy_devices_are_offered_and_each_once);
     tcase_add_loop_test(tcase, an_allocation_becomes_edits, 0, 2);
+    tcase_add_test(tcase, the_devices_of_nvidia_follow_the_other_sources);
     tcase_add_test(tcase, a_plugin_overrides_discovery_even_across_a_restart);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -27,6 +27,8 @@ struct device {
     const char *problem;     /* Why it cannot work, and what to do; NULL if it is healthy. */
     /* Another name for one or several devices of the kind, such as "all". It is never offered. */
     bool is_alias;
+    /* Its plugin reports no fault, so `problem` is that of the same GPU in another source. */
+    bool follows_link;
     /* Applied first, and once to a container whose devices share it. May be NULL. */
     const struct device_edits *common;
     struct device_edits edits;
