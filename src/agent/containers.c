@@ -25,6 +25,7 @@
 #include "pods/pod_object.h"
 #include "pods/pods.h"
 #include "pods/secret_dir.h"
+#include "podspec/devices.h"
 #include "service/service.h"
 #include "shoal/problems.h"
 #include "shoal/shutdown.h"
@@ -128,6 +129,7 @@ int containers_open(struct agent *agent, struct error *error)
         .on_disk_low = on_disk_low,
         .on_memory_pressure = on_memory_pressure,
         .on_unusable = on_unusable,
+        .prepare_devices = devices_prepare_restart,
         .on_ingress_proxy = on_ingress_proxy,
     };
     const struct runtime_config config = {

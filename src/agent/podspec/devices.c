@@ -343,6 +343,17 @@ int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct 
     return 0;
 }
 
+int devices_prepare_restart(void *user, const struct runtime_pod *pod, size_t container_index,
+                            struct error *error)
+{
+    const struct agent *agent = user;
+    const struct runtime_container *container = &pod->containers[container_index];
+    const struct device_holder holder = {.names = container->allocated_devices,
+                                         .names_count = container->allocated_devices_count};
+    return device_plugins_pre_start(agent->devices->plugins, pod->id, container_index, &holder,
+                                    error);
+}
+
 void devices_release(struct agent *agent, const uint8_t pod_uid[static 16])
 {
     char id[RUNTIME_POD_ID_CHARS + 1];

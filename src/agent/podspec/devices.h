@@ -50,6 +50,9 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
  * call fails with the reason "ContainerCreating" until the plugin has prepared them. */
 int devices_grant(struct agent *agent, const uint8_t pod_uid[static 16], struct podspec *podspec,
                   struct pulls_wait *wait, struct error *error);
+/* The runtime's `prepare_devices`. `user` is the agent. */
+int devices_prepare_restart(void *user, const struct runtime_pod *pod, size_t container_index,
+                            struct error *error);
 /* Call it when the pod has gone to the runtime, or is dropped. */
 void devices_release(struct agent *agent, const uint8_t pod_uid[static 16]);
 /* Asserts that no active pod holds a device of `pod`. Call it just before the pod is started. */

@@ -27,8 +27,8 @@ const char *device_format(struct device_table *table, const char *format, ...)
 
 void device_find_nvidia(struct device_table *table, const char *root,
                         const struct device_table *previous);
-/* Requires the table's GPUs. */
 bool device_is_mig_slice(const struct device *device);
+/* Requires the table's GPUs. */
 void device_find_cdi(struct device_table *table, const char *root);
 /* Adds the "containerEdits" of a CDI spec or device. */
 int cdi_add_edits(struct arena *arena, struct device_edits *edits, const char *root,

@@ -11,7 +11,7 @@
 
 #define ALLOCATION_RETRY_MS 5000
 
-/* There is one for each kind and container of a pod that waits to start. */
+/* There is one for each kind and container that waits to start or to restart. */
 struct plugin_allocation {
     LIST_ENTRY(plugin_allocation) in_plugins;
     struct device_plugins *plugins;
@@ -75,46 +75,64 @@ static void on_allocation_call_done(void *user, const struct error *error)
     plugins->callbacks.on_allocation(plugins->callbacks.user);
 }
 
+static struct plugin_allocation *new_allocation(const struct plugin *plugin, const char *pod_id,
+                                                size_t container_index)
+{
+    struct plugin_allocation *allocation = MEM_NEW(struct plugin_allocation);
+    struct arena *arena = &allocation->arena;
+    *allocation = (struct plugin_allocation){.plugins = plugin->plugins,
+                                             .container_index = container_index,
+                                             .devices = BUF_INIT,
+                                             .response = BUF_INIT};
+    arena_init(arena, SIZE_MAX);
+    allocation->pod_id = device_copy_string(arena, pod_id);
+    allocation->resource = device_copy_string(arena, plugin->resource);
+    allocation->path = device_copy_string(arena, buf_text(&plugin->path));
+    LIST_INSERT_HEAD(&plugin->plugins->allocations, allocation, in_plugins);
+    return allocation;
+}
+
 static void begin_allocation(struct device_plugins *plugins, const struct device_request *request)
 {
     const struct plugin *plugin = plugins->entries;
-    struct plugin_allocation *allocation = MEM_NEW(struct plugin_allocation);
-    struct arena *arena = &allocation->arena;
     buf_auto_t message = BUF_INIT;
     while (plugin->kind.name != request->kind->name)
         plugin++;
-    *allocation = (struct plugin_allocation){.plugins = plugins,
-                                             .container_index = request->container_index,
-                                             .devices = BUF_INIT,
-                                             .needs_pre_start = plugin->needs_pre_start,
-                                             .response = BUF_INIT};
-    arena_init(arena, SIZE_MAX);
-    const char **names = arena_alloc(arena, request->count, sizeof(*names));
+    struct plugin_allocation *allocation =
+        new_allocation(plugin, request->pod_id, request->container_index);
+    const char **names = arena_alloc(&allocation->arena, request->count, sizeof(*names));
     for (size_t i = 0; i < request->count; i++)
-        names[i] = device_copy_string(arena, request->shares[i].name);
+        names[i] = device_copy_string(&allocation->arena, request->shares[i].name);
     allocation->holder = (struct device_holder){.names = names, .names_count = request->count};
-    allocation->pod_id = device_copy_string(arena, request->pod_id);
-    allocation->resource = device_copy_string(arena, plugin->resource);
-    allocation->path = device_copy_string(arena, buf_text(&plugin->path));
-    LIST_INSERT_HEAD(&plugins->allocations, allocation, in_plugins);
+    allocation->needs_pre_start = plugin->needs_pre_start;
     plugin_write_devices(request->shares, request->count, &allocation->devices);
     model_protobuf_put_bytes(1, bytes_of_buf(&allocation->devices), &message);
     call_plugin(allocation, PLUGIN_METHOD("Allocate"), &message);
 }
 
-/* Returns the container's allocation, unless it is for other devices or is due to be retried. */
-static struct plugin_allocation *current_allocation(struct device_plugins *plugins,
-                                                    const struct device_request *request)
+/* Returns the container's allocation, unless it is due to be retried. */
+static struct plugin_allocation *find_allocation(struct device_plugins *plugins, const char *pod_id,
+                                                 size_t container_index, const char *resource)
 {
     struct plugin_allocation *found;
     LIST_FOREACH (found, &plugins->allocations, in_plugins)
-        if (strcmp(found->pod_id, request->pod_id) == 0 &&
-            found->container_index == request->container_index &&
-            strcmp(found->resource, request->kind->name) == 0)
+        if (strcmp(found->pod_id, pod_id) == 0 && found->container_index == container_index &&
+            strcmp(found->resource, resource) == 0)
             break;
-    bool is_current = found != NULL && found->holder.names_count == request->count &&
-                      (found->error.code == ERROR_NONE ||
-                       uv_now(plugins->loop) - found->ended_ms < ALLOCATION_RETRY_MS);
+    if (found == NULL || found->error.code == ERROR_NONE ||
+        uv_now(plugins->loop) - found->ended_ms < ALLOCATION_RETRY_MS)
+        return found;
+    free_allocation(found);
+    return NULL;
+}
+
+/* Likewise, unless it is for other devices. */
+static struct plugin_allocation *current_allocation(struct device_plugins *plugins,
+                                                    const struct device_request *request)
+{
+    struct plugin_allocation *found =
+        find_allocation(plugins, request->pod_id, request->container_index, request->kind->name);
+    bool is_current = found != NULL && found->holder.names_count == request->count;
     for (size_t i = 0; i < request->count && is_current; i++)
         is_current = strcmp(found->holder.names[i], request->shares[i].name) == 0;
     if (found != NULL && !is_current)
@@ -157,6 +175,52 @@ int device_plugins_allocate(struct device_plugins *plugins, const struct device_
                                &allocation->error) < 0)
         return fail_allocation(allocation, error);
     return check_nvidia_files(request, edits, error) < 0 ? -1 : 1;
+}
+
+/* Returns NULL if the holder has no device of the plugin. The call reserves nothing. */
+static struct plugin_allocation *begin_pre_start(const struct plugin *plugin, const char *pod_id,
+                                                 size_t container_index,
+                                                 const struct device_holder *holder)
+{
+    buf_auto_t ids = BUF_INIT;
+    for (size_t i = 0; i < plugin->kind.count; i++) {
+        buf_auto_t name = BUF_INIT;
+        buf_printf(&name, "%s=%s", plugin->resource, plugin->kind.items[i].name);
+        if (device_holder_overlaps(holder, buf_text(&name)))
+            model_protobuf_put_bytes(1, bytes_of_string(plugin->kind.items[i].name), &ids);
+    }
+    if (ids.size_bytes == 0)
+        return NULL;
+    struct plugin_allocation *allocation = new_allocation(plugin, pod_id, container_index);
+    call_plugin(allocation, PLUGIN_METHOD("PreStartContainer"), &ids);
+    return allocation;
+}
+
+int device_plugins_pre_start(struct device_plugins *plugins, const char *pod_id,
+                             size_t container_index, const struct device_holder *holder,
+                             struct error *error)
+{
+    struct plugin_allocation *calls[DEVICE_KINDS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; plugins != NULL && i < DEVICE_KINDS_MAX; i++) {
+        const struct plugin *plugin = &plugins->entries[i];
+        if (!plugin->needs_pre_start)
+            continue;
+        struct plugin_allocation *found =
+            find_allocation(plugins, pod_id, container_index, plugin->resource);
+        if (found == NULL &&
+            (found = begin_pre_start(plugin, pod_id, container_index, holder)) == NULL)
+            continue;
+        if (found->call != NULL)
+            return error_set(error, ERROR_UNAVAILABLE, "waiting for the device plugin of %s",
+                             plugin->resource);
+        if (found->error.code != ERROR_NONE)
+            return fail_allocation(found, error);
+        calls[count++] = found;
+    }
+    while (count > 0)
+        free_allocation(calls[--count]);
+    return 0;
 }
 
 void device_plugins_each_reservation(const struct device_plugins *plugins, const char *pod_id,

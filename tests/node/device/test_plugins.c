@@ -221,6 +221,23 @@ static void check_allocation(void)
     ck_assert_uint_eq(reserved_from("other"), 0);
 }
 
+/* The plugin is called once for each restart, and only for its own devices. */
+static void check_restarts(void)
+{
+    const char *names[] = {"a.example/b=GPU-1", "nvidia.com/gpu=GPU-1::2"};
+    struct device_holder holder = {.names = names, .names_count = 1};
+    buf_clear(&methods);
+    ck_assert_int_eq(device_plugins_pre_start(plugins, "pod", 0, &holder, &ERROR_INIT), 0);
+    holder.names_count = 2;
+    for (int i = 0; i < 2; i++) {
+        ck_assert_int_eq(device_plugins_pre_start(plugins, "pod", 0, &holder, &ERROR_INIT), -1);
+        ck_assert_uint_eq(reserved_from("other"), 0);
+        await_events(events_count + 1);
+        ck_assert_int_eq(device_plugins_pre_start(plugins, "pod", 0, &holder, &ERROR_INIT), 0);
+    }
+    ck_assert_str_eq(buf_text(&methods), "/PreStartContainer/PreStartContainer");
+}
+
 START_TEST(a_plugin_overrides_discovery_even_across_a_restart)
 {
     const struct device_plugins_callbacks callbacks = {NULL, on_devices, on_allocation};
@@ -242,6 +259,7 @@ START_TEST(a_plugin_overrides_discovery_even_across_a_restart)
     await_events(2); /* The list, and the end of its stream. */
     ck_assert(offered_max == 1 && nodes_max == 1);
     check_allocation();
+    check_restarts();
 
     device_plugins_close(plugins);
     ck_assert_int_eq(device_plugins_open(&loop, dir, &callbacks, &plugins, &ERROR_INIT), 0);

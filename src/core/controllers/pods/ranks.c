@@ -131,11 +131,9 @@ static bool find_download(void *context, const struct store_assignment_brief *br
 const char *control_gang_wait(const struct store *store, const uint8_t pod_uid[static 16])
 {
     const struct wire_assignment *own = store_assignment_of_pod(store, pod_uid);
-    uint8_t workload_uid[16];
     if (own == NULL || own->attempt == 0)
         return NULL;
     struct download_search search = {.store = store, .pod_uid = pod_uid, .attempt = own->attempt};
-    memcpy(workload_uid, own->slot.workload_uid, sizeof(workload_uid));
-    store_each_assignment_brief_of(store, workload_uid, find_download, &search);
+    store_each_assignment_brief_of(store, own->slot.workload_uid, find_download, &search);
     return search.is_found ? DOWNLOADED_MESSAGE : NULL;
 }

@@ -1,11 +1,14 @@
 /* The container state machine: start, exit, backoff and restart. */
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
+
+#define DEVICES_POLL_MS 200
 
 static void on_timer(void *user);
 
@@ -55,10 +58,40 @@ bool container_is_settled(const struct managed_container *container)
            container->stage == CONTAINER_DONE;
 }
 
+static void wait_and_retry(struct managed_container *container, const char *reason,
+                           const char *message, uint32_t delay_ms)
+{
+    container->stage = CONTAINER_BACKOFF;
+    snprintf(container->reason, sizeof(container->reason), "%s", reason);
+    snprintf(container->message, sizeof(container->message), "%s", message);
+    deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
+}
+
+/* Returns false if the container must wait for its devices before it restarts. */
+static bool has_prepared_devices(struct managed_container *container)
+{
+    const struct runtime_callbacks *callbacks = &runtime_of(container)->callbacks;
+    struct error error = ERROR_INIT;
+    if (!container_record(container)->has_last ||
+        container_spec(container)->allocated_devices_count == 0 ||
+        callbacks->prepare_devices == NULL ||
+        callbacks->prepare_devices(callbacks->user, &container->pod->spec, container->index,
+                                   &error) == 0)
+        return true;
+    if (container->stage == CONTAINER_FINISH)
+        job_save_record(container->pod, container);
+    if (container->stage != CONTAINER_BACKOFF || strcmp(container->message, error.message) != 0)
+        managed_pod_mark_dirty(container->pod);
+    wait_and_retry(container, "ContainerCreating", error.message, DEVICES_POLL_MS);
+    return false;
+}
+
 void container_start(struct managed_container *container)
 {
     struct container_record *record = container_record(container);
     ASSERT(container->pod->stage == POD_UP);
+    if (!has_prepared_devices(container))
+        return;
     if (record->begun) {
         record->attempt++;
         record->restart_count++;
@@ -75,15 +108,6 @@ void container_start(struct managed_container *container)
     container->stage = CONTAINER_PREPARE;
     managed_pod_mark_dirty(container->pod);
     job_prepare_container(container);
-}
-
-static void wait_and_retry(struct managed_container *container, const char *reason,
-                           const char *message, uint32_t delay_ms)
-{
-    container->stage = CONTAINER_BACKOFF;
-    snprintf(container->reason, sizeof(container->reason), "%s", reason);
-    snprintf(container->message, sizeof(container->message), "%s", message);
-    deadline_set(&runtime_of(container)->deadlines, &container->timer, delay_ms);
 }
 
 void container_prepared(struct managed_container *container, uint32_t epoch, struct buf *launch,

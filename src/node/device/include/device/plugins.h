@@ -50,6 +50,12 @@ struct device_request {
 int device_plugins_allocate(struct device_plugins *plugins, const struct device_table *table,
                             const struct device_request *request, struct arena *arena,
                             struct device_edits *edits, struct error *error);
+/* Calls PreStartContainer for a container that is to restart with the devices of `holder`, if their
+ * plugins ask for that. Fails with ERROR_UNAVAILABLE until all have succeeded, so repeat the call.
+ * After a success, the next call begins again. `plugins` may be NULL. */
+int device_plugins_pre_start(struct device_plugins *plugins, const char *pod_id,
+                             size_t container_index, const struct device_holder *holder,
+                             struct error *error);
 /* Visits the reservations of all pods but `pod_id`. They are valid until the next change. `plugins`
  * may be NULL. */
 void device_plugins_each_reservation(const struct device_plugins *plugins, const char *pod_id,

@@ -112,6 +112,10 @@ struct runtime_callbacks {
     /* Reports that no pod can run here because cgroups are missing or cannot be created. Not called
      * if runtime_open() itself fails for this reason. Optional. */
     void (*on_unusable)(void *user, const struct error *error);
+    /* Called before a container with allocated devices restarts. While it fails, the container
+     * waits with that message, and the call is repeated. Optional. */
+    int (*prepare_devices)(void *user, const struct runtime_pod *pod, size_t container_index,
+                           struct error *error);
 };
 
 /* Locks the data directory, connects to an existing shim and loads the stored pods. Cgroups and a
