@@ -1,5 +1,6 @@
 /* Reads Container Device Interface specs. Each JSON or YAML file lists devices of one kind. */
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -167,7 +168,8 @@ static int load_cdi_file(struct device_table *table, const char *root, const cha
     struct model_limits limits = MODEL_LIMITS_DEFAULT;
     struct model_documents documents = {.items = NULL};
     buf_auto_t text = BUF_INIT;
-    int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
+    /* A FIFO must not block the scan. */
+    int result = file_read(AT_FDCWD, path, O_NONBLOCK, FILE_BYTES_MAX, &text, error);
     if (result == 0)
         result =
             model_documents_parse(buf_text(&text), text.size_bytes, &limits, &documents, error);

@@ -1,9 +1,11 @@
-#include <stdio.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/architecture.h"
 #include "internal.h"
+#include "os/file.h"
+#include "runtime/root.h"
 
 const char *device_copy_string(struct arena *arena, const char *text)
 {
@@ -114,11 +116,11 @@ bool device_nodes_contain(const struct runtime_device *nodes, size_t count,
 
 const char *device_library_dir(const char *const *layers, size_t count)
 {
-    char path[DEVICE_PATH_BYTES_MAX];
     struct stat status;
     for (size_t i = 0; i < count; i++) {
-        (void)snprintf(path, sizeof(path), "%s%s", layers[i], ARCHITECTURE_LIBRARIES);
-        if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
+        fd_auto_t layer_fd = open(layers[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
+        fd_auto_t fd = layer_fd >= 0 ? root_open(layer_fd, ARCHITECTURE_LIBRARIES, false) : -1;
+        if (fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode))
             return ARCHITECTURE_LIBRARIES;
     }
     return "/usr/lib64";

@@ -487,6 +487,19 @@ START_TEST(libraries_are_mounted_in_the_image_search_path)
     (void)snprintf(second, sizeof(second), "%s/second", root);
     ck_assert_str_eq(device_library_dir(layers, 2), ARCHITECTURE_LIBRARIES);
     ck_assert_str_eq(device_library_dir(layers, 1), "/usr/lib64");
+    put_link("/first" ARCHITECTURE_LIBRARIES, "/proc"); /* Only the host has it. */
+    ck_assert_str_eq(device_library_dir(layers, 1), "/usr/lib64");
+}
+END_TEST
+
+START_TEST(a_fifo_does_not_block_the_scan)
+{
+    char path[512];
+    put("/etc/cdi/good.yaml", "kind: example.com/good\ndevices: [{name: a}]\n");
+    (void)snprintf(path, sizeof(path), "%s/etc/cdi/fifo.yaml", root);
+    ck_assert_int_eq(mkfifo(path, 0600), 0);
+    scan();
+    ck_assert_str_eq(free_names(device_table_get(&table, "example.com/good"), NULL), "a");
 }
 END_TEST
 
@@ -597,6 +610,7 @@ int main(void)
     tcase_add_test(cases, a_device_overlaps_its_shares);
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
+    tcase_add_test(cases, a_fifo_does_not_block_the_scan);
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
     tcase_add_test(cases, exceeded_limits_are_reported);
     tcase_add_loop_test(cases, shares_come_from_the_least_used_device, 0,
