@@ -12,7 +12,8 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-#define SHIM_PROTOCOL        1
+#define SHIM_PROTOCOL        2
+#define SHIM_PROTOCOL_HOOKS  2 /* The first with SHIM_START_WITH_HOOKS. */
 #define SHIM_PODS_MAX        4096
 #define SHIM_FRAME_BYTES_MAX ((size_t)4 << 20)
 #define SHIM_HEADER_BYTES    4

@@ -27,6 +27,7 @@
 /* The shim's reply to HELLO. */
 struct hello {
     uint64_t pods_count;
+    uint64_t protocol;
     pid_t pid;
     char build[LINK_BUILD_CHARS + 1];
 };
@@ -128,7 +129,8 @@ static int send_hello(int fd, struct hello *ret_hello, struct error *error)
         (!shim_frame_decode((struct bytes){body.data, body.size_bytes}, &arena, &reply) ||
          reply.protocol == 0))
         result = error_set(error, ERROR_CORRUPT, "received a malformed message from the shim");
-    *ret_hello = (struct hello){.pods_count = reply.in_use_count, .pid = reply.pid};
+    *ret_hello = (struct hello){
+        .pods_count = reply.in_use_count, .protocol = reply.protocol, .pid = reply.pid};
     if (reply.build != NULL)
         snprintf(ret_hello->build, sizeof(ret_hello->build), "%s", reply.build);
     arena_fini(&arena);
@@ -195,6 +197,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
         }
         link->fd = fd;
         link->shim_pid = hello.pid;
+        link->runs_hooks = hello.protocol >= SHIM_PROTOCOL_HOOKS;
         snprintf(link->build, sizeof(link->build), "%s", hello.build);
         return 0;
     }

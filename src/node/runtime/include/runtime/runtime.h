@@ -136,6 +136,8 @@ void runtime_set_volume_excess(struct runtime *runtime, uint64_t bytes, uint64_t
 bool runtime_has_memory_pressure(const struct runtime *runtime);
 /* Returns true if the running shim is from another build than the agent. */
 bool runtime_has_outdated_shim(const struct runtime *runtime);
+/* Returns false if the running shim is so old that it rejects containers with hooks. */
+bool runtime_can_run_hooks(const struct runtime *runtime);
 
 /* Sets the IP of host-network pods that start from now on. */
 void runtime_set_host_address(struct runtime *runtime, const struct address *address);
