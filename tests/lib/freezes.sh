@@ -19,6 +19,6 @@ while True:
         with open(output, 'a') as file:
             print(max(0, round((last - began) * 1000)), file=file)
         began = None
-    time.sleep(0.01)
+    time.sleep(0.002)
 PYTHON
 }
