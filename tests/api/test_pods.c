@@ -197,6 +197,34 @@ START_TEST(a_pod_can_be_written_back_as_it_was_read)
 }
 END_TEST
 
+/* A new Airflow scheduler adopts a task by sending its whole pod, with a new label, as a patch. */
+START_TEST(a_pod_can_be_patched_with_what_was_read)
+{
+    static const char *const types[] = {"application/strategic-merge-patch+json",
+                                        "application/merge-patch+json",
+                                        "application/apply-patch+yaml"};
+    given(WIRE_ASSIGNMENT_STATE_RUNNING,
+          &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
+    for (int is_moved = 0; is_moved < 2; is_moved++) {
+        json_t *metadata = json_object_get(response.json, "metadata");
+        (void)json_object_del(metadata, "managedFields");
+        (void)json_object_set_new(metadata, "labels", json_pack("{s:s}", "scheduler", "2"));
+        if (is_moved)
+            (void)json_object_set_new(json_object_get(response.json, "spec"), "nodeName",
+                                      json_string("n2"));
+        char *text = json_dumps(response.json, 0);
+        response_free(&response);
+        ask(&rig, "PATCH", PODS "/p?fieldManager=airflow", types[_i], text, &response);
+        free(text);
+        ck_assert_msg(response.status == (is_moved ? 422 : 200), "%s", response.text);
+        again("GET", PODS "/p", NULL, 200);
+        expect_at(response.json, "metadata/labels/scheduler", "2");
+        expect_at(response.json, "spec/nodeName", "n1");
+        expect_at(response.json, "status/phase", "Running");
+    }
+}
+END_TEST
+
 /* ---- containers and conditions */
 
 START_TEST(init_containers_are_reported_separately)
@@ -527,6 +555,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, each_pod_shows_the_version_it_runs);
     tcase_add_test(tcase, a_pod_can_be_written_back_as_it_was_read);
+    tcase_add_loop_test(tcase, a_pod_can_be_patched_with_what_was_read, 0, 3);
     tcase_add_loop_test(tcase, a_pod_names_its_revision_and_owner, 0,
                         sizeof(links) / sizeof(links[0]));
     tcase_add_test(tcase, a_job_can_be_written_back_with_its_generated_labels);
