@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/mirror.h"
+#include "model/pod/status.h"
 #include "shoal/pod_objects.h"
 #include "watcher.h"
 
@@ -156,6 +157,42 @@ START_TEST(a_finished_pod_keeps_its_phase_while_it_is_deleted)
 }
 END_TEST
 
+/* The agent reports each of these reasons both for the container and for the pod. */
+static const struct {
+    const char *reason;
+    bool is_of_pod;
+} failures[] = {{"Error", false},
+                {"OOMKilled", false},
+                {"StartError", false},
+                {"Evicted", true},
+                {"DeadlineExceeded", true}};
+#define FAILURES_COUNT ((int)(sizeof(failures) / sizeof(failures[0])))
+
+START_TEST(only_a_failure_of_the_whole_pod_gives_it_a_reason)
+{
+    const char *reason = failures[_i].reason;
+    const struct wire_container_status container = {.name = TEXT("main"),
+                                                    .state = WIRE_CONTAINER_STATE_TERMINATED,
+                                                    .reason = bytes_of_string(reason),
+                                                    .message = TEXT("why"),
+                                                    .exit_code = 137};
+    given_running(0);
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED,
+                                        .reason = reason,
+                                        .message = "why",
+                                        .containers = &container,
+                                        .containers_count = 1});
+    for (int is_late = 0; is_late < 2; is_late++) {
+        rig_skip(&rig, is_late ? 600000 : 100);
+        again("GET", pod_url, NULL, 200);
+        expect_end(response.json, 137);
+        ck_assert_str_eq(at(&response, "status.reason"), failures[_i].is_of_pod ? reason : "");
+        ck_assert_str_eq(at(&response, "status.message"), failures[_i].is_of_pod ? "why" : "");
+        ck_assert_str_eq(pod_state_message(response.json), "why");
+    }
+}
+END_TEST
+
 START_TEST(a_deleted_pod_ends_as_its_containers_exit)
 {
     const int exit_code = _i % 2 * 143;
@@ -165,6 +202,25 @@ START_TEST(a_deleted_pod_ends_as_its_containers_exit)
     expect_events("Running ", exit_code);
     exits(WIRE_ASSIGNMENT_STATE_RELEASED, exit_code);
     expect_events(exit_code == 0 ? "Succeeded -" : "Failed -", exit_code);
+}
+END_TEST
+
+START_TEST(an_exit_that_no_node_saw_has_no_time)
+{
+    const struct wire_container_status container = {.name = TEXT("main"),
+                                                    .state = WIRE_CONTAINER_STATE_RUNNING,
+                                                    .started_wall_ms = 9000,
+                                                    .finished_wall_ms = _i == 0 ? 0 : 5000};
+    given_running(0);
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_FAILED,
+                                        .containers = &container,
+                                        .containers_count = 1});
+    rig_turn(&rig, 100);
+    again("GET", pod_url, NULL, 200);
+    expect_end(response.json, 137);
+    const json_t *status = json_array_get(field_at(response.json, "status.containerStatuses"), 0);
+    ck_assert_str_eq(field_text(status, "state.terminated.startedAt"), "1970-01-01T00:00:09Z");
+    ck_assert_ptr_null(field_at(status, "state.terminated.finishedAt"));
 }
 END_TEST
 
@@ -555,7 +611,10 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_finished_pod_keeps_its_phase_while_it_is_deleted, 0,
                         2 * FINISHING_COUNT);
+    tcase_add_loop_test(tcase, only_a_failure_of_the_whole_pod_gives_it_a_reason, 0,
+                        FAILURES_COUNT);
     tcase_add_loop_test(tcase, a_deleted_pod_ends_as_its_containers_exit, 0, 2 * OWNERS_COUNT);
+    tcase_add_loop_test(tcase, an_exit_that_no_node_saw_has_no_time, 0, 2);
     tcase_add_test(tcase, a_pod_that_never_started_is_not_running_while_it_stops);
     tcase_add_loop_test(tcase, a_finalizer_keeps_the_final_status, 0, 2 * OWNERS_COUNT);
     tcase_add_loop_test(tcase, the_record_is_deleted_with_its_pod, 0, OWNERS_COUNT);

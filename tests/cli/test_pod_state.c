@@ -66,6 +66,16 @@ static const struct {
      "'containerStatuses':[{'state':{'terminated':{'exitCode':0,'reason':'Completed'}}},"
      "{'ready':false,'state':{'running':{}}}]},'spec':{'containers':[{},{}]}}",
      "NotReady", 0, 2, 0, "", false, false, "503"},
+    /* A container that has completed does not hide one that has failed. */
+    {"{'status':{'phase':'Failed','containerStatuses':["
+     "{'state':{'terminated':{'exitCode':0,'reason':'Completed'}}},"
+     "{'state':{'terminated':{'exitCode':137,'reason':'OOMKilled'}}},"
+     "{'state':{'terminated':{'exitCode':3,'reason':'Error'}}}]},'spec':{'containers':[{},{},{}]}}",
+     "OOMKilled", 0, 3, 0, "", false, true, ""},
+    {"{'status':{'phase':'Running','containerStatuses':["
+     "{'state':{'terminated':{'exitCode':0,'reason':'Completed'}}},{'state':{'running':{}}},"
+     "{'state':{'terminated':{'exitCode':3,'reason':'Error'}}}]},'spec':{'containers':[{},{},{}]}}",
+     "Error", 0, 3, 0, "", false, false, ""},
     /* If two containers have a reason, the first one wins. */
     {"{'status':{'phase':'Running','containerStatuses':[{'state':{'waiting':{'reason':'First'}}},"
      "{'state':{'waiting':{'reason':'Second'}}}]},'spec':{'containers':[{},{}]}}",

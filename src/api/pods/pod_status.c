@@ -47,6 +47,20 @@ static json_t *waiting_reason(struct bytes reason, const json_t *spec)
     return json_string(has_init ? "PodInitializing" : "ContainerCreating");
 }
 
+static json_t *terminated_state(const struct wire_assignment *assignment,
+                                const struct wire_container_status *status)
+{
+    json_t *state =
+        json_pack("{s:I, s:o, s:o, s:o}", "exitCode", (json_int_t)status->exit_code, "reason",
+                  present_text(status->reason), "message", whole_message(status), "containerID",
+                  container_id(assignment, status->name, status->restarts));
+    field_set_time(state, "startedAt", status->started_wall_ms);
+    /* If no node saw the container exit, the time is zero or that of its previous run. */
+    if (status->finished_wall_ms >= status->started_wall_ms)
+        field_set_time(state, "finishedAt", status->finished_wall_ms);
+    return json_pack("{s:o}", "terminated", state);
+}
+
 static json_t *container_state(const struct wire_assignment *assignment,
                                const struct wire_container_status *status, const json_t *spec)
 {
@@ -54,12 +68,7 @@ static json_t *container_state(const struct wire_assignment *assignment,
         return json_pack("{s:{s:o}}", "running", "startedAt",
                          present_time(status->started_wall_ms));
     if (status->state == WIRE_CONTAINER_STATE_TERMINATED)
-        return json_pack("{s:{s:I, s:o, s:o, s:o, s:o, s:o}}", "terminated", "exitCode",
-                         (json_int_t)status->exit_code, "reason", present_text(status->reason),
-                         "message", whole_message(status), "startedAt",
-                         present_time(status->started_wall_ms), "finishedAt",
-                         present_time(status->finished_wall_ms), "containerID",
-                         container_id(assignment, status->name, status->restarts));
+        return terminated_state(assignment, status);
     return json_pack(
         "{s:{s:o, s:o}}", "waiting", "reason",
         waiting_reason(status->reason, status->ephemeral.size_bytes == 0 ? spec : NULL), "message",
@@ -189,6 +198,21 @@ static void add_ip(json_t *status, const char *name, const char *list_name,
     (void)json_object_set_new(status, list_name, json_pack("[{s:s}]", "ip", text));
 }
 
+/* Returns true if the assignment's reason only repeats how one of its containers exited. Kubernetes
+ * leaves the pod's reason and message empty then, and clients such as Argo Workflows take either to
+ * mean that the pod failed as a whole, as in an eviction. */
+static bool repeats_an_exit(const struct wire_assignment *assignment)
+{
+    const struct bytes reason = assignment->reason;
+    if (!bytes_equal_string(reason, "Error") && !bytes_equal_string(reason, "OOMKilled") &&
+        !bytes_equal_string(reason, "StartError"))
+        return false;
+    for (size_t i = 0; i < assignment->containers_count; i++)
+        if (bytes_equal(assignment->containers[i].reason, reason))
+            return true;
+    return false;
+}
+
 json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec)
 {
     static const char *const phases[] = {[WIRE_POD_PHASE_PENDING] = "Pending",
@@ -209,6 +233,8 @@ json_t *pod_status(struct api *api, const struct wire_assignment *assignment, co
         add_ip(json, "podIP", "podIPs", assignment->ip.data);
     if (assignment->node != 0 && core_member(api->host.core, assignment->node, &node))
         add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
+    if (repeats_an_exit(assignment))
+        return json;
     if (assignment->reason.size_bytes > 0)
         (void)json_object_set_new(json, "reason", present_text(assignment->reason));
     if (assignment->message.size_bytes > 0)

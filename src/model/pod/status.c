@@ -98,11 +98,13 @@ static bool take_init(struct pod_state *state, const json_t *pod, wall_ms_t now_
 }
 
 /* Sets the status from the first waiting or terminated container. Like kubectl, it iterates
- * backward so that the first one wins. */
+ * backward so that the first one wins, but a container that has completed does not hide one that
+ * has failed. */
 static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_t now_wall_ms,
                             wall_ms_t *last_wall_ms)
 {
     const json_t *statuses = field_at(pod, "status.containerStatuses");
+    const json_t *failed = NULL;
     bool running = false;
     for (size_t i = json_array_size(statuses); i-- > 0;) {
         const json_t *status = json_array_get(statuses, i);
@@ -113,15 +115,21 @@ static void take_containers(struct pod_state *state, const json_t *pod, wall_ms_
             set_status(state, "%s", waiting);
         } else if (terminated != NULL) {
             set_terminated(state, "", terminated);
+            if (field_number(terminated, "exitCode", 0) != 0)
+                failed = terminated;
         } else if (field_at(status, "state.running") != NULL) {
             running = true;
             state->ready_count += field_true(status, "ready");
         }
     }
-    if (strcmp(state->status, "Completed") == 0 &&
-        running) /* Another container is still running. */
-        set_status(state, "%s",
-                   strcmp(field_condition(pod, "Ready"), "True") == 0 ? "Running" : "NotReady");
+    if (strcmp(state->status, "Completed") != 0)
+        return;
+    if (running && strcmp(field_condition(pod, "Ready"), "True") == 0)
+        set_status(state, "Running");
+    else if (failed != NULL)
+        set_terminated(state, "", failed);
+    else if (running)
+        set_status(state, "NotReady");
 }
 
 static void classify(struct pod_state *state, const char *phase, bool deleting)
