@@ -14,6 +14,7 @@ struct images {
     struct blobs *blobs;
     struct prefetch *prefetch;
     boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
+    bool lacks_space; /* A pull has failed for lack of space since the last automatic prune. */
     bool is_pruning_copies;
     struct uploads_list uploads; /* The loads that are in progress (image_api.c). */
     json_t *fetch_pods;   /* The keys of the pods that download sources (sources/fetch_pod.c). */

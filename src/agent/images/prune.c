@@ -260,19 +260,15 @@ static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
                    (unsigned long long)(freed_bytes / 1000000));
 }
 
-void prune_for_space(struct agent *agent)
-{
-    const struct instant now = agent_now();
-    if (agent->closing || now.boot_ms < agent->images->prune_boot_ms)
-        return;
-    agent->images->prune_boot_ms = now.boot_ms + PAUSE_MS;
-    prune_all(prune_new(agent, on_pruned, agent), now.wall_ms / 1000 - NEW_S);
-}
-
 void prune_if_full(struct agent *agent)
 {
     struct space disk;
-    if (space_of_path(agent->options->data_dir, &disk) == 0 &&
-        !space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0))
-        prune_for_space(agent);
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (now_boot_ms < agent->images->prune_boot_ms ||
+        space_of_path(agent->options->data_dir, &disk) != 0 ||
+        (space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0) && !agent->images->lacks_space))
+        return;
+    agent->images->lacks_space = false;
+    agent->images->prune_boot_ms = now_boot_ms + PAUSE_MS;
+    prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);
 }

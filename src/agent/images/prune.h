@@ -21,10 +21,8 @@ void prune_or_remove(void *context, const char *name,
  * Does nothing while an earlier call is in progress. */
 void prune_copies(struct agent *agent, struct image_strings *names);
 
-/* Removes unused images, unless that was done within the last minute. */
-void prune_for_space(struct agent *agent);
-/* Does so when less than PRUNE_FREE_PERCENT of the disk is free, which is the
- * kubelet's threshold. */
+/* Removes unused images when less than PRUNE_FREE_PERCENT of the disk is free, which is the
+ * kubelet's threshold, or after a pull has lacked space. */
 void prune_if_full(struct agent *agent);
 #define PRUNE_FREE_PERCENT 15
 

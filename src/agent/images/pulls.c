@@ -17,7 +17,6 @@
 #include "model/encoding/json_field.h"
 #include "podspec/pod_table.h"
 #include "pool/pool.h"
-#include "prune.h"
 #include "pulls.h"
 
 /* Maximum concurrent pulls; the rest are queued. Each uses three connections. The sources of each
@@ -258,7 +257,7 @@ static void fail(struct pull *pull)
     agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
     /* A source needs its space at once, so it can fail long before the disk counts as full. */
     if (pull->error.code == ERROR_NO_SPACE)
-        prune_for_space(pull->pulls->agent);
+        pull->pulls->agent->images->lacks_space = true;
 }
 
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
