@@ -353,7 +353,11 @@ static const char *const replacement_policies[] = {"TerminatingOrFailed", "Faile
 
 static const struct model_schema_field job_spec[] = {
     {.name = "parallelism", .type = MODEL_TYPE_INT, .keep_zero = true, .max = COMPLETIONS_MAX},
-    {.name = "completions", .type = MODEL_TYPE_INT, .keep_zero = true, .max = COMPLETIONS_MAX},
+    {.name = "completions",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .max = COMPLETIONS_MAX,
+     .is_checked_further = true},
     {.name = "activeDeadlineSeconds",
      .type = MODEL_TYPE_INT,
      .keep_zero = true,
@@ -370,7 +374,7 @@ static const struct model_schema_field job_spec[] = {
      .type = MODEL_TYPE_INT,
      .keep_zero = true,
      .max = MODEL_SECONDS_MAX},
-    {.name = "completionMode", MODEL_ONE_OF(completion_modes)},
+    {.name = "completionMode", MODEL_ONE_OF(completion_modes), .is_checked_further = true},
     {.name = "suspend", .type = MODEL_TYPE_BOOL, .keep_explicit = true},
     {.name = "podFailurePolicy", MODEL_OBJECT(model_schema_failure_policy), .keep_zero = true},
     {.name = "backoffLimitPerIndex", .type = MODEL_TYPE_INT, .keep_zero = true, .max = RETRIES_MAX},
