@@ -39,6 +39,10 @@ const char *fencing_obstacle(const struct reconcile_context *ctx, const struct s
     if (volume->idle_id != 0)
         tracked_schedule(ctx->control, volume, 0);
     volume->idle_id = 0;
+    /* Of two clients that finish the same move, one can win while the other is copying. It may be
+     * too late to cancel that copy, which would then replace the volume under the pod. */
+    if (volume->replica.task.number != 0 && volume->replica.task.verb == REPLICA_LAST_COPY)
+        return "the volume is being copied to this node";
     if (tenure_is_confirmed(volume) && !volume->may_store_idle &&
         ctx->view->now.boot_ms + LEASE_STOP_MS < tracked_until(volume))
         return NULL;
