@@ -154,7 +154,7 @@ static bool is_expected(const struct history_write *write)
     if (write->status == 404 || write->status == 409)
         return true;
     if (write->verb == HISTORY_APPLY && write->was_cut_off && !write->spans_fault)
-        return write->status / 100 == 2;
+        return write->status / 100 == 2 || (write->status == 504 && write->has_rejoined);
     if (write->must_fail)
         return write->status == 503;
     return write->status == 0 || write->status / 100 == 2 || write->status == 503 ||
@@ -168,6 +168,9 @@ static void take_write(struct history *history, struct history_client *client)
     write->status = object != NULL ? client->http.response.status : 0;
     /* The partition may have healed before the request arrived. */
     write->must_fail = write->must_fail && history_must_reject(history, client->node);
+    /* A node that has its majority back may not write alone, but its request may have been lost. */
+    write->has_rejoined = history->partition_ms == 0 && client->node->core != NULL &&
+                          core_sees_majority(client->node->core);
     if (write->base.uid[0] == '\0' && write->status / 100 == 2)
         memcpy(write->base.uid, history_state_of(object).uid, sizeof(write->base.uid));
     sim_trace(history->sim, "write %u gets %d %s", client->write, write->status,
