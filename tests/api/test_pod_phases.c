@@ -224,6 +224,20 @@ START_TEST(an_exit_that_no_node_saw_has_no_time)
 }
 END_TEST
 
+START_TEST(the_containers_of_a_pod_that_has_succeeded_have_completed)
+{
+    const struct wire_container_status container = {.name = TEXT("main"),
+                                                    .state = WIRE_CONTAINER_STATE_RUNNING};
+    given_running(0);
+    rig_report(&rig, &(struct core_pod){.state = WIRE_ASSIGNMENT_STATE_SUCCEEDED,
+                                        .containers = &container,
+                                        .containers_count = 1});
+    rig_turn(&rig, 100);
+    again("GET", pod_url, NULL, 200);
+    expect_end(response.json, 0);
+}
+END_TEST
+
 START_TEST(a_pod_that_never_started_is_not_running_while_it_stops)
 {
     static const struct core_pod pulling = {.state = WIRE_ASSIGNMENT_STATE_WAITING};
@@ -615,6 +629,7 @@ int main(void)
                         FAILURES_COUNT);
     tcase_add_loop_test(tcase, a_deleted_pod_ends_as_its_containers_exit, 0, 2 * OWNERS_COUNT);
     tcase_add_loop_test(tcase, an_exit_that_no_node_saw_has_no_time, 0, 2);
+    tcase_add_test(tcase, the_containers_of_a_pod_that_has_succeeded_have_completed);
     tcase_add_test(tcase, a_pod_that_never_started_is_not_running_while_it_stops);
     tcase_add_loop_test(tcase, a_finalizer_keeps_the_final_status, 0, 2 * OWNERS_COUNT);
     tcase_add_loop_test(tcase, the_record_is_deleted_with_its_pod, 0, OWNERS_COUNT);

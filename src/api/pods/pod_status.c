@@ -117,7 +117,13 @@ static struct wire_container_status as_shown(const struct wire_assignment *assig
     const bool is_due = status.state == WIRE_CONTAINER_STATE_WAITING && !status.init &&
                         pod_is_initialized(assignment, spec);
     const bool is_lost = bytes_equal_string(assignment->reason, "NodeLost");
-    if (pod_has_ended(assignment) && (status.state == WIRE_CONTAINER_STATE_RUNNING || is_due)) {
+    const bool is_unfinished = status.state == WIRE_CONTAINER_STATE_RUNNING || is_due;
+    if (is_unfinished && assignment->phase == WIRE_POD_PHASE_SUCCEEDED && !status.init &&
+        status.ephemeral.size_bytes == 0) { /* The phase has arrived before the exit. */
+        status.state = WIRE_CONTAINER_STATE_TERMINATED;
+        status.exit_code = 0;
+        status.reason = bytes_of_string("Completed");
+    } else if (is_unfinished && pod_has_ended(assignment)) {
         status.state = WIRE_CONTAINER_STATE_TERMINATED;
         status.exit_code = 137;
         status.reason = is_lost ? assignment->reason : bytes_of_string("ContainerStatusUnknown");

@@ -33,19 +33,19 @@ static void take_hidden(const struct control_view *view, const struct control_wo
 
 /* Applies the end that the protocol of run-once Pods has decided. A started pod that its node still
  * shows reports its own end, unless the cluster has given up on that node. An intent has no end to
- * report: its node has yet to learn that the Pod is over. */
+ * report: its node has yet to learn that the Pod is over. Only the pod's node declares a success,
+ * so an assignment that contradicts one is stale, as when that node has just been unreachable. */
 static void take_verdict(const struct control_view *view, const struct control_workload *workload,
                          bool is_live, struct pod_record *record)
 {
     json_t *verdict = record->verdict = json_object();
     once_status(view, workload, verdict);
     const bool is_lost = strcmp(field_text(verdict, "reason"), STORE_REASON_NODE_LOST) == 0;
-    if (!is_lost &&
-        (is_live || json_object_size(verdict) == 0 || phase_is_final(record->state.phase)))
+    const bool has_succeeded = strcmp(field_text(verdict, "phase"), "Succeeded") == 0;
+    if (!is_lost && ((is_live && !has_succeeded) || json_object_size(verdict) == 0 ||
+                     phase_is_final(record->state.phase)))
         return;
-    record->state.phase = strcmp(field_text(verdict, "phase"), "Succeeded") == 0
-                              ? WIRE_POD_PHASE_SUCCEEDED
-                              : WIRE_POD_PHASE_FAILED;
+    record->state.phase = has_succeeded ? WIRE_POD_PHASE_SUCCEEDED : WIRE_POD_PHASE_FAILED;
     record->state.ready = false;
     record->state.reason = bytes_of_string(field_text(verdict, "reason"));
     record->state.message = bytes_of_string(field_text(verdict, "message"));
