@@ -4,7 +4,8 @@
  *
  * A probe pings, pings again at 40% of the period, tries three relays and a stream at 50%, and
  * fails at 80 to 100% (proto/gossip.md 4.2). A short measured round trip shortens the first two
- * steps. Any packet from the target in the meantime prevents a suspicion. */
+ * steps. Any packet from the target in the meantime prevents a suspicion, unless the target
+ * is unresponsive (receive.c). */
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "table.h"

@@ -2,6 +2,10 @@
 #include "base/assert.h"
 #include "table.h"
 
+/* A member is unresponsive once this many pings, over this much time, have had no ack. */
+#define UNRESPONSIVE_PINGS 10u
+#define UNRESPONSIVE_MS    10000u
+
 /* ---- Liveness evidence */
 
 /* Tells a member that is marked dead but still sending that it is considered dead, so that it can
@@ -23,6 +27,14 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
+/* Such a member may be able to send but not to receive, so only an ack shows that it works
+ * (proto/gossip.md 4.2). */
+static bool is_unresponsive(const struct member_table *table, const struct peer *peer)
+{
+    return peer->unanswered_count >= UNRESPONSIVE_PINGS &&
+           table->now_ms - peer->unanswered_ms >= UNRESPONSIVE_MS;
+}
+
 /* Handles a sign of life. `responded` means that the member acknowledged a ping, so both directions
  * work. */
 static void note_alive(struct member_table *table, uint32_t slot, bool responded,
@@ -30,6 +42,11 @@ static void note_alive(struct member_table *table, uint32_t slot, bool responded
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
+    if (responded)
+        entry->peer->unanswered_count = 0;
+    if ((entry->status == MEMBER_ALIVE || entry->status == MEMBER_SUSPECT) &&
+        is_unresponsive(table, entry->peer))
+        return;
     switch ((enum member_status)entry->status) {
     case MEMBER_UNKNOWN:
         change_alive(table, slot, MEMBER_CHANGE_JOINED, output);
@@ -164,6 +181,7 @@ static void take_response(struct member_table *table, uint32_t slot, const struc
 {
     struct entry *entry = roster_at(&table->roster, slot);
     struct inquiry *inquiry = entry_inquiry(entry);
+    entry_peer(entry)->unanswered_count = 0; /* A late ack also shows that it receives. */
     if (!is_our_ping(inquiry, ack->seq))
         return;
     bool probed = inquiry->kind == INQUIRY_PROBE;

@@ -25,10 +25,12 @@ struct peer {
     /* When this node last contacted the member or told it that it is marked dead, in protocol time.
      * For rate limiting. */
     boot_ms_t contacted_ms;
-    boot_ms_t flapped_ms; /* Protocol time at which the entry's `flaps` was last raised. */
-    uint32_t srtt_us;     /* Smoothed round-trip time; 0 before the first sample. */
+    boot_ms_t flapped_ms;    /* Protocol time at which the entry's `flaps` was last raised. */
+    boot_ms_t unanswered_ms; /* Protocol time of the first of `unanswered_count` pings. */
+    uint32_t srtt_us;        /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
-    uint8_t unacked; /* Consecutive failed probes. */
+    uint32_t unanswered_count; /* Pings sent since its last ack. */
+    uint8_t unacked;           /* Consecutive failed probes. */
     bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
 

@@ -57,7 +57,7 @@ static bool knows_us(const struct entry *entry)
 void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_via via,
                struct member_output *output)
 {
-    const struct entry *entry = roster_at(&table->roster, inquiry->slot);
+    struct entry *entry = roster_at(&table->roster, inquiry->slot);
     struct wire_ping ping = {
         .seq = ++table->seq,
         .target = entry_node(entry),
@@ -75,6 +75,8 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
     inquiry->ping_sent_ms = table->now_ms;
     inquiry->ping_sent_sub_us = table->now_sub_us;
     inquiry->ping_view = ping.view;
+    if (entry_peer(entry)->unanswered_count++ == 0)
+        entry->peer->unanswered_ms = table->now_ms;
     send_to(table, inquiry->slot, via, buf, true, output);
 }
 

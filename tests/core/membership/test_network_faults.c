@@ -214,6 +214,27 @@ START_TEST(test_a_member_that_cannot_receive_is_detected_and_does_not_flap)
 }
 END_TEST
 
+/* Other parts of a node, such as its leases, keep sending after it has declared its peers dead.
+ * Fails without is_unresponsive(). */
+START_TEST(test_packets_do_not_keep_a_member_alive_that_never_responds)
+{
+    const size_t count = _i == 0 ? 3 : 12, subject = count - 1;
+    struct cluster *cluster = cluster_of_joined(count, 7);
+    for (size_t i = 0; i < subject; i++)
+        cluster_block(cluster, i, subject, true);
+    for (int ms = 0; ms < 40000; ms += 100) {
+        for (size_t i = 0; i < 2; i++)
+            cluster_inject(cluster, subject, i, &(struct wire_message){.type = WIRE_MESSAGE_NACK});
+        cluster_run(cluster, 100);
+    }
+    for (size_t i = 0; i < subject; i++)
+        ck_assert(cluster_sees(cluster, i, subject, MEMBER_DEAD));
+    cluster_heal(cluster);
+    ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
+    cluster_free(cluster);
+}
+END_TEST
+
 /* Fails if a change of status restarts the time after which refutations are forgotten. */
 START_TEST(test_old_refutations_do_not_delay_detection_after_a_reboot)
 {
@@ -561,6 +582,7 @@ int main(void)
     tcase_add_test(tcase, test_one_way_loss_between_two_members);
     tcase_add_test(tcase, test_link_between_two_members_is_down);
     tcase_add_test(tcase, test_a_member_that_cannot_receive_is_detected_and_does_not_flap);
+    tcase_add_loop_test(tcase, test_packets_do_not_keep_a_member_alive_that_never_responds, 0, 2);
     tcase_add_test(tcase, test_old_refutations_do_not_delay_detection_after_a_reboot);
     tcase_add_test(tcase, test_tcp_works_but_udp_does_not);
     tcase_add_test(tcase, test_half_isolated_accuser_evicts_no_member);
