@@ -12,13 +12,20 @@ export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 # Check's default timeout of four seconds is too short for sanitized tests on a busy machine.
 export CK_DEFAULT_TIMEOUT=60 CK_TIMEOUT_MULTIPLIER=4
 
-# Builds everything with ASan and UBSan. mold links the many test programs much faster than the default linker.
+# Compiles everything with ASan and UBSan, but links no test program.
 # Line tables are enough for the sanitizers' reports, and are much cheaper than full debugging information.
-build_sanitize() {
+compile_sanitize() {
     # shellcheck disable=SC2015
     [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" -Doptimization=0 \
-        -Ddebug=false -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false
-    ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
+        -Ddebug=false -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false || return
+    ninja -C "$SHOAL_BUILD_SANITIZE" -t inputs all | grep '\.o$' |
+        xargs -x -s 1000000 ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
+}
+
+# Also links the test programs, which mold does much faster than the default linker. They take several gigabytes, and
+# writing those can stall the disk for a minute. So run no test with a timeout until this has returned.
+build_sanitize() {
+    compile_sanitize && ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs" && sync -f "$SHOAL_BUILD_SANITIZE"
 }
 
 # meson_suites LOG_NAME OPTION...: runs `meson test` and takes the results from its log, not from its exit status. It
