@@ -43,6 +43,7 @@ foreach name, options : {
   'released-pod-is-adopted': '--nodes 3 --seed 102 --duration 40 --faults all',
   'overwritten-handover': '--nodes 5 --seed 8000376 --duration 60 --run-once --liar',
   'move-finished-twice': '--nodes 3 --seed 8000342 --duration 400 --replicas',
+  'loser-of-a-deleted-winner': '--nodes 2 --seed 8000988 --duration 60 --history --faults all',
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
 }
   test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)

@@ -608,9 +608,10 @@ void clocks_observe(struct core *core);
 /* ---- writes/acks.c: writes that are acknowledged once other nodes have them on disk
  * (proto/state.md 9) */
 bool acks_full(const struct core *core);
-/* Takes ownership of `payload`, the reply. `record` is the object message that peers must store. */
+/* Takes ownership of `payload`, the reply. `record` is the object message that peers must store.
+ * `is_decided` means that it is known to have been written in a term (proto/commits.md 8). */
 void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
-              const struct buf *record);
+              const struct buf *record, bool is_decided);
 /* Sends due queries and replies, and handles timeouts. Runs after every step. */
 /* Omits the query to `node` if the request needs only its memory. The caller must hold back the
  * reply until that node has the write. */

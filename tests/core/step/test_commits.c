@@ -823,6 +823,32 @@ START_TEST(both_nodes_of_a_pair_stay_available_and_the_voter_wins)
 }
 END_TEST
 
+/* No node has a majority, so all versions inherit one precedence. The winner is then
+ * overwritten more often than the history reaches back, or deleted. */
+START_TEST(a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term)
+{
+    const struct core_request request = {.verb = CORE_APPLY,
+                                         .commit = CORE_COMMIT_PREFER_COORDINATED,
+                                         .ack = CORE_ACK_MAJORITY,
+                                         .ack_timeout_ms = 60000};
+    restart_cluster(3, true);
+    create();
+    for (size_t i = 0; i < 3; i++)
+        isolate(i, true);
+    cluster_run(&c, 2 * REJECT_MS);
+    const uint64_t loser = send_request(0, request, "{\"n\":1}");
+    cluster_run(&c, 1000);
+    for (int i = 0; i < 30; i++)
+        ck_assert_int_eq(await(apply(1, i % 2 == 0 ? "{\"n\":2}" : "{\"n\":3}"), 210), ERROR_NONE);
+    if (_i == 1)
+        (void)cluster_write(&c, 1, CORE_DELETE, KEY, "", CORE_ACK_LOCAL, 0);
+    cluster_cut(&c, 1, 2, false);
+    cluster_run(&c, 20000);
+    isolate(0, false);
+    ck_assert_int_eq(await(loser, 60000), ERROR_TIMEOUT);
+}
+END_TEST
+
 START_TEST(a_restarted_node_admits_no_charge_until_it_is_synchronized)
 {
     ck_assert(!core_quota_has_open_charge(c.peers[a].core, "default"));
@@ -883,6 +909,8 @@ int main(void)
     tcase_add_test(tcase, safe_mode_deletes_without_a_majority);
     tcase_add_test(tcase, a_reset_of_the_voters_restores_writes);
     tcase_add_test(tcase, both_nodes_of_a_pair_stay_available_and_the_voter_wins);
+    tcase_add_loop_test(tcase, a_minority_write_that_has_lost_is_not_confirmed_in_the_same_term, 0,
+                        2);
     tcase_add_test(tcase, a_restarted_node_admits_no_charge_until_it_is_synchronized);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

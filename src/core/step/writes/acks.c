@@ -35,6 +35,8 @@
 /* How long a dead member still counts toward the cluster size. Membership forgets it after this
  * time. */
 #define DEAD_COUNTS_MS UINT64_C(86400000)
+/* A precedence that shares its term with no version. */
+#define PRECEDENCE_WITHOUT_TERM UINT64_MAX
 
 /* A member that has confirmed the write. `known` is the cluster size as that member sees it, and
  * `coordinator` the key's first node in its list. */
@@ -104,14 +106,18 @@ bool acks_full(const struct core *core)
     return core->acks_count >= ACKS_MAX;
 }
 
-static void put_query(struct ack *ack, const struct wire_object *object)
+/* A peer takes later versions of the same term for descendants. That holds only for a version that
+ * was decided in the term, not for one that shares its precedence with its rivals. */
+static void put_query(struct ack *ack, const struct wire_object *object, bool is_decided)
 {
+    const bool has_term = is_decided || ack->object_key == NULL;
     struct wire_stored_query query = {.key = object->key,
                                       .version = ack->version,
                                       .deleted = object->deleted,
                                       .in_memory = ack->in_memory,
                                       .must_prevail = ack->level != CORE_ACK_SHOWN,
-                                      .precedence = object->precedence};
+                                      .precedence =
+                                          has_term ? object->precedence : PRECEDENCE_WITHOUT_TERM};
     memcpy(query.uid, object->uid, sizeof(query.uid));
     if (ack->is_status && ack->object_key != NULL)
         query.companion = bytes_of_string(ack->object_key);
@@ -119,7 +125,7 @@ static void put_query(struct ack *ack, const struct wire_object *object)
 }
 
 void acks_add(struct core *core, const struct core_request *request, struct buf *payload,
-              const struct buf *record)
+              const struct buf *record, bool is_decided)
 {
     struct wire_message message;
     size_t consumed_bytes = 0;
@@ -157,7 +163,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
     if (ack->level != CORE_ACK_SHOWN && request->commit != CORE_COMMIT_LOCAL && !object->deleted)
         ack->object_key = mem_strdup(coordinator_object_key(request->key, request->companion_key));
     buf_append(&ack->query, record->data, record->size_bytes);
-    put_query(ack, object);
+    put_query(ack, object, is_decided);
 }
 
 /* ---- Counting confirmations */

@@ -96,7 +96,8 @@ static void accept(struct core *core, struct commit *commit, uint64_t holder)
     }
     request_publish(core, &commit->request, &change, object->uid, object->version.hlc,
                     (struct bytes){record.data, record.size_bytes});
-    request_acknowledge(core, &commit->request, &payload, &record);
+    request_acknowledge(core, &commit->request, &payload, &record,
+                        object->precedence > commit->base_precedence);
     buf_fini(&record);
 }
 

@@ -217,9 +217,9 @@ void request_follow_up(struct core *core, const struct core_request *request,
 void request_publish(struct core *core, const struct core_request *request,
                      const struct store_change *change, const uint8_t uid[static 16], uint64_t hlc,
                      struct bytes record);
-/* Replies once the requested disks have `record`. Takes ownership of `payload`. */
+/* Replies once the requested disks have `record`. The arguments are those of `acks_add`. */
 void request_acknowledge(struct core *core, const struct core_request *request, struct buf *payload,
-                         const struct buf *record);
+                         const struct buf *record, bool is_decided);
 /* Performs the whole write against this node's store. */
 void request_write_locally(struct core *core, const struct core_request *request);
 

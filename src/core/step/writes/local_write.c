@@ -266,10 +266,10 @@ void request_publish(struct core *core, const struct core_request *request,
 }
 
 void request_acknowledge(struct core *core, const struct core_request *request, struct buf *payload,
-                         const struct buf *record)
+                         const struct buf *record, bool is_decided)
 {
     if (request->ack != CORE_ACK_LOCAL && !request->dry_run && !acks_full(core))
-        acks_add(core, request, payload, record);
+        acks_add(core, request, payload, record, is_decided);
     else
         reply_when_durable(core, request->id, payload);
     replies_release(core);
@@ -305,7 +305,7 @@ void request_write_locally(struct core *core, const struct core_request *request
     if (!request->dry_run)
         request_publish(core, request, &change, uid, core_hlc(core),
                         (struct bytes){record.data, record.size_bytes});
-    request_acknowledge(core, request, &payload, &record);
+    request_acknowledge(core, request, &payload, &record, false);
     buf_fini(&record);
     buf_fini(&body);
 }

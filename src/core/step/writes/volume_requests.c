@@ -23,7 +23,8 @@ static void acknowledge_binding(void *context, uint64_t request, const char *key
     }
     buf_append(&reply, payload.data, payload.size_bytes);
     store_put_current(core->store, key, &record);
-    acks_add(core, &(struct core_request){.id = request, .ack = CORE_ACK_SHOWN}, &reply, &record);
+    acks_add(core, &(struct core_request){.id = request, .ack = CORE_ACK_SHOWN}, &reply, &record,
+             false);
     buf_fini(&record);
 }
 

@@ -101,9 +101,11 @@ enum store_outcome store_outcome_of(const struct store *store, const char *key,
 bool store_may_have_lost(const struct store *store, const char *key, const uint8_t uid[static 16],
                          struct wire_version version, uint64_t precedence)
 {
-    /* A tombstone wins even if it is older, or is no longer the key's newest version. */
+    /* A tombstone wins even if it is older, or is no longer the key's newest version. That of a
+     * duplicate descends from the version, but only because the version had lost. */
     const struct version *tombstone = entry_tombstone(store, key, uid);
-    if (outcome_after(tombstone, version) == STORE_OUTCOME_LOST)
+    if (outcome_after(tombstone, version) == STORE_OUTCOME_LOST ||
+        (tombstone != NULL && tombstone->scope == WIRE_TOMBSTONE_SCOPE_DUPLICATE))
         return true;
     const struct version *last = descend(store, key, version);
     enum store_outcome outcome = outcome_after(last, version);
