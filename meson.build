@@ -63,7 +63,7 @@ shoal_inc = include_directories('include')
 modules = [
   'base', 'base/os',
   'format/wire', 'format/seal', 'format/http1', 'format/websocket', 'format/spdy', 'format/dns', 'format/tar',
-  'format/dockerfile', 'format/htpasswd',
+  'format/dockerfile', 'format/htpasswd', 'format/jwt',
   'model',
   'core/effect', 'core/membership', 'core/gossip', 'core/store', 'core/register', 'core/placement', 'core/service',
   'core/controllers', 'core/alerts', 'core/acme', 'core/step',

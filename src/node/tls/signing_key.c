@@ -2,17 +2,15 @@
 
 #include <string.h>
 
-#include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
-#include "base/base64.h"
+#include "jwt/jwt.h"
 
-#define CURVE        "prime256v1"
-#define NUMBER_BYTES 32 /* A coordinate, or half of a signature. */
+#define CURVE "prime256v1"
 
 static char passphrase[] = ""; /* Keeps OpenSSL from prompting on the terminal. */
 
@@ -34,73 +32,34 @@ static int fail(struct error *error, const char *message)
     return error_set(error, ERROR_INVALID, "%s", message);
 }
 
-static EVP_PKEY *read_key(const char *key, struct error *error)
+static struct jwt_key *read_key(const char *pem, struct error *error)
 {
-    char curve[sizeof(CURVE)];
-    BIO *bio = BIO_new_mem_buf(key, -1);
-    EVP_PKEY *pair = PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase);
-    BIO_free(bio);
-    if (pair != NULL && EVP_PKEY_get_group_name(pair, curve, sizeof(curve), NULL) == 1 &&
-        strcmp(curve, CURVE) == 0)
-        return pair;
-    EVP_PKEY_free(pair);
+    struct jwt_key *key = jwt_key_read(pem);
+    if (key != NULL && strcmp(jwt_key_algorithm(key), "ES256") == 0)
+        return key;
+    jwt_key_free(key);
     (void)fail(error, "it is not an ECDSA P-256 key");
     return NULL;
 }
 
-static bool append_coordinate(const EVP_PKEY *pair, const char *name, struct buf *text)
-{
-    uint8_t bytes[NUMBER_BYTES];
-    BIGNUM *number = NULL;
-    bool fits = EVP_PKEY_get_bn_param(pair, name, &number) == 1 &&
-                BN_bn2binpad(number, bytes, sizeof(bytes)) == NUMBER_BYTES;
-    if (fits)
-        base64url_encode((struct bytes){bytes, sizeof(bytes)}, text);
-    BN_free(number);
-    return fits;
-}
-
 int tls_key_describe(const char *key, struct buf *jwk, struct buf *thumbprint, struct error *error)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    size_t begin = jwk->size_bytes;
-    EVP_PKEY *pair = read_key(key, error);
+    struct jwt_key *pair = read_key(key, error);
     if (pair == NULL)
         return -1;
-    /* The thumbprint covers exactly this text: sorted members, and no whitespace. */
-    buf_append_text(jwk, "{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"");
-    bool is_valid = append_coordinate(pair, OSSL_PKEY_PARAM_EC_PUB_X, jwk);
-    buf_append_text(jwk, "\",\"y\":\"");
-    is_valid = is_valid && append_coordinate(pair, OSSL_PKEY_PARAM_EC_PUB_Y, jwk);
-    buf_append_text(jwk, "\"}");
-    EVP_PKEY_free(pair);
-    if (!is_valid)
-        return fail(error, "it has no public key");
-    (void)SHA256(jwk->data + begin, jwk->size_bytes - begin, digest);
-    base64url_encode((struct bytes){digest, sizeof(digest)}, thumbprint);
+    jwt_key_describe(pair, jwk);
+    buf_append_text(thumbprint, jwt_key_id(pair));
+    jwt_key_free(pair);
     return 0;
 }
 
 int tls_key_sign(const char *key, struct bytes data, struct buf *signature, struct error *error)
 {
-    uint8_t der[2 * NUMBER_BYTES + 16], raw[2 * NUMBER_BYTES];
-    const uint8_t *at = der;
-    size_t der_bytes = sizeof(der);
-    EVP_PKEY *pair = read_key(key, error);
+    struct jwt_key *pair = read_key(key, error);
     if (pair == NULL)
         return -1;
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    bool is_signed = EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, pair) == 1 &&
-                     EVP_DigestSign(context, der, &der_bytes, data.data, data.size_bytes) == 1;
-    EVP_MD_CTX_free(context);
-    EVP_PKEY_free(pair);
-    ECDSA_SIG *parts = is_signed ? d2i_ECDSA_SIG(NULL, &at, (long)der_bytes) : NULL;
-    if (parts == NULL)
-        return fail(error, "cannot sign with the key");
-    (void)BN_bn2binpad(ECDSA_SIG_get0_r(parts), raw, NUMBER_BYTES);
-    (void)BN_bn2binpad(ECDSA_SIG_get0_s(parts), raw + NUMBER_BYTES, NUMBER_BYTES);
-    ECDSA_SIG_free(parts);
-    buf_append(signature, raw, sizeof(raw));
+    jwt_key_sign(pair, data, signature);
+    jwt_key_free(pair);
     return 0;
 }
 
@@ -126,9 +85,13 @@ static bool add_names(X509_REQ *request, const char *const *hosts, size_t hosts_
 int tls_key_create_csr(const char *key, const char *const *hosts, size_t hosts_count,
                        struct buf *der, struct error *error)
 {
-    EVP_PKEY *pair = read_key(key, error);
-    if (pair == NULL)
+    struct jwt_key *checked = read_key(key, error);
+    if (checked == NULL)
         return -1;
+    jwt_key_free(checked);
+    BIO *bio = BIO_new_mem_buf(key, -1);
+    EVP_PKEY *pair = PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase);
+    BIO_free(bio);
     X509_REQ *request = X509_REQ_new();
     unsigned char *bytes = NULL;
     int size_bytes = 0;
