@@ -4,6 +4,9 @@ add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
 check_dep = declare_dependency(dependencies: dependency('check'), link_args: '-Wl,--wrap=_mark_point',
   link_with: static_library('mark_point', 'lib/mark_point.c'))
 
+worker_threads_dep = declare_dependency(sources: files('lib/worker_threads.c'),
+  link_args: '-Wl,--wrap=worker_start,--wrap=worker_stop')
+
 # A small cluster of complete cores, which the tests of several modules use.
 step_test_lib = static_library('step_test', 'core/step/cluster.c', dependencies: [step_dep, check_dep])
 

@@ -20,7 +20,7 @@ fuzz_harnesses = [
   ['datagram', [seal_dep], []],
   ['stream', [seal_dep], []],
   ['membership', [membership_dep, effect_dep], []],
-  ['image', [image_dep, image_private_dep, dirtree_dep], []],
+  ['image', [image_dep, image_private_dep, dirtree_dep, worker_threads_dep], []],
   ['registry', [registry_dep, registry_private_dep], []],
   ['core', [step_dep], []],
   ['store', [store_dep], []],

@@ -18,10 +18,12 @@ image_lib = static_library('image',
     'layer/layer_meta.c',
     'layer/layer_path.c',
     'layer/layer_resolve.c',
+    'layer/layer_worker.c',
     'layer/rootfs.c',
     'layer/user.c',
     'load/bundle.c',
     'load/bundle_reader.c',
+    'load/bundle_worker.c',
     'load/commit.c',
     'load/load.c',
     'load/plan.c',
@@ -46,8 +48,8 @@ image_lib = static_library('image',
     'store/unpacked.c',
   ),
   include_directories: image_inc, c_args: gnu_source,
-  dependencies: [base_dep, os_dep, dirtree_dep, tar_dep, jansson_dep, archive_dep, crypto_dep, zlib_dep, zstd_dep, lzma_dep, bzip2_dep, dependency('threads')])
+  dependencies: [base_dep, os_dep, dirtree_dep, worker_dep, tar_dep, jansson_dep, archive_dep, crypto_dep, zlib_dep, zstd_dep, lzma_dep, bzip2_dep, dependency('threads')])
 image_dep = declare_dependency(link_with: image_lib, include_directories: image_inc,
   dependencies: [base_dep, os_dep, jansson_dep, archive_dep, crypto_dep, zlib_dep, zstd_dep, lzma_dep, bzip2_dep])
 # Exposes the internal headers to tests and the fuzz harness.
-image_private_dep = declare_dependency(include_directories: '.')
+image_private_dep = declare_dependency(include_directories: '.', dependencies: worker_dep)

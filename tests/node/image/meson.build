@@ -2,10 +2,11 @@ image_test_deps = [image_dep, image_private_dep, dirtree_dep, crypto_dep, check_
 image_fixture = static_library('image_fixture', 'image_fixture.c', dependencies: image_test_deps, c_args: gnu_source)
 # Each row is: name, suite. Tests that mount file systems, trace processes or run other tools are integration tests.
 foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'], ['load', 'unit'], ['pack', 'unit'], ['pull', 'unit'], ['hostile', 'unit'],
-               ['store', 'unit'], ['stream', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
+               ['planted', 'unit'], ['store', 'unit'], ['stream', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
                ['overlay', 'integration'], ['tools', 'integration']]
   test('node/image/' + row[0],
-    executable('test_image_' + row[0], 'test_' + row[0] + '.c', dependencies: image_test_deps,
-      link_with: image_fixture, c_args: gnu_source, link_args: row[0] == 'pull' ? ['-Wl,--wrap=syncfs'] : []),
+    executable('test_image_' + row[0], 'test_' + row[0] + '.c', link_with: image_fixture, c_args: gnu_source,
+      dependencies: image_test_deps + (row[0] == 'crash' ? [worker_threads_dep] : []),
+      link_args: {'pull': ['-Wl,--wrap=syncfs'], 'planted': ['-Wl,--wrap=worker_start']}.get(row[0], [])),
     suite: row[1], timeout: 180)
 endforeach

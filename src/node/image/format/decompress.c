@@ -13,6 +13,7 @@
 #include "os/file.h"
 #include "os/thread.h"
 #include "ring.h"
+#include "worker/worker.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)
 #define OUTPUT_BYTES RING_CHUNK_BYTES_MAX
@@ -43,7 +44,18 @@ struct stream {
     uint8_t *buffer;
     struct ring *ring;
     pthread_t thread;
+    struct worker_process worker; /* If it is running, it decompresses instead. */
 };
+
+/* The request of a worker: the state of a stream whose format has been detected. */
+struct stream_request {
+    enum stream_format format;
+    struct stream_limits limits;
+    uint8_t magic[MAGIC_BYTES]; /* What has been read from the descriptor. */
+    size_t magic_bytes;
+};
+
+enum { STREAM_CHUNK = 1 }; /* The worker's only type of message. */
 
 static int refill(struct stream *stream)
 {
@@ -135,15 +147,21 @@ static int prepare(struct stream *stream)
     return 0;
 }
 
-static int create(int fd, const struct stream_limits *limits, bool is_layer,
-                  struct stream **ret_stream, struct error *error)
+static struct stream *allocate(int fd, const struct stream_limits *limits)
 {
     struct stream *stream = MEM_NEW(struct stream);
     stream->fd = fd;
     stream->limits = *limits;
     stream->input = mem_alloc(INPUT_BYTES, 1);
     stream->frame_open = true;
-    if (sniff(stream, is_layer) < 0 || prepare(stream) < 0) {
+    return stream;
+}
+
+/* `begin` prepares for the detected format. */
+static int create(struct stream *stream, bool is_layer, int (*begin)(struct stream *stream),
+                  struct stream **ret_stream, struct error *error)
+{
+    if (sniff(stream, is_layer) < 0 || begin(stream) < 0) {
         *error = stream->failure;
         stream_free(stream);
         return -1;
@@ -155,19 +173,25 @@ static int create(int fd, const struct stream_limits *limits, bool is_layer,
 int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                struct error *error)
 {
-    return create(fd, limits, true, ret_stream, error);
+    return create(allocate(fd, limits), true, prepare, ret_stream, error);
 }
 
 int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                            struct error *error)
 {
-    return create(fd, limits, false, ret_stream, error);
+    return create(allocate(fd, limits), false, prepare, ret_stream, error);
+}
+
+struct stream *stream_new_plain(int fd)
+{
+    return allocate(fd, &(struct stream_limits){UINT64_MAX, UINT64_MAX, UINT32_MAX});
 }
 
 void stream_free(struct stream *stream)
 {
     if (stream == NULL)
         return;
+    worker_stop(&stream->worker);
     if (stream->ring != NULL) {
         ring_close(stream->ring);
         ASSERT(pthread_join(stream->thread, NULL) == 0);
@@ -358,6 +382,24 @@ static void start_thread(struct stream *stream)
     stream->ring = NULL;
 }
 
+static int next_from_worker(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
+{
+    struct bytes chunk = {stream->input, 0};
+    int type = stream->ended ? WORKER_DONE
+                             : worker_receive(&stream->worker.channel, OUTPUT_BYTES, &chunk,
+                                              &stream->failure);
+    if (type < 0)
+        return -1;
+    stream->ended = type == WORKER_DONE;
+    if (stream->ended != (chunk.size_bytes == 0) ||
+        chunk.size_bytes > stream->limits.output_bytes_max - stream->output_bytes)
+        return worker_reject(&stream->failure);
+    stream->output_bytes += chunk.size_bytes;
+    *ret_data = chunk.data;
+    *ret_size_bytes = chunk.size_bytes;
+    return 0;
+}
+
 static int next(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
 {
     if (stream->ring != NULL) {
@@ -370,6 +412,8 @@ static int next(struct stream *stream, const uint8_t **ret_data, size_t *ret_siz
         return -1;
     if (stream->format == STREAM_PLAIN)
         return next_plain(stream, ret_data, ret_size_bytes);
+    if (stream->worker.pid != 0)
+        return next_from_worker(stream, ret_data, ret_size_bytes);
     bool was_small = stream->output_bytes <= RING_WORTHWHILE_BYTES;
     if (next_compressed(stream, ret_data, ret_size_bytes) < 0)
         return -1;
@@ -385,4 +429,43 @@ int stream_next(struct stream *stream, const uint8_t **ret_data, size_t *ret_siz
     if (result < 0)
         *error = stream->failure;
     return result;
+}
+
+/* ---- Decompressing in a worker */
+
+static int run_decompressor(struct worker_task *task, struct error *error)
+{
+    const struct stream_request *request = (const void *)task->request.data;
+    struct stream *stream = allocate(task->input_fd, &request->limits);
+    struct bytes chunk = {.data = NULL};
+    stream->format = request->format;
+    stream->input_bytes = stream->input_end = request->magic_bytes;
+    memcpy(stream->input, request->magic, request->magic_bytes);
+    int result = prepare(stream);
+    while (result == 0 &&
+           (result = stream_next(stream, &chunk.data, &chunk.size_bytes, error)) == 0 &&
+           chunk.size_bytes > 0)
+        result = worker_send(&task->channel, STREAM_CHUNK, chunk.data, chunk.size_bytes, error);
+    stream_free(stream);
+    return result;
+}
+
+static const struct worker_kind decompressor = {.name = "decompress", .run = run_decompressor};
+WORKER_REGISTER(decompressor)
+
+static int start_decompressor(struct stream *stream)
+{
+    struct stream_request request = {stream->format, stream->limits, {0}, stream->input_end};
+    const struct worker_options options = {
+        .kind = &decompressor, .request = WORKER_BYTES_OF(request), .input_fd = stream->fd};
+    memcpy(request.magic, stream->input, request.magic_bytes);
+    return stream->format == STREAM_PLAIN
+               ? 0
+               : worker_start(&options, &stream->worker, &stream->failure);
+}
+
+int stream_new_sandboxed(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+                         struct error *error)
+{
+    return create(allocate(fd, limits), true, start_decompressor, ret_stream, error);
 }

@@ -37,6 +37,12 @@ int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_s
 /* Like stream_new(), but also accepts xz and bzip2, which image layers cannot use. */
 int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                            struct error *error);
+/* Like stream_new(), but a worker decompresses. Use the other two only inside a sandbox. Use and
+ * free the stream on the calling thread. */
+int stream_new_sandboxed(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+                         struct error *error);
+/* Returns a stream that neither decompresses nor has limits. */
+struct stream *stream_new_plain(int fd);
 /* Accepts NULL. Before EOF, it may wait for one more read from the descriptor. */
 void stream_free(struct stream *stream);
 enum stream_format stream_format_of(const struct stream *stream);

@@ -11,7 +11,6 @@
 
 struct tar {
     struct stream *stream;
-    struct digest *digest;
     struct archive *archive;
     locale_t locale, locale_before;
     enum tar_end end;
@@ -22,8 +21,7 @@ struct tar {
     bool entry_seen;
 };
 
-/* Supplies the padding and two zero blocks that may be missing at the end of the archive. They are
- * not hashed. */
+/* Supplies the padding and two zero blocks that may be missing at the end of the archive. */
 static la_ssize_t supply_end(struct tar *tar, const void **ret_data)
 {
     static const uint8_t zeros[3 * TAR_BLOCK_BYTES];
@@ -44,18 +42,15 @@ static la_ssize_t read_piece(struct archive *archive, void *context, const void 
         archive_set_error(archive, EIO, "%s", "the stream failed");
         return -1;
     }
-    if (tar->digest != NULL)
-        digest_add(tar->digest, data, size_bytes);
     tar->bytes_count += size_bytes;
     *ret_data = data;
     return size_bytes > 0 ? (la_ssize_t)size_bytes : supply_end(tar, ret_data);
 }
 
-struct tar *tar_new(struct stream *stream, struct digest *digest, enum tar_end end)
+struct tar *tar_new(struct stream *stream, enum tar_end end)
 {
     struct tar *tar = MEM_NEW(struct tar);
     tar->stream = stream;
-    tar->digest = digest;
     tar->end = end;
     tar->locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
     ASSERT(tar->locale != (locale_t)0);
@@ -142,8 +137,6 @@ int tar_drain(struct tar *tar, struct error *error)
     do {
         if (stream_next(tar->stream, &data, &size_bytes, error) < 0)
             return -1;
-        if (tar->digest != NULL)
-            digest_add(tar->digest, data, size_bytes);
     } while (size_bytes > 0);
     return 0;
 }

@@ -1,4 +1,4 @@
-/* Reads a tar from a stream with libarchive, hashing the input. Only the tar format is enabled,
+/* Reads a tar from a stream with libarchive. Only the tar format is enabled,
  * because the others would pull more libraries into the static binary. */
 #ifndef SHOAL_IMAGE_FORMAT_TAR_READER_H
 #define SHOAL_IMAGE_FORMAT_TAR_READER_H
@@ -12,7 +12,6 @@
 
 #include "base/error.h"
 #include "decompress.h"
-#include "image/digest.h"
 
 struct tar;
 
@@ -23,10 +22,10 @@ enum tar_end {
     TAR_END_OPTIONAL,
 };
 
-/* Creates a reader on the borrowed `stream` and adds every byte to `digest`, which may be NULL. The
+/* Creates a reader on the borrowed `stream`. The
  * calling thread uses the "C" locale until tar_free(), so that libarchive preserves names exactly.
  * Use and free the reader on that thread. */
-struct tar *tar_new(struct stream *stream, struct digest *digest, enum tar_end end);
+struct tar *tar_new(struct stream *stream, enum tar_end end);
 void tar_free(struct tar *tar); /* Accepts NULL. */
 
 /* Gets the next entry, which is valid until the next call and NULL at the end. Fails with
@@ -39,7 +38,7 @@ int tar_next(struct tar *tar, struct archive_entry **ret_entry, struct error *er
 int tar_read(struct tar *tar, const void **ret_data, size_t *ret_size_bytes,
              uint64_t *ret_offset_bytes, struct error *error);
 
-/* Reads and hashes the rest of the stream, so that its checksum is verified and a pipe's writer can
+/* Reads the rest of the stream, so that its checksum is verified and a pipe's writer can
  * finish. */
 int tar_drain(struct tar *tar, struct error *error);
 

@@ -10,12 +10,11 @@
 #include "files.h"
 #include "image/digest.h"
 #include "layer_internal.h"
-#include "rootfs.h"
 
 /* Extra bytes allowed for tar headers, padding and long names. */
 #define OVERHEAD_BYTES ((uint64_t)1 << 20)
 
-static struct stream_limits stream_limits_of(const struct image_limits *limits)
+struct stream_limits layer_stream_limits(const struct image_limits *limits)
 {
     uint64_t files_max = limits->unpacked_bytes_max;
     return (struct stream_limits){
@@ -76,89 +75,34 @@ static void unpack_fini(struct unpack *unpack)
     tar_free(unpack->tar);
 }
 
-/* Copies the root's mode and owner from the lower layers, as for any implied directory. */
-static int set_root_metadata(struct unpack *unpack, struct error *error)
+int layer_unpack_stream(struct unpack *unpack, struct stream *stream, struct error *error)
 {
-    struct stat status;
-    int layer_fd = -1;
-    const struct layer_directories *implied_context = unpack->implied_context;
-    if (rootfs_lookup(implied_context->below_fds, implied_context->below_count, ".", &status,
-                      &layer_fd) != ROOTFS_DIRECTORY)
-        return 0;
-    if (fchown(unpack->root_fd, status.st_uid, status.st_gid) < 0 ||
-        fchmod(unpack->root_fd, status.st_mode & 07777) < 0)
-        return error_set_errno(error, errno,
-                               "cannot set the mode and owner of the layer's root directory");
-    return 0;
-}
-
-static int unpack_all(struct unpack *unpack, struct error *error)
-{
-    if (set_root_metadata(unpack, error) < 0 || unpack_entries(unpack, error) < 0 ||
-        set_directory_times(unpack, error) < 0)
-        return -1;
+    unpack->parent_fd = -1;
+    unpack->tar = tar_new(stream, TAR_END_OPTIONAL);
+    bool is_unpacked = unpack_entries(unpack, error) == 0 &&
+                       set_directory_times(unpack, error) == 0 &&
+                       tar_drain(unpack->tar, error) == 0;
     if (!unpack->has_root)
-        buf_append(&unpack->implied_context->implied, ".", 2);
-    return tar_drain(unpack->tar, error);
+        buf_append(unpack->implied, ".", 2);
+    unpack_fini(unpack);
+    return is_unpacked ? 0 : -1;
 }
 
-static int unpack_stream(struct stream *stream, const char *file_digest, int dir_fd,
-                         struct layer_directories *implied_context,
-                         const struct image_limits *limits, uint64_t *bytes_left,
-                         struct layer_info *ret_info, struct image_strings *warnings,
+int layer_unpack_archive(int fd, int dir_fd, struct buf *implied, const struct image_limits *limits,
                          struct error *error)
 {
-    bool is_plain = stream_format_of(stream) == STREAM_PLAIN;
-    struct digest *digest = is_plain ? NULL : digest_new();
-    struct unpack unpack = {
-        .root_fd = dir_fd,
-        .implied_context = implied_context,
-        .limits = limits,
-        .bytes_left = bytes_left,
-        .warnings = warnings,
-        .parent_fd = -1,
-        .tar = tar_new(stream, digest, TAR_END_OPTIONAL),
-    };
-    int result = unpack_all(&unpack, error);
-    if (result == 0) {
-        if (is_plain)
-            memcpy(unpack.info.diff_id, file_digest, strlen(file_digest) + 1);
-        else
-            digest_take(digest, unpack.info.diff_id);
-        *ret_info = unpack.info;
-    }
-    unpack_fini(&unpack);
-    digest_free(digest);
-    return result;
-}
-
-int layer_unpack(int fd, const char *file_digest, int dir_fd,
-                 struct layer_directories *implied_context, const struct image_limits *limits,
-                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
-                 struct error *error)
-{
     struct stream *stream = NULL;
-    struct stream_limits stream_limits = stream_limits_of(limits);
-    if (stream_new(fd, &stream_limits, &stream, error) < 0)
-        return -1;
-    int result = unpack_stream(stream, file_digest, dir_fd, implied_context, limits, bytes_left,
-                               ret_info, warnings, error);
-    stream_free(stream);
-    return result;
-}
-
-int layer_unpack_archive(int fd, int dir_fd, struct layer_directories *implied_context,
-                         const struct image_limits *limits, struct error *error)
-{
-    struct stream *stream = NULL;
-    struct stream_limits stream_limits = stream_limits_of(limits);
-    struct layer_info info;
+    struct stream_limits stream_limits = layer_stream_limits(limits);
     struct image_strings warnings = {.items = NULL};
     uint64_t bytes_left = limits->unpacked_bytes_max;
+    struct unpack unpack = {.root_fd = dir_fd,
+                            .implied = implied,
+                            .limits = limits,
+                            .bytes_left = &bytes_left,
+                            .warnings = &warnings};
     if (stream_new_for_archive(fd, &stream_limits, &stream, error) < 0)
         return -1;
-    int result = unpack_stream(stream, "", dir_fd, implied_context, limits, &bytes_left, &info,
-                               &warnings, error);
+    int result = layer_unpack_stream(&unpack, stream, error);
     image_strings_fini(&warnings);
     stream_free(stream);
     return result;
@@ -168,8 +112,8 @@ int layer_diff_id(int fd, const struct image_limits *limits,
                   char ret_diff_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     struct stream *stream = NULL;
-    struct stream_limits stream_limits = stream_limits_of(limits);
-    if (stream_new(fd, &stream_limits, &stream, error) < 0)
+    struct stream_limits stream_limits = layer_stream_limits(limits);
+    if (stream_new_sandboxed(fd, &stream_limits, &stream, error) < 0)
         return -1;
     struct digest *digest = digest_new();
     const uint8_t *data = NULL;

@@ -112,7 +112,8 @@ static int apply_directory(struct unpack *unpack, int dir_fd, const struct layer
     int fd = -1;
     int result = path->base[0] == '\0'
                      ? (fd = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0))
-                     : layer_directory_open(dir_fd, path->base, true, &fd, error);
+                     : layer_directory_open(unpack, dir_fd, unpack->parent_real, path->base, true,
+                                            &fd, error);
     if (path->base[0] == '\0' && fd < 0)
         return error_set_errno(error, errno, "cannot open the layer's root directory");
     unpack->has_root = unpack->has_root || path->base[0] == '\0';
@@ -208,7 +209,7 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
 /* Applies the whiteout ".wh.x", which hides x only in the lower layers (layer.md "Whiteouts"). If
  * this layer has a file x, that already hides them. If it has a directory x, the directory becomes
  * opaque. */
-static int apply_whiteout(int dir_fd, const char *name, struct error *error)
+static int apply_whiteout(struct unpack *unpack, int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
     if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
@@ -221,12 +222,7 @@ static int apply_whiteout(int dir_fd, const char *name, struct error *error)
                                "cannot create an overlayfs whiteout for a deleted file");
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "cannot stat a file in the unpacked layer");
-    if (!S_ISDIR(status.st_mode))
-        return 0;
-    fd_auto_t fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
-    if (fd < 0)
-        return error_set_errno(error, errno, "cannot open a directory");
-    return layer_set_opaque(fd, error);
+    return S_ISDIR(status.st_mode) ? layer_set_opaque(unpack, unpack->parent_real, name, error) : 0;
 }
 
 static int apply_special(struct unpack *unpack, const struct layer_path *path, int dir_fd,
@@ -234,13 +230,13 @@ static int apply_special(struct unpack *unpack, const struct layer_path *path, i
 {
     if (strcmp(path->base, WHITEOUT_OPAQUE) == 0) {
         if (unpack->parent_real[0] != '\0')
-            return layer_set_opaque(dir_fd, error);
+            return layer_set_opaque(unpack, unpack->parent_real, "", error);
         /* Record the opaque flag in the layer's info, because overlayfs ignores it on a layer's
          * root directory. */
         unpack->info.is_root_opaque = true;
         return 0;
     }
-    return apply_whiteout(dir_fd, path->base + WHITEOUT_PREFIX_BYTES, error);
+    return apply_whiteout(unpack, dir_fd, path->base + WHITEOUT_PREFIX_BYTES, error);
 }
 
 static int apply_node(struct unpack *unpack, int dir_fd, const struct layer_path *path,

@@ -1,5 +1,6 @@
 /* Internals of layer unpacking, shared by layer.c (the tar loop), layer_path.c (entry paths),
- * layer_entry.c (files, links, whiteouts) and layer_meta.c (owner, mode, attributes, times). */
+ * layer_entry.c (files, links, whiteouts), layer_meta.c (owner, mode, attributes, times) and
+ * layer_worker.c (the process that runs them). */
 #ifndef SHOAL_IMAGE_LAYER_INTERNAL_H
 #define SHOAL_IMAGE_LAYER_INTERNAL_H
 
@@ -12,7 +13,9 @@
 #include "format/tar_reader.h"
 #include "image/store.h"
 #include "layer.h"
+#include "rootfs.h"
 #include "string_list.h"
+#include "worker/worker.h"
 
 /* A sanitized tar path with no leading slash and no ".", ".." or empty component. `text` is
  * "parent/base", "base" or "" (the root), and `base` points into it. */
@@ -29,8 +32,10 @@ struct layer_directory {
 
 struct unpack {
     int root_fd;
-    struct layer_directories *implied_context;
-    bool has_root; /* The tar had an entry for the root. */
+    struct worker_channel *parent; /* NULL in the builder, which needs no worker. */
+    bool has_lower_layers;
+    struct buf *implied; /* See `struct layer_directories`. */
+    bool has_root;       /* The tar had an entry for the root. */
     const struct image_limits *limits;
     uint64_t *bytes_left;
     struct layer_info info;
@@ -46,6 +51,24 @@ struct unpack {
     size_t directories_bytes; /* At most LAYER_DIRECTORIES_BYTES_MAX. */
 };
 
+/* Defined in layer.c. */
+struct stream_limits layer_stream_limits(const struct image_limits *limits);
+/* Unpacks a tar in this process. The caller fills `unpack` up to `warnings`. */
+int layer_unpack_stream(struct unpack *unpack, struct stream *stream, struct error *error);
+
+/* Defined in layer_worker.c. The worker has no privileges for these, and asks its parent. */
+struct layer_lower {
+    enum rootfs_found found;
+    struct stat status;
+    char target[PATH_MAX]; /* Of a link. */
+};
+/* Looks up a path that the layer lacks in the lower layers that are visible there. */
+int layer_find_lower(struct unpack *unpack, const char *path, struct layer_lower *ret_lower,
+                     struct error *error);
+/* Makes `name` in `parent`, a path without links, hide the lower layers. Either may be "". */
+int layer_set_opaque(struct unpack *unpack, const char *parent, const char *name,
+                     struct error *error);
+
 /* Defined in layer_path.c. */
 int layer_path_parse(const struct image_limits *limits, const char *name,
                      struct layer_path *ret_path, struct error *error);
@@ -57,11 +80,10 @@ bool layer_path_is_inside_whiteout(const struct layer_path *path);
 int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error);
 /* Closes the cached descriptor of the parent directory. */
 void layer_parent_forget(struct unpack *unpack);
-/* Opens directory `name` in `dir_fd`, creating it if necessary. If it replaces a whiteout of the
- * same layer, it becomes opaque so that lower layers stay hidden. */
-int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd,
-                         struct error *error);
-int layer_set_opaque(int dir_fd, struct error *error);
+/* Opens directory `name` in `dir_fd`, whose path is `parent`, creating it if necessary. If it
+ * replaces a whiteout of the same layer, it becomes opaque so that lower layers stay hidden. */
+int layer_directory_open(struct unpack *unpack, int dir_fd, const char *parent, const char *name,
+                         bool replace, int *ret_fd, struct error *error);
 bool layer_is_whiteout(const struct stat *status);
 
 /* layer_resolve.c: opens a directory, following symbolic links and creating missing components.

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "files.h"
@@ -61,17 +60,6 @@ bool layer_is_whiteout(const struct stat *status)
     return S_ISCHR(status->st_mode) && status->st_rdev == makedev(0, 0);
 }
 
-int layer_set_opaque(int dir_fd, struct error *error)
-{
-    if (fsetxattr(dir_fd, "trusted.overlay.opaque", "y", 1, 0) == 0)
-        return 0;
-    if (errno == ENOTSUP)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "the image store's file system does not support extended attributes "
-                         "(ramfs?); put the data directory on tmpfs, ext4, xfs or btrfs");
-    return error_set_errno(error, errno, "cannot mark a layer directory as opaque for overlayfs");
-}
-
 void layer_parent_forget(struct unpack *unpack)
 {
     fd_close(unpack->parent_fd);
@@ -95,33 +83,30 @@ static int remove_obstacle(int dir_fd, const char *name, bool replace, struct er
     return whiteout ? 1 : 0;
 }
 
-static int open_new(int dir_fd, const char *name, bool opaque, int *ret_fd, struct error *error)
+static int open_new(int dir_fd, const char *name, int *ret_fd, struct error *error)
 {
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0)
         return error_set_errno(error, errno,
                                "cannot open a newly created directory in the unpacked layer");
-    int result = 0;
     /* Set the mode explicitly, because mkdir() applies the umask. */
-    if (fchmod(fd, 0755) < 0)
-        result = error_set_errno(error, errno, "cannot set the mode of the extracted file");
-    if (result == 0 && opaque)
-        result = layer_set_opaque(fd, error);
-    if (result < 0) {
+    if (fchmod(fd, 0755) < 0) {
         fd_close(fd);
-        return -1;
+        return error_set_errno(error, errno, "cannot set the mode of the extracted file");
     }
     *ret_fd = fd;
     return 0;
 }
 
-int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd,
-                         struct error *error)
+int layer_directory_open(struct unpack *unpack, int dir_fd, const char *parent, const char *name,
+                         bool replace, int *ret_fd, struct error *error)
 {
     int opaque = 0;
     for (int attempt = 0; attempt < 2; attempt++) {
         if (mkdirat(dir_fd, name, 0755) == 0)
-            return open_new(dir_fd, name, opaque > 0, ret_fd, error);
+            return opaque > 0 && layer_set_opaque(unpack, parent, name, error) < 0
+                       ? -1
+                       : open_new(dir_fd, name, ret_fd, error);
         if (errno != EEXIST)
             return error_set_errno(error, errno, "cannot create a directory in the unpacked layer");
         int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);

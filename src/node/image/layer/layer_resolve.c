@@ -10,7 +10,6 @@
 
 #include "files.h"
 #include "layer_internal.h"
-#include "rootfs.h"
 
 /* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
 #define RESTARTS_MAX 40
@@ -22,7 +21,6 @@ struct resolver {
     char done[PATH_MAX]; /* "" for the root. */
     char rest[PATH_MAX];
     int fd;
-    bool lower_visible; /* No directory on the path hides the lower layers. */
     unsigned int restarts_count;
 };
 
@@ -33,7 +31,6 @@ static int begin(struct resolver *resolver, struct error *error)
                          "the layer entry's path has too many symbolic links");
     fd_close(resolver->fd);
     resolver->done[0] = '\0';
-    resolver->lower_visible = true;
     resolver->fd = files_open_beneath(resolver->unpack->root_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     return resolver->fd < 0
                ? error_set_errno(error, errno, "cannot open the layer's root directory")
@@ -55,15 +52,8 @@ static int restart(struct resolver *resolver, const char *from, size_t from_byte
     return begin(resolver, error);
 }
 
-static int follow(struct resolver *resolver, int layer_fd, const char *path, struct error *error)
+static int follow(struct resolver *resolver, const char *target, struct error *error)
 {
-    char target[PATH_MAX];
-    int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
-    ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
-    fd_close(fd);
-    if (size < 0)
-        return error_set_errno(error, errno, "cannot read the symbolic link");
-    target[size] = '\0';
     return restart(resolver, resolver->done, target[0] == '/' ? 0 : strlen(resolver->done), target,
                    error);
 }
@@ -75,25 +65,24 @@ static int create_directory(struct resolver *resolver, const char *name, const c
                             struct error *error)
 {
     struct unpack *unpack = resolver->unpack;
-    struct stat status;
-    int layer_fd = -1;
+    struct layer_lower lower = {.found = ROOTFS_NOTHING};
     int next_fd = -1;
-    enum rootfs_found found = ROOTFS_NOTHING;
-    if (resolver->lower_visible)
-        found = rootfs_lookup(unpack->implied_context->below_fds,
-                              unpack->implied_context->below_count, path, &status, &layer_fd);
-    if (found == ROOTFS_LINK)
-        return follow(resolver, layer_fd, path, error);
-    if (layer_directory_open(resolver->fd, name, false, &next_fd, error) < 0)
+    if (unpack->has_lower_layers && layer_find_lower(unpack, path, &lower, error) < 0)
         return -1;
-    if (found == ROOTFS_DIRECTORY && (fchown(next_fd, status.st_uid, status.st_gid) < 0 ||
-                                      fchmod(next_fd, status.st_mode & 07777) < 0)) {
+    if (lower.found == ROOTFS_LINK)
+        return follow(resolver, lower.target, error);
+    if (layer_directory_open(unpack, resolver->fd, resolver->done, name, false, &next_fd, error) <
+        0)
+        return -1;
+    if (lower.found == ROOTFS_DIRECTORY &&
+        (fchown(next_fd, lower.status.st_uid, lower.status.st_gid) < 0 ||
+         fchmod(next_fd, lower.status.st_mode & 07777) < 0)) {
         fd_close(next_fd);
         return error_set_errno(
             error, errno, "cannot set the mode and owner of the layer entry's parent directory");
     }
-    buf_append(&unpack->implied_context->implied, path, strlen(path) + 1);
-    if (unpack->implied_context->implied.overflowed) {
+    buf_append(unpack->implied, path, strlen(path) + 1);
+    if (unpack->implied->overflowed) {
         fd_close(next_fd);
         return error_set(error, ERROR_LIMIT, "the layer has too many directories");
     }
@@ -120,14 +109,17 @@ static int enter(struct resolver *resolver, const char *name, struct error *erro
         if (resolver->restarts_count != restarts_count)
             return 0; /* `create_directory` followed a link and restarted at the root. */
     } else if (S_ISLNK(status.st_mode)) {
-        return follow(resolver, resolver->unpack->root_fd, path, error);
+        char target[PATH_MAX];
+        return rootfs_read_link(resolver->fd, name, target, error) < 0
+                   ? -1
+                   : follow(resolver, target, error);
     } else {
         int next_fd = -1;
-        if (layer_directory_open(resolver->fd, name, false, &next_fd, error) < 0)
+        if (layer_directory_open(resolver->unpack, resolver->fd, resolver->done, name, false,
+                                 &next_fd, error) < 0)
             return -1;
         fd_close(resolver->fd);
         resolver->fd = next_fd;
-        resolver->lower_visible = resolver->lower_visible && !rootfs_is_opaque(next_fd);
     }
     memcpy(resolver->done, path, (size_t)size + 1);
     return 0;

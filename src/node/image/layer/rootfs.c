@@ -119,6 +119,17 @@ enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const
     return S_ISLNK(mode) ? ROOTFS_LINK : ROOTFS_OTHER;
 }
 
+int rootfs_read_link(int dir_fd, const char *path, char ret_target[static PATH_MAX],
+                     struct error *error)
+{
+    fd_auto_t fd = files_open_beneath(dir_fd, path, O_PATH, 0);
+    ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", ret_target, PATH_MAX - 1);
+    if (size < 0)
+        return error_set_errno(error, errno, "cannot read the symbolic link");
+    ret_target[size] = '\0';
+    return 0;
+}
+
 /* Reads the symbolic link `path` and prepends its target to `rest`. Afterward, `rest` is relative
  * to the root. */
 static int follow(int layer_fd, const char *path, const char *parent, char *rest,
@@ -126,12 +137,8 @@ static int follow(int layer_fd, const char *path, const char *parent, char *rest
 {
     char target[PATH_MAX];
     char joined[PATH_MAX];
-    int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
-    ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
-    fd_close(fd);
-    if (size < 0)
-        return error_set_errno(error, errno, "cannot read the symbolic link");
-    target[size] = '\0';
+    if (rootfs_read_link(layer_fd, path, target, error) < 0)
+        return -1;
     int joined_bytes =
         snprintf(joined, sizeof(joined), "%s/%s/%s", target[0] == '/' ? "" : parent, target, rest);
     if (joined_bytes < 0 || (size_t)joined_bytes >= sizeof(joined))

@@ -3,6 +3,7 @@
 #ifndef SHOAL_IMAGE_LAYER_ROOTFS_H
 #define SHOAL_IMAGE_LAYER_ROOTFS_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
@@ -23,6 +24,8 @@ enum rootfs_found { ROOTFS_NOTHING, ROOTFS_DIRECTORY, ROOTFS_LINK, ROOTFS_OTHER 
  * and `ret_layer_fd` refer to the topmost layer that has it. */
 enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const char *path,
                                 struct stat *ret_status, int *ret_layer_fd);
+int rootfs_read_link(int dir_fd, const char *path, char ret_target[static PATH_MAX],
+                     struct error *error);
 /* Returns true if this layer directory hides the lower layers. */
 bool rootfs_is_opaque(int dir_fd);
 

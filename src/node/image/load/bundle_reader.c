@@ -1,4 +1,5 @@
-/* Fills a bundle from a tar stream. */
+/* Fills a bundle with the entries that a worker finds in an archive. The files are written and
+ * hashed here, so that the worker cannot lie about a digest. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -7,8 +8,6 @@
 #include "base/memory.h"
 #include "bundle_internal.h"
 #include "files.h"
-#include "format/decompress.h"
-#include "format/tar_reader.h"
 #include "image/digest.h"
 #include "os/file.h"
 
@@ -116,57 +115,51 @@ static int put_link(struct bundle *bundle, const char *name, const char *target,
     return 0;
 }
 
-static int copy_entry(struct bundle *bundle, struct copy *copy, struct tar *tar,
+static int copy_entry(struct bundle *bundle, struct copy *copy, struct worker_channel *channel,
                       struct error *error)
 {
     while (true) {
-        const void *data = NULL;
-        size_t size_bytes = 0;
-        uint64_t offset_bytes = 0;
-        if (tar_read(tar, &data, &size_bytes, &offset_bytes, error) < 0)
-            return -1;
-        if (size_bytes == 0)
+        struct bytes piece;
+        int type = worker_receive(channel, BUNDLE_MESSAGE_BYTES_MAX, &piece, error);
+        if (type != BUNDLE_DATA)
+            return type < 0 ? -1 : worker_reject(error);
+        if (piece.size_bytes == 0)
             return 0;
-        if (offset_bytes != copy->size_bytes)
-            return error_set(error, ERROR_UNSUPPORTED,
-                             "sparse files are not supported in an image archive");
-        if (copy_add(bundle, copy, data, size_bytes, error) < 0)
+        if (copy_add(bundle, copy, piece.data, piece.size_bytes, error) < 0)
             return -1;
     }
 }
 
-static int add_entry(struct bundle *bundle, struct tar *tar, struct archive_entry *entry,
-                     struct error *error)
+static int add_entry(struct bundle *bundle, struct worker_channel *channel, int type,
+                     struct bytes body, struct error *error)
 {
     char name[BUNDLE_NAME_BYTES_MAX];
-    const char *path = archive_entry_pathname(entry);
-    if (path == NULL || bundle_normalize(path, name, error) < 0)
-        return path == NULL ? error_set(error, ERROR_CORRUPT, "an archive entry has no name") : -1;
-    if (archive_entry_hardlink(entry) != NULL)
-        return put_link(bundle, name, archive_entry_hardlink(entry), false, error);
-    if (archive_entry_filetype(entry) == AE_IFLNK && archive_entry_symlink(entry) != NULL)
-        return put_link(bundle, name, archive_entry_symlink(entry), true, error);
-    if (archive_entry_filetype(entry) != AE_IFREG)
-        return 0;
+    const char *path = (const char *)body.data;
+    if (bundle_normalize(path, name, error) < 0)
+        return -1;
+    if ((type == BUNDLE_HARD_LINK || type == BUNDLE_SYMBOLIC_LINK) &&
+        strlen(path) < body.size_bytes)
+        return put_link(bundle, name, path + strlen(path) + 1, type == BUNDLE_SYMBOLIC_LINK, error);
+    if (type != BUNDLE_FILE)
+        return type == BUNDLE_OTHER ? 0 : worker_reject(error);
     struct copy copy = {.fd = -1};
     int result = copy_begin(bundle, &copy, error);
     if (result == 0)
-        result = copy_entry(bundle, &copy, tar, error);
+        result = copy_entry(bundle, &copy, channel, error);
     if (result == 0)
         result = copy_end(bundle, &copy, name, error);
     copy_fini(&copy);
     return result;
 }
 
-static int add_entries(struct bundle *bundle, struct tar *tar, struct error *error)
+static int add_entries(struct bundle *bundle, struct worker_channel *channel, struct error *error)
 {
     for (uint32_t entries = 0; entries <= bundle->files_max; entries++) {
-        struct archive_entry *entry = NULL;
-        if (tar_next(tar, &entry, error) < 0)
-            return -1;
-        if (entry == NULL)
-            return tar_drain(tar, error);
-        if (add_entry(bundle, tar, entry, error) < 0)
+        struct bytes body;
+        int type = worker_receive(channel, BUNDLE_MESSAGE_BYTES_MAX, &body, error);
+        if (type < 0 || type == WORKER_DONE)
+            return type;
+        if (add_entry(bundle, channel, type, body, error) < 0)
             return -1;
     }
     return error_set(error, ERROR_LIMIT, "the archive has more than %u entries", bundle->files_max);
@@ -175,17 +168,12 @@ static int add_entries(struct bundle *bundle, struct tar *tar, struct error *err
 int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
                        struct error *error)
 {
-    struct stream *stream = NULL;
-    struct stream_limits stream_limits = {
-        .input_bytes_max = limits->archive_bytes_max,
-        .output_bytes_max = limits->archive_bytes_max,
-        .ratio_max = limits->compression_ratio_max,
-    };
-    if (stream_new(fd, &stream_limits, &stream, error) < 0)
-        return error_prefix(error, "image archive");
-    struct tar *tar = tar_new(stream, NULL, TAR_END_NEEDED);
-    int result = add_entries(bundle, tar, error);
-    tar_free(tar);
-    stream_free(stream);
+    struct worker_process worker = {.pid = 0};
+    const struct worker_options options = {
+        .kind = &bundle_worker, .request = WORKER_BYTES_OF(*limits), .input_fd = fd};
+    int result = worker_start(&options, &worker, error);
+    if (result == 0)
+        result = add_entries(bundle, &worker.channel, error);
+    worker_stop(&worker);
     return result < 0 ? error_prefix(error, "image archive") : 0;
 }

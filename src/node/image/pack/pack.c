@@ -206,12 +206,6 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
     return result;
 }
 
-static bool is_opaque(int fd)
-{
-    char value = '\0';
-    return fgetxattr(fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
-}
-
 /* Writes the directory's own entry and queues its contents. */
 static int enter_directory(struct packer *packer, int dir_fd, const char *name, struct error *error)
 {
@@ -231,7 +225,7 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
     if (add_attributes(packer, path, error) < 0 ||
         tar_writer_begin(packer->writer, &entry, error) < 0)
         return -1;
-    if (is_opaque(fd) &&
+    if (rootfs_is_opaque(fd) &&
         add_whiteout(packer, packer->path, level->path_bytes, ".wh..opq", error) < 0)
         return -1;
     return list_names(packer, fd, &level->names, error);
@@ -322,7 +316,7 @@ bool image_is_archive(int fd)
         .input_bytes_max = UINT64_MAX, .output_bytes_max = UINT64_MAX, .ratio_max = UINT32_MAX};
     if (lseek(fd, 0, SEEK_SET) < 0 || stream_new_for_archive(fd, &limits, &stream, &ignored) < 0)
         return false;
-    struct tar *tar = tar_new(stream, NULL, TAR_END_OPTIONAL);
+    struct tar *tar = tar_new(stream, TAR_END_OPTIONAL);
     bool found = tar_next(tar, &entry, &ignored) == 0 && entry != NULL;
     tar_free(tar);
     stream_free(stream);
@@ -331,12 +325,8 @@ bool image_is_archive(int fd)
 
 int image_unpack_archive(int fd, int dir_fd, struct buf *ret_implied, struct error *error)
 {
-    struct layer_directories implied_context = {.below_count = 0};
+    buf_auto_t unwanted = BUF_INIT;
     const struct image_load_options options = store_options(NULL);
-    int result = layer_unpack_archive(fd, dir_fd, &implied_context, &options.limits, error);
-    if (ret_implied != NULL)
-        *ret_implied = implied_context.implied;
-    else
-        buf_fini(&implied_context.implied);
-    return result;
+    return layer_unpack_archive(fd, dir_fd, ret_implied != NULL ? ret_implied : &unwanted,
+                                &options.limits, error);
 }
