@@ -40,15 +40,18 @@ elapsed() {
     printf '%d.%02d' $((us / 1000000)) $((us % 1000000 / 10000))
 }
 
-# await SECONDS COMMAND...: repeats COMMAND until it succeeds, discarding its output. Returns 1 on timeout.
+# await SECONDS COMMAND...: repeats COMMAND until it succeeds, discarding its output. Returns 1 if an attempt that
+# began after SECONDS fails. An earlier attempt proves nothing about the deadline, however late it ends.
 await() {
-    local -i until_us=$((${EPOCHREALTIME/[.,]/} + $1 * 1000000)) await_pause_ms=50
+    local -i await_began_us=${EPOCHREALTIME/[.,]/} await_pause_ms=50
+    local -i until_us=$((await_began_us + $1 * 1000000))
     shift
     while ! "$@" >/dev/null 2>&1; do
-        ((${EPOCHREALTIME/[.,]/} < until_us)) || return 1
+        ((await_began_us < until_us)) || return 1
         sleep "${await_pause_ms}e-3"
         # Polling is most of the CPU time of a test, so tests back off. Benchmarks keep the short pause.
         ((await_pause_ms >= ${AWAIT_PAUSE_MAX_MS:-50})) || await_pause_ms+=50
+        await_began_us=${EPOCHREALTIME/[.,]/}
     done
 }
 
