@@ -99,7 +99,7 @@ spec:
       securityContext: {runAsUser: 1000}
 YAML
     expect_soon 20 "the pod has succeeded" eval '[[ $(pods m1 ".items[0].status.phase") == Succeeded ]]'
-    log=$(machine_exec m1 shoal logs view)
+    log=$(final_log m1 view)
     expect_match "log" 'uid=1000 dir=/tmp greeting=hello .*host=view' "$log"
     expect_match "log" 'CapEff:.0000000000000000' "$log"
     expect_match "log" 'NoNewPrivs:.1' "$log"

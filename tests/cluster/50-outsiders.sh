@@ -63,7 +63,7 @@ spec:
       command: [/bin/sh, -c, 'for a in $(machine_address m1) $(machine_address m2); do nc -w 2 \$a 7600 </dev/null; echo "ended with \$?"; done']
 YAML
     expect_soon 20 "the pod has ended" eval '[[ $(pods m1 ".items[0].status.phase") == Succeeded ]]'
-    expect_equal "what nc says" "nc: timed out ended with 1 nc: timed out ended with 1" "$(machine_exec m1 shoal logs knocks | tr '\n' ' ' | sed 's/ $//')"
+    expect_equal "what nc says" "nc: timed out ended with 1 nc: timed out ended with 1" "$(final_log m1 knocks | tr '\n' ' ' | sed 's/ $//')"
     machine_exec m1 shoal delete pod knocks
     then_clean
 }

@@ -5,7 +5,6 @@
 # Runs one pod with an fsGroup, volume subpaths, both lifecycle hooks, and a gRPC probe. The probe's server is a shell
 # that responds to each request with a single DATA frame with the status SERVING.
 case_a_pod_has_its_group_its_directories_and_its_hooks() {
-    local said
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -51,8 +50,7 @@ spec:
       preStop: {exec: {command: [/bin/sh, -c, 'echo stopping >>/host/said']}}
 YAML
     await_ready m1 1
-    said=$(machine_exec m3 shoal logs parts | tr '\n' ';')
-    expect_equal "what it sees" "1000 2000;2000 /fast/x;2000 /own/x;one file;parts;" "$said"
+    expect_log "what it sees" '^1000 2000;2000 /fast/x;2000 /own/x;one file;parts;$' m3 parts
     machine_exec m1 shoal delete pod/parts configmap/parts
     expect_equal "the hooks" "started parts;stopping;INT;" "$(machine_exec m2 cat /tmp/hooks/said | tr '\n' ';')"
     machine_exec m2 rm -r /tmp/hooks
@@ -203,8 +201,9 @@ spec:
     volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /secret}, {name: open, mountPath: /open}]
 YAML
     await_ready m1 1
-    expect_equal "what it sees" "0;secret;open;0;0;" "$(machine_exec m3 shoal logs own | tr '\n' ';')"
+    expect_log "what it sees" '^0;secret;open;0;0;$' m3 own
     expect_equal "who somebody is that enters" 0 "$(machine_exec m1 shoal exec own -- id -u)"
+    expect_soon 20 "its shell has become sleep" machine_exec m2 pgrep -fx "sleep 2222"
     uid=$(machine_exec m2 sh -c 'stat -c %u "/proc/$(pgrep -fx "sleep 2222")"')
     ((uid >= 1879048192)) || fail "its root is user $uid on the machine"
     machine_exec m1 shoal delete pod/own secret/own configmap/own

@@ -132,7 +132,7 @@ case_a_volume_moves_with_its_data() {
     expect_match "the answer" "persistentvolumeclaim/diary moved to $other" "$said"
     expect_soon 20 "the pod finds its data" diary_says 2
     expect_equal "the new machine" "$other" "$(diary_node)"
-    expect_match "the owner of its files" "1000 +2000 .*/data/diary" "$(machine_exec m1 shoal logs deploy/diary)"
+    expect_log "the owner of its files" "1000 +2000 .*/data/diary" m1 deploy/diary
     expect_match "the volume's machine" "$other" "$(machine_exec m2 shoal get pv -o jsonpath='{.items[0].spec.nodeAffinity.required.nodeSelectorTerms[0].matchExpressions[0].values[0]}')"
     machine_exec m3 shoal delete deployment/diary pvc/diary
     then_clean

@@ -43,7 +43,8 @@ case_a_deleted_application_is_restored_with_its_volume() {
 
     machine_exec m1 shoal exec deployment/diary -- sh -c 'echo mistake >>/data/diary' </dev/null
     machine_exec m2 shoal volume restore diary --backup latest --replace
-    diary_says 2 m2 || fail "the pod does not have the restored data"
+    expect_equal "Ready pods after the restore" 1 "$(pods_ready m2)"
+    expect_soon 20 "the pod has the restored data" diary_says 2 m2
     machine_exec m2 shoal delete pod --all
     expect_soon 60 "the next pod has the writes since the restore" diary_says 3
     machine_exec m3 shoal backup disable

@@ -91,7 +91,8 @@ case_a_directory_is_converted_with_one_restart_and_a_restore_keeps_the_file_syst
     expect_match "the Event" "Converting .*because the PVC asks for one" "$(machine_exec m1 shoal get events)"
     machine_exec m1 shoal volume snapshot books copy
     machine_exec m1 shoal volume restore books --from copy --replace
-    _books_is m1 "btrfs start start start" || fail "the restored volume is a directory"
+    expect_equal "Ready pods after the restore" 1 "$(pods_ready m1)"
+    expect_soon 20 "the restored volume has its file system" _books_is m1 "btrfs start start start"
     machine_exec m1 shoal delete deployment/books pvc/books pvc/copy
     then_clean
 }

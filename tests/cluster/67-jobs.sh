@@ -29,8 +29,8 @@ case_a_job_finishes_each_index_once() {
     expect_match "columns" "sum +(Complete +)?4/4" "$(k m4 get jobs)"
     expect_equal "four pods" 4 "$(pods m5 '.items | length')"
     name=$(pods m5 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "3") | .metadata.name')
-    expect_equal "a finished pod's log" "part 3: 300" "$(machine_exec m2 shoal logs "$name")"
-    expect_match "logs by job" "part [0-3]: " "$(k m1 logs job/sum)"
+    expect_equal "a finished pod's log" "part 3: 300" "$(final_log m2 "$name")"
+    expect_match "logs by job" "part [0-3]: " "$(k m1 logs job/sum)" # The log is final.
     k m2 delete job sum
     then_clean
 }
@@ -45,7 +45,7 @@ case_a_job_fails_as_it_says() {
     k m3 wait --for=condition=failed job/broken job/fatal job/late --timeout=60s
     expect_equal "reasons" "BackoffLimitExceeded PodFailurePolicy DeadlineExceeded" \
         "$(k m4 get jobs broken fatal late -o 'jsonpath={.items[*].status.conditions[0].reason}')"
-    expect_equal "the log of what failed" "sorry" "$(k m5 logs job/broken)"
+    expect_equal "the log of what failed" "sorry" "$(k m5 logs job/broken)" # The log is final.
     expect_soon 10 "what was late is stopped" _is_gone_pod m1 late
     expect_match "why nothing runs" "the Job has finished" "$(machine_exec m1 shoal why job/late)"
     expect_soon 20 "what is over goes by itself" _is_gone_pod m1 brief
@@ -100,7 +100,7 @@ case_a_gang_finds_its_master() {
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/training.yaml"
     machine_exec m2 shoal wait job/training --for=condition=Complete --timeout=60s ||
         fail "$(machine_exec m2 shoal describe pods; machine_exec m2 shoal status)"
-    log=$(machine_exec m3 shoal logs "$(pods m3 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "0") | .metadata.name')" | sort)
+    log=$(final_log m3 "$(pods m3 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "0") | .metadata.name')" | sort)
     expect_equal "who came to the master" $'worker 1 of 4\nworker 2 of 4\nworker 3 of 4' "$log"
     expect_equal "machines that took part" 4 "$(pods m3 '[.items[].spec.nodeName] | unique | length')"
     machine_exec m1 shoal delete job training

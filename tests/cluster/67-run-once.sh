@@ -18,7 +18,7 @@ END
     expect_soon 10 "the shell has set its trap" machine_exec m2 shoal exec kept -- pidof sleep
     machine_exec m2 shoal drain m4 --force
     expect_soon 20 "the pod has failed" eval '[[ $(_result_of kept) == "Failed 7 EvictionByEvictionAPI" ]]'
-    expect_equal "its log" bye "$(machine_exec m3 shoal logs kept)"
+    expect_equal "its log" bye "$(final_log m3 kept)"
     machine_exec m1 shoal uncordon m4
     kubectl_start
     k m1 patch pod kept --type merge -p '{"metadata": {"finalizers": null}}'

@@ -13,7 +13,7 @@ case_a_cronjob_runs_when_asked() {
     machine_exec m2 shoal create job now --from cronjob/nightly-training
     machine_exec m5 shoal create job again --from cronjob/nightly-training
     k m3 wait --for=condition=complete job/now job/again --timeout=60s
-    expect_match "its log" "epoch 3: loss 0.3" "$(machine_exec m4 shoal logs job/now)"
+    expect_match "its log" "epoch 3: loss 0.3" "$(final_log m4 job/now)"
     machine_exec m1 shoal set image cronjob/thing main=shoal.example/busybox:2
     expect_equal "its image" "shoal.example/busybox:2" \
         "$(k m2 get cronjob thing -o 'jsonpath={.spec.jobTemplate.spec.template.spec.containers[0].image}')"

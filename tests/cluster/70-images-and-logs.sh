@@ -39,7 +39,7 @@ case_a_broken_image_archive_is_refused() {
 }
 
 case_logs_come_from_any_peer_and_can_be_followed() {
-    local node asker lines
+    local node asker lines count
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -57,10 +57,14 @@ YAML
     asker=m1
     [[ $node != m1 ]] || asker=m2
     expect_soon 10 "$asker shows the log of the pod on $node" eval "machine_exec $asker shoal logs counter | grep -x 'line 5'"
-    expect_match "log" 'to-stderr' "$(machine_exec "$asker" shoal logs counter -c main)"
-    lines=$(machine_exec "$asker" timeout 3 shoal logs -f counter | grep '^line ' || true)
+    expect_log "log" to-stderr "$asker" counter -c main
+    machine_spawn "$asker" follow shoal logs -f counter
+    expect_soon 20 "the log is followed" grep -x 'line 5' "$(machine_log "$asker" follow)"
+    count=$(($(grep -c '^line ' "$(machine_log "$asker" follow)") + 20))
+    expect_soon 30 "later lines arrive" grep -x "line $count" "$(machine_log "$asker" follow)"
+    machine_signal "$asker" follow KILL
+    lines=$(grep '^line ' "$(machine_log "$asker" follow)")
     expect_equal "followed lines have no gap" "$(seq -f 'line %g' "$(wc -l <<<"$lines")")" "$lines"
-    (($(wc -l <<<"$lines") >= 20)) || fail "only $(wc -l <<<"$lines") lines in 3 s"
     expect_fail 1 machine_exec m1 shoal logs nosuchpod
     machine_exec m1 shoal delete pod counter
     then_clean
@@ -87,10 +91,11 @@ spec:
 YAML
     await_ready m1 3
     expect_soon 20 "all lines of all pods" eval '[[ $(machine_exec m2 shoal logs deployment/choir -c main | grep -c "^\[pod/choir-.*/main\] line [0-9]*$") == 900 ]]'
+    expect_soon_equal 20 "lines of both containers" 903 eval 'machine_exec m3 shoal logs deploy/choir | wc -l'
     machine_exec m3 shoal logs deploy/choir --timestamps --prefix=false >"$MACHINES_DIR/shared/merged"
-    expect_equal "lines of both containers" 903 "$(wc -l <"$MACHINES_DIR/shared/merged")"
+    expect_equal "lines with timestamps" 903 "$(wc -l <"$MACHINES_DIR/shared/merged")"
     LC_ALL=C sort -c -k1,1 "$MACHINES_DIR/shared/merged"
-    expect_equal "the last of each" "3" "$(machine_exec m4 shoal logs -l app=choir -c main --tail 1 | grep -c 'line 300$')"
+    expect_soon_equal 20 "the last of each" 3 eval 'machine_exec m4 shoal logs -l app=choir -c main --tail 1 | grep -c "line 300$"'
     expect_fail 1 machine_exec m4 shoal logs -l app=choir --max-log-requests 5
     expect_match "too many" "6 containers match" "$output"
     # A followed log picks up new pods, and the logs of deleted pods stay readable.
@@ -99,12 +104,12 @@ YAML
     pod=$(pods m1 '.items[0].metadata.name')
     machine_exec m1 shoal delete pod "$pod"
     expect_soon 30 "a new one joins" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 4 ]]'
-    expect_equal "the log of one that is gone" "line 300" "$(machine_exec m2 shoal logs "$pod" -c main --tail 1)"
+    expect_equal "the log of one that is gone" "line 300" "$(final_log m2 "$pod" -c main --tail 1)"
     expect_soon 20 "its lines are in the history" eval '[[ $(machine_exec m3 shoal logs deployment/choir -c other --since 1h) == *"$pod/other] low voice"* ]]'
     kubectl_start "${KUBECTL:-}"
     expect_equal "and by the API" "low voice" "$(k m3 get --raw "/api/v1/namespaces/default/pods/$pod/log?container=other")"
-    expect_equal "kubectl, all pods" "3" "$(k m4 logs -l app=choir -c other --prefix | grep -c 'low voice')"
-    expect_equal "kubectl, since a time" "" "$(k m4 logs deployment/choir -c other --since-time="$(date -u -d '+1 hour' +%FT%TZ)" | grep -v ^Found)"
+    expect_soon_equal 20 "kubectl, all pods" 3 eval 'k m4 logs -l app=choir -c other --prefix | grep -c "low voice"'
+    expect_equal "kubectl, since a time" "" "$(k m4 logs deployment/choir -c other --since-time="$(date -u -d '+1 hour' +%FT%TZ)" | grep -v ^Found)" # The log is final.
     machine_exec m5 bash -c 'kill $(cat /run/follow.pid)'
     machine_exec m1 shoal delete deployment choir
     then_clean

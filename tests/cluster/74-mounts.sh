@@ -29,7 +29,8 @@ spec:
     volumeMounts: [{name: model, mountPath: /model}, {name: model, mountPath: /users, subPath: etc/passwd}]
 YAML
     await_ready m1 1
-    expect_equal "what it reads" "root:x:0:0:root:/root:/bin/sh;nginx;read-only;" "$(machine_exec m3 shoal logs reader | tr '\n' ';')"
+    expect_log "what it reads" '^root:x:0:0:root:/root:/bin/sh;nginx;read-only;$' m3 reader
+    expect_soon 20 "its shell has become sleep" machine_exec m5 pgrep -fx "sleep 4444"
     machine_signal m5 agent KILL
     cluster_agent_start m5
     machine_exec m5 shoal image prune

@@ -42,7 +42,7 @@ _reach_compare() {
     wait $!
     expect_soon 60 "both pods have told what they reach" _reach_has_ended >&2
     for name in plain tracer; do
-        machine_exec m1 shoal logs "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$dir/shoal.$name"
+        final_log m1 "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$dir/shoal.$name"
         expect_match "what $name tells" 'call 0' "$(<"$dir/shoal.$name")" >&2
         comm -23 "$dir/shoal.$name" "$dir/docker.$name" |
             { grep -vxE -f <(grep -vE '^(#|$)' "$SHOAL_ROOT/tests/cluster/isolation-allowed") || true; } | sed "s/^/$name: /"
@@ -93,7 +93,7 @@ YAML
 {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 95}]}
 JSON
     expect_soon 60 "it starts" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 1 ]]'
-    expect_match "its log" "can't create directory '/new': Operation not supported" "$(machine_exec m1 shoal logs confined)"
+    expect_log "its log" "can't create directory '/new': Operation not supported" m1 confined
     machine_exec m3 rm -r /var/lib/shoal/seccomp
     expect_match "who enters it" "Operation not supported" "$(machine_exec m5 shoal exec confined -- mkdir /other 2>&1 || true)"
     echo copied >"$MACHINES_DIR/shared/copied"

@@ -29,3 +29,17 @@ expect_soon() {
     shift 2
     await "$seconds" "$@" || fail "not within $seconds s: $what"
 }
+
+# expect_soon_equal SECONDS WHAT EXPECTED COMMAND...
+# expect_soon_match SECONDS WHAT REGEX COMMAND...
+# Retry the command until it prints that. Its exit status is ignored. A failure shows its last output.
+expect_soon_equal() { _expect_soon_that expect_equal "$@"; }
+expect_soon_match() { _expect_soon_that expect_match "$@"; }
+_expect_soon_that() {
+    local last_output=''
+    await "$2" _output_passes "$1" "${@:4}" || "$1" "after $2 s, $3" "$4" "$last_output"
+}
+_output_passes() {
+    last_output=$("${@:3}" </dev/null)
+    ("$1" '' "$2" "$last_output")
+}

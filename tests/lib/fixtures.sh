@@ -55,6 +55,14 @@ clear_scratch_files() {
     find "$MACHINES_DIR/shared" -mindepth 1 -xdev -delete
 }
 
+# expect_log WHAT REGEX VIA ARGUMENT...: waits until the output of `shoal logs ARGUMENT...` matches, with a semicolon in
+# place of each newline. A container is Ready before it has printed anything.
+expect_log() { expect_soon_match 30 "$1" "$2" _log_in_one_line "${@:3}"; }
+_log_in_one_line() { machine_exec "$1" shoal logs "${@:2}" | tr '\n' ';'; }
+
+# final_log VIA ARGUMENT...: prints the log of a container that has exited. It must be complete without waiting.
+final_log() { machine_exec "$1" shoal logs "${@:2}"; }
+
 # then_clean: waits until the deleted pods and their processes are gone.
 then_clean() { await_no_pods m1; }
 
