@@ -123,7 +123,7 @@ spec:
 YAML
     expect_soon 40 "it was restarted twice" eval '(( $(pods m1 ".items[0] | restarts") >= 2 ))'
     expect_soon 10 "it waits" eval '[[ $(pods m1 ".items[0].status.containerStatuses[0].state.waiting.reason") == CrashLoopBackOff ]]'
-    expect_match "describe" 'CrashLoopBackOff' "$(machine_exec m3 shoal describe pod fails)"
+    expect_soon_match 20 "describe" 'CrashLoopBackOff' machine_exec m3 shoal describe pod fails
     machine_exec m1 shoal delete pod fails
     then_clean
 }
@@ -145,6 +145,7 @@ spec:
 YAML
     expect_soon 20 "the pod has failed" eval '[[ $(pods m1 ".items[0].status.phase") == Failed ]]'
     expect_equal "reason" OOMKilled "$(pods m1 '.items[0].status.containerStatuses[0].state.terminated.reason')"
+    await_replication
     expect_match "describe" 'OOMKilled' "$(machine_exec m5 shoal describe pod eater)"
     machine_exec m1 shoal delete pod eater
     then_clean

@@ -61,6 +61,7 @@ case_network_policies_are_kept() {
     await_ready m1 6
     expect_equal "without a policy" 2 "$(admitted outsider db)"
     db_policy | machine_exec m3 shoal apply -f -
+    await_replication
     expect_soon 5 "outsiders are kept out" eval '[[ $(admitted outsider db) == 0 ]]'
     expect_equal "who may, may" 2 "$(admitted web db)"
     expect_equal "the database begins nothing" 0 "$(admitted db outsider)"
@@ -151,6 +152,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     _service_to gossip "$(machine_address m2)" 7600 30760
     _service_to tunnel "$(machine_address m2)" 7601 30761
     _service_to victim "$victim" 8080 30808
+    await_replication
     expect_soon 5 "a Service leads to the victim" _tenant_connects "$(machine_address m1)" 30808
 
     # Try the ports of the nodes themselves.

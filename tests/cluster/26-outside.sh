@@ -46,6 +46,7 @@ spec:
 YAML
     await_ready m1 1
     asker=$(pods m1 '.items[0].status.podIP')
+    await_replication
     expect_match "what is missing" "no EndpointSlice with the label kubernetes.io/service-name: db" \
         "$(machine_exec m2 shoal describe service db)"
     kubectl_start
@@ -56,6 +57,7 @@ metadata: {name: db}
 subsets: [{addresses: [{ip: $(machine_address m6)}], ports: [{name: sql, port: 8080}]}]
 YAML
     _outside_answers "$asker"
+    await_replication
     expect_match "a slice is made of them" "^db-0 +IPv4 +8080 +$(machine_address m6) " "$(k m3 get endpointslices --no-headers | grep ^db)"
     k m3 delete endpoints db
     expect_soon 5 "nobody is there" eval '[[ $(asked get db:5432/) != seen* ]]'

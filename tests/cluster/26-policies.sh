@@ -135,6 +135,7 @@ YAML
     done
     await_ready m1 3
 
+    await_replication
     here=$(pods m1 '[.items[] | select(.metadata.labels.app == "echo").spec.nodeName] | first')
     there=$(comm -23 <(cluster_names | sort) <(pods m1 '.items[] | select(.metadata.labels.app == "echo").spec.nodeName' | sort) | head -1)
     port=$(service_get m1 here '.spec.ports[0].nodePort')

@@ -78,6 +78,7 @@ spec:
   ports: [{name: http, port: 80}, {name: api, port: 6443}]
 YAML
     await_ready m1 3
+    await_replication
     address=$(service_get m2 web .spec.clusterIP)
     port=$(service_get m3 web '.spec.ports[0].nodePort')
     for name in m1 m4; do
@@ -95,10 +96,12 @@ YAML
     _net_check_names_a_pair
     kubectl_start
     expect_match "expose" "service/exposed exposed" "$(k m2 expose deployment web --name exposed --port 80 --target-port 8080)"
+    await_replication
     expect_match "kubectl describes it" "Endpoints: +([0-9.]+:8080,?){3}" "$(k m3 describe service exposed)"
     k m4 delete service exposed
     # Applying the manifest again preserves the allocated values.
     machine_exec m3 shoal get service web -o yaml | machine_exec m4 shoal apply -f -
+    await_replication
     expect_equal "the same address" "$address $port" "$(service_get m5 web '.spec | "\(.clusterIP) \(.ports[0].nodePort)"')"
     machine_exec m1 shoal delete service web front empty
     expect_soon 5 "the port of the machine is closed" eval '! machine_exec m6 curl -sS -m 2 "http://$(machine_address m5):$port/" </dev/null 2>/dev/null'

@@ -34,7 +34,7 @@ case_an_ingress_host_belongs_to_one_namespace() {
     machine_exec m1 shoal create namespace blue
     kubeconfig_make red --role edit --namespace red
     tenant_service old ClusterIP | machine_exec m1 shoal apply -f -
-    expect_soon 10 "m5 has the namespaces" machine_exec m5 shoal get namespace blue
+    await_replication
 
     # Each side of a partition accepts the host. Afterward the older Ingress has it everywhere.
     machines_part m1 m2

@@ -74,6 +74,7 @@ spec:
     - host: lost.example
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: shpo, port: {number: 80}}}}]}
 YAML
+    await_replication
     output=$(machine_exec m3 shoal describe ingress secure)
     expect_match "what is wrong" "Service shpo does not exist.*Secret shop-tls does not exist" "${output//$'\n'/ }"
     expect_match "status says so" "ingress/secure: Service shpo does not exist" "$(machine_exec m3 shoal status)"
@@ -111,6 +112,7 @@ YAML
 }
 _a_service_waits_for_port_80() {
     late_service nobody | machine_exec m1 shoal apply -f -
+    await_replication
     expect_match "who has it" "host port 80 is used by the Ingresses" "$(machine_exec m3 shoal describe service late)"
     expect_match "as an event" "PortTaken.*is used by the Ingresses" "$(machine_exec m2 shoal get events)"
     _page_everywhere "version 1" || fail "the Service has taken the port"
@@ -118,6 +120,7 @@ _a_service_waits_for_port_80() {
     late_service shop | machine_exec m1 shoal apply -f -
     expect_soon 10 "then the port leads to the Service" _page_everywhere "version 1"
     ingress_shop shoal.example/web:1 2 | machine_exec m1 shoal apply -f -
+    await_replication
     expect_match "the Ingress says so" "host port 80 is used by Service default/late" "$(machine_exec m4 shoal describe ingress shop)"
     machine_exec m1 shoal delete service late
     expect_soon 10 "and back to the Ingresses" _page_everywhere "version 1"
@@ -388,6 +391,7 @@ case_a_failing_canary_is_stopped() {
     expect_soon 15 "the canary is stopped" _canary_is_stopped m4
     expect_soon 5 "every machine has the other version alone" eval \
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
+    await_replication
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
     # The rollout continues with mirrored requests. They also fail, but no client sees the errors.
@@ -430,6 +434,7 @@ YAML
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
     load_begin m6 --keep 200 "${urls[@]}"
     expect_match "set image" "image updated" "$(k m3 set image deployment/site "web=$REGISTRY_HOST/site:2")"
+    await_replication
     expect_match "update" "successfully rolled out" "$(k m4 rollout status deployment/site --timeout=60s)"
     expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"

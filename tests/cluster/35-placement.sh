@@ -52,6 +52,7 @@ case_pods_that_must_be_apart_wait_with_the_reason() {
     spread_web 1 "s|^    spec:\$|    spec:\n      affinity: $rule|; s|replicas: 4|replicas: 6|" | machine_exec m2 shoal apply -f -
     await_ready m1 5
     expect_equal "pods on one machine" 1 "$(most_together)"
+    await_replication
     expect_match "why the sixth waits" 'podAntiAffinity: a conflicting pod has the same kubernetes.io/hostname' \
         "$(machine_exec m4 shoal describe deployment web-1)"
     expect_match "what each node says" $'Slot .*\nNODE +VERDICT.*\nm3 +podAntiAffinity.*Next: the pod starts as soon as' \
@@ -78,6 +79,7 @@ case_an_important_pod_takes_the_place_of_another() {
     spread_web 2 "s|replicas: 4|replicas: 2|; s|cpu: 10m|cpu: ${milli}m|; $class" | machine_exec m3 shoal apply -f -
     expect_soon 15 "the important ones run" eval '[[ $(pods m2 "[.items[] | select(ready and (.metadata.name | startswith(\"web-2\")))] | length") == 2 ]]'
     expect_equal "the others that still run" 3 "$(pods m2 '[.items[] | select(ready and (.metadata.name | startswith("web-1")))] | length')"
+    await_replication
     expect_match "why the others wait" 'not enough cpu' "$(machine_exec m4 shoal why web-1)"
     machine_exec m1 shoal delete deployment web-2
     await_ready m1 5 '' 45 # a pod that is stopped just after its start may use all 30 s of its grace period
@@ -114,6 +116,7 @@ case_a_plan_says_what_apply_then_does() {
     expect_fail 1 machine_exec m1 shoal get deployment web-1
     spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m1 shoal apply -f -
     await_ready m1 5
+    await_replication
     expect_match "the same again" 'would be unchanged.*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal plan -f -)"
     expect_match "another image, and fewer" 'would be changed.*4 pods are replaced.*1 pod stops' "$(spread_web 1 "s|web:1|web:2|" | machine_exec m3 shoal plan -f -)"
     expect_equal "nothing has happened" 5 "$(pods_count m1)"
@@ -132,6 +135,7 @@ case_a_rollout_that_fails_is_told_and_undone() {
     spread_web 1 | machine_exec m1 shoal apply -f - --wait
     expect_soon 10 "the first version is known to work" eval 'k m2 rollout history deployment/web-1 >/dev/null && machine_exec m2 shoal rollout history deployment/web-1 | grep -q complete'
     spread_web 1 "$broken" | machine_exec m1 shoal apply -f -
+    await_replication
     expect_fail 1 k m2 rollout status deployment/web-1 --timeout=60s
     expect_match "what kubectl says" "exceeded its progress deadline" "$output"
     expect_fail 1 machine_exec m3 shoal rollout status deployment/web-1

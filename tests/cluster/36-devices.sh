@@ -41,6 +41,7 @@ case_each_pod_has_devices_of_its_own() {
     for n in 2 3; do accelerators | machine_exec "m$n" sh -c 'mkdir -p /run/cdi && cat > /run/cdi/gpu.json'; done
     accelerated_pods | machine_exec m1 shoal apply -f -
     await_ready m4 4
+    await_replication
     used=$(accelerators_used)
     expect_equal "the devices of four pods" $'m2/0 yes \nm2/1 yes \nm3/0 yes \nm3/1 yes ' "$used"
     expect_match "describe tells which" 'Devices: +example.com/gpu gpu-[01]' "$(machine_exec m5 shoal describe pods)"
@@ -61,6 +62,7 @@ case_each_pod_has_devices_of_its_own() {
     await_no_pods m1
     machine_exec m1 shoal scale deployment train --replicas 6
     await_ready m4 6
+    await_replication
     expect_equal "the devices of six pods" $'m2/0 yes \nm2/0 yes \nm2/1 yes \nm2/1 yes \nm3/0 yes \nm3/1 yes ' "$(accelerators_used)"
     machine_signal m2 agent KILL
     cluster_agent_start m2

@@ -21,8 +21,6 @@ write_on() {
 }
 
 namespaces_on() { machine_exec "$1" shoal get namespaces -o json | jq -r '.items[] | select(.status.phase == "Active").metadata.name' | sort; }
-digest_on() { machine_exec "$1" shoal gossip status -o json | jq -r .digest; }
-digests_agree() { [[ $(for name in $(cluster_names); do digest_on "$name"; done | sort -u | wc -l) == 1 ]]; }
 
 # expect_acknowledged FILE...: checks that every machine reflects all acknowledged creations and deletions.
 expect_acknowledged() {
@@ -78,7 +76,7 @@ case_a_majority_outlives_the_machine_that_took_the_write_and_its_disk() {
     machine_power_off m2
     rm -rf -- "$(machine_dir m2)/disk/var-lib-shoal"
     mkdir -p "$(machine_dir m2)/disk/var-lib-shoal"
-    expect_match "namespaces on m4" precious "$(namespaces_on m4)"
+    expect_soon_match 20 "namespaces on m4" precious namespaces_on m4
     # With two more of the five nodes down there is no majority, and the error reports that.
     machine_power_off m3
     machine_power_off m5
@@ -151,7 +149,7 @@ case_a_full_disk_is_reported_and_survived() {
     expect_soon 5 "it reaches $spare, too" eval '[[ $(namespaces_on "$spare") == *elsewhere* ]]'
     machine_exec "$spare" rm /var/lib/shoal/filler /var/lib/shoal/filler2
     expect_soon 10 "writes are taken again" apply_namespace "$spare" after
-    expect_match "after on m2" after "$(namespaces_on m2)"
+    expect_soon_match 20 "after on m2" after namespaces_on m2
 }
 
 case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
@@ -211,6 +209,7 @@ YAML
     machine_exec m2 shoal state save /tmp/before
     machine_exec m1 shoal delete namespace undo --ack all
     expect_soon 10 "its objects are gone" eval '[[ -z $(machine_exec m2 shoal get secrets,services,deployments,replicasets -A -o name | grep -w "db\|web") ]]'
+    await_replication
     expect_match "the listing" 'undo +secret/db' "$(machine_exec m2 shoal restore /tmp/before --list)"
     expect_match "the restore" 'deployment.apps/web in undo restored' "$(machine_exec m2 shoal restore /tmp/before -n undo)"
     expect_soon 5 "m3 has the Secret" eval '[[ $(machine_exec m3 shoal get secret db -n undo -o json | jq -r ".data.password | @base64d") == sesame ]]'

@@ -33,7 +33,7 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
         machine_signal m3 writer KILL || true
         expect_no_match "writes" failed "$(cat -- "$(machine_log m3 writer)")"
         expect_equal "keys" 1 "$(keys m4 '.keys | length')"
-        expect_equal "confirmed" 5 "$(keys m5 '.keys[0].confirmed | length')"
+        expect_soon_equal 20 "confirmed" 5 keys m5 '.keys[0].confirmed | length'
         [[ $(sealing_key m2) != "$old" ]] || fail "m2 still seals with key $old"
     done
     expect_equal "members held dead on the way" "$before" "$(deaths)"
@@ -106,6 +106,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     before=$(refusals m1 banned)
     machine_exec m1 shoal node ban m5 --reason 'found rooted'
     expect_soon 20 "ten pods on the others" _ready_is m1 10 m5
+    expect_soon 45 "the others agree" digests_agree m1 m2 m3 m4
     expect_equal "m5 as m2 sees it" banned "$(member_state m2 m5)"
     expect_soon 10 "m1 counts what m5 sends" eval '(( $(refusals m1 banned) > before ))'
     expect_match "the list" 'm5 .*found rooted' "$(machine_exec m3 shoal node ban)"
@@ -114,6 +115,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     cluster_agent_start m2
     cluster_await_members m2 4
     expect_equal "m5 as m2 sees it after its restart" banned "$(member_state m2 m5)"
+    expect_soon 45 "the others agree again" digests_agree m1 m2 m3 m4
     before=$(authority m2)
     expect_fail 1 machine_exec m1 shoal key rotate </dev/null
     expect_match "the question" 'Lockout: .*every kubeconfig file stops working.*add --yes' "$output"

@@ -35,7 +35,7 @@ _running_sidecars() {
 }
 
 case_webhooks_and_policies_see_the_pods_of_workloads() {
-    local files=$MACHINES_DIR/shared/injector victim name
+    local files=$MACHINES_DIR/shared/injector victim
     given_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     cp "$SHOAL_ROOT/tests/lib/injector.py" "$files.py"
@@ -43,9 +43,7 @@ case_webhooks_and_policies_see_the_pods_of_workloads() {
         -addext "subjectAltName=IP:$(machine_address m6)" -keyout "$files.key" -out "$files.crt" 2>/dev/null
     machine_spawn m6 injector python3 "$files.py" 8443 "$files.crt" "$files.key"
     _admission_rules "$files.crt" | machine_exec m1 shoal apply -f -
-    for name in m2 m3 m4 m5; do
-        expect_soon 10 "$name has the rules" machine_exec "$name" shoal get validatingadmissionpolicybinding only-web
-    done
+    await_replication
     _web_named web | machine_exec m1 shoal apply -f -
     await_ready m1 3
     expect_equal "sidecars" 3 "$(_running_sidecars)"

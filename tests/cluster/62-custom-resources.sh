@@ -82,6 +82,7 @@ case_custom_resources_work_in_the_cli_and_in_backups() {
     _secret_of_widget "$(_widget_uid)" | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal state save "$backup"
     machine_exec m1 shoal delete validatingwebhookconfiguration widgets
+    await_replication
     machine_exec m3 shoal delete crd widgets.example.com
     expect_soon 20 "the definition is gone" _has_no_definitions m1
     expect_soon 20 "its Secret is gone" _lacks_secret_of_widget m1
@@ -94,6 +95,7 @@ case_custom_resources_work_in_the_cli_and_in_backups() {
     expect_match "restore again" "unchanged" "$(machine_exec m1 shoal restore "$backup" secret/of-widget)"
     expect_match "its status" "^7$" "$(k m1 get widget first -o 'jsonpath={.status.size}')"
     machine_exec m1 shoal delete validatingwebhookconfiguration widgets
+    await_replication
     _widgets | machine_exec m3 shoal delete -f -
     expect_soon 20 "the definition is gone again" _has_no_definitions m1
     expect_soon 20 "its Secret is gone again" _lacks_secret_of_widget m1

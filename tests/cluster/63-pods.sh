@@ -84,6 +84,7 @@ YAML
     expect_soon 20 "both are Ready" eval '[[ $(machine_exec m3 shoal get pod pair) == *"2/2 "*Running* ]]'
     expect_soon 20 "it has failed" eval '[[ $(pods m4 ".items[0].status.phase") == Failed ]]'
     expect_equal "the order" "side;main;main ends;side ends;" "$(machine_exec m2 cat /tmp/pair/said | tr '\n' ';')"
+    await_replication
     expect_equal "the container's own words" "no work left" "$(pods m5 '.items[0].status.containerStatuses[0].state.terminated.message')"
     machine_exec m1 shoal delete pod/pair
     machine_exec m2 rm -r /tmp/pair

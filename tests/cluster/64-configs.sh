@@ -50,6 +50,7 @@ follower_says() { [[ $(machine_exec m3 shoal logs "$(pods m3 '[.items[] | select
 case_a_deployment_restarts_when_its_config_changes() {
     given_cluster
     apply_settings debug
+    await_replication
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: apps/v1
 kind: Deployment
@@ -71,6 +72,7 @@ YAML
     machine_exec m2 shoal apply -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {name: other}, data: {LEVEL: x}}'
     apply_settings quiet
     expect_soon 20 "the variable of the new pod" follower_says quiet
+    await_replication
     expect_equal "restarts" 2 "$(machine_exec m4 shoal get deployment follower -o json | jq .metadata.generation)"
     machine_exec m1 shoal delete deployment/follower configmap/settings configmap/other
     then_clean

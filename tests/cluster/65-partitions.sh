@@ -81,6 +81,7 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_soon 10 "all have it" eval '[[ $(note m5 doomed) == before && $(note m5 shared) == before ]]'
     before=$(conflicts_lost)
     expect_soon 60 "all five vote" eval '[[ $(voters m1) == 5 && $(voters m4) == 5 ]]'
+    await_replication
     machines_part m1 m2
     expect_soon 40 "m1 sees two" _members_are m1 2
     expect_soon 40 "m4 sees three" _members_are m4 3

@@ -13,14 +13,18 @@ case_a_rollout_is_undone_by_any_client() {
     expect_soon 10 "the first revision" _has_revisions m2 1
     machine_exec m2 shoal set image deployment/web web=shoal.example/web:2
     expect_soon 10 "the second revision" _has_revisions m3 2
+    await_replication
     expect_match "kubectl lists them" $'\n1 +<none>\n2 +<none>' "$(k m4 rollout history deployment/web)"
     expect_match "one of them" "shoal.example/web:1" "$(k m5 rollout history deployment/web --revision=1)"
     expect_match "undone" "rolled back" "$(k m1 rollout undo deployment/web)"
+    await_replication
     expect_equal "the image" "shoal.example/web:1" "$(web_image m2)"
     k m3 rollout status deployment/web --timeout=60s
     expect_soon 10 "it is the third now" _is_revision m4 3
+    await_replication
     expect_match "history" "3 .*shoal.example/web:1" "$(machine_exec m5 shoal rollout history deployment web)"
     machine_exec m1 shoal rollout undo deployment web --to-revision 2
+    await_replication
     expect_equal "the image" "shoal.example/web:2" "$(web_image m2)"
     machine_exec m1 shoal rollout status deployment web
     machine_exec m3 shoal delete deployment web
@@ -40,12 +44,14 @@ case_a_daemonset_has_a_history() {
     expect_match "nowhere to go" "no last revision|no revision" "$(k m2 rollout undo daemonset/watch)"
     apply_daemon m2 web:2 5
     expect_soon 30 "the second version" _daemon_runs m3 web:2
+    await_replication
     expect_match "kubectl lists both" $'\n1 +<none>\n2 +<none>' "$(k m4 rollout history daemonset/watch)"
     expect_match "one of them" "shoal.example/web:1" "$(k m5 rollout history daemonset/watch --revision=1)"
     revisions=$(k m1 get controllerrevisions)
     expect_match "as objects" "watch-[a-z0-9]+ +daemonset.apps/watch +2 " "$revisions"
     expect_match "undone" "rolled back" "$(k m3 rollout undo daemonset/watch)"
     expect_soon 30 "the first version again" _daemon_runs m4 web:1
+    await_replication
     expect_match "history" "3 .* 5 .*shoal.example/web:1" "$(machine_exec m5 shoal rollout history daemonset watch)"
     machine_exec m1 shoal rollout undo daemonset watch --to-revision 2
     machine_exec m3 shoal delete daemonset/watch service/watch
@@ -78,6 +84,7 @@ YAML
     kubectl_watch "$watch" configmaps --watch --output-watch-events
     expect_soon 20 "a watch begins" _has_said "ADDED +guarded" "$watch.said"
     k m2 delete configmap guarded --wait=false
+    await_replication
     expect_match "it is marked" "^20" "$(k m3 get configmap guarded -o 'jsonpath={.metadata.deletionTimestamp}')"
     said=$(k m4 patch configmap guarded --type merge -p '{"metadata":{"finalizers":["example.com/guard","b.c/d"]}}' || true)
     expect_match "nobody joins them now" "is being deleted" "$said"

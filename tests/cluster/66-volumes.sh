@@ -48,14 +48,15 @@ YAML
         "$(machine_exec m2 shoal plan -f "$SHOAL_ROOT/examples/database.yaml")"
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
+    await_replication
     expect_equal "a look into it" "seen" "$(machine_exec m2 shoal debug deployment/diary --image shoal.example/busybox:1 -- echo seen)"
     node=$(diary_node)
-    expect_match "the claim" "diary +Bound +pvc-[0-9a-f-]{36} +10Mi +RWO" "$(machine_exec m2 shoal get pvc)"
-    expect_match "the volume" "10Mi +RWO +Delete +Bound +default/diary" "$(machine_exec m2 shoal get pv)"
+    expect_soon_match 20 "the claim" "diary +Bound +pvc-[0-9a-f-]{36} +10Mi +RWO" machine_exec m2 shoal get pvc
+    expect_soon_match 20 "the volume" "10Mi +RWO +Delete +Bound +default/diary" machine_exec m2 shoal get pv
     machine_exec m1 shoal delete pod --all
     expect_soon 20 "its successor finds the data" diary_says 2
     expect_equal "the machine" "$node" "$(diary_node)"
-    expect_match "the list" "diary +$node +10Mi +[0-9.]+[A-Za-z]* +diary-" "$(machine_exec m4 shoal volume list)"
+    expect_soon_match 20 "the list" "diary +$node +10Mi +[0-9.]+[A-Za-z]* +diary-" machine_exec m4 shoal volume list
     other=m1; [[ $node != m1 ]] || other=m2
     machine_power_off "$node"
     expect_soon 30 "the pod waits for its machine" diary_waits "$other" "$node"
@@ -147,6 +148,7 @@ case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
     other="m4"; [[ $node != m4 ]] || other="m3"
+    await_replication
     said=$(! machine_exec "$node" shoal leave --force 2>&1)
     expect_match "the refusal" "only copy of persistentvolumeclaim default/diary" "$said"
 
@@ -179,8 +181,9 @@ case_a_claim_begins_with_the_data_of_a_snapshot() {
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
+    await_replication
     expect_equal "the answer" "persistentvolumeclaim/monday is a copy of diary" "$(machine_exec m5 shoal volume snapshot diary monday)"
-    expect_match "the list" "monday +$node +10Mi +[0-9.]+[A-Za-z]* +- +diary" "$(machine_exec m4 shoal volume list)"
+    expect_soon_match 20 "the list" "monday +$node +10Mi +[0-9.]+[A-Za-z]* +- +diary" machine_exec m4 shoal volume list
     machine_exec m1 shoal delete deployment/diary pvc/diary
     machine_exec m2 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -231,7 +234,7 @@ spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {reque
 YAML
     _photos_pod first photos
     expect_soon 20 "the pod sees the directory of m3" _photos_says first "of m3"
-    expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
+    expect_soon_match 20 "the volume" "photos +10Gi +RWX +Retain +Bound" machine_exec m2 shoal get pv
     # Two PVCs that are created together would compete for the volume at once.
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1

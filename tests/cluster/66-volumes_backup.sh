@@ -29,6 +29,7 @@ case_a_deleted_application_is_restored_with_its_volume() {
     expect_soon 60 "the first pod" diary_says 1
     machine_exec m1 shoal exec deployment/diary -- sh -c 'head -c 1000000 /dev/urandom >/data/noise' </dev/null
     machine_exec m2 shoal backup configure "$storage" --password-file "$MACHINES_DIR/shared/password" --schedule @yearly --force
+    await_replication
     machine_exec m3 shoal backup run
 
     pack=$(find "$storage/volumes" -path '*/data/??/*' -size +500k)

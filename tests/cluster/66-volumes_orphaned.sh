@@ -66,6 +66,7 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
     apply_diary 's/^      terminationGrace/      nodeSelector: {kubernetes.io\/hostname: m2}\n&/'
     expect_soon 20 "a new PVC starts empty" diary_says 1
     expect_soon 10 "its manifest" _diary_has_manifest m2
+    await_replication
     said=$(! machine_exec m3 shoal volume adopt "$old" diary 2>&1)
     expect_match "the refusal" "already has a volume on m2. Use --replace" "$said"
     machine_exec m3 shoal volume adopt "$old" diary --replace
@@ -73,7 +74,7 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
     expect_soon 10 "it stays retained" is_retained "$(diary_volume)"
     expect_soon 10 "the replaced data is kept" volume_is m4 "$(diary_volume)-old-1" Orphaned
     machine_exec m4 shoal volume adopt "$(diary_volume)-old-1" spare
-    expect_match "the new PVC" "spare +Bound .* 10Mi" "$(machine_exec m1 shoal get pvc)"
+    expect_soon_match 20 "the new PVC" "spare +Bound .* 10Mi" machine_exec m1 shoal get pvc
     expect_soon 10 "nothing is orphaned" has_no_orphans
     # A copy that is still marked stale from its adoption would be kept as an orphan after the move.
     expect_soon 10 "the node has reviewed its volumes" _no_manifest_is_stale m2

@@ -30,6 +30,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     _writer_claim ReadWriteOnce | machine_exec m1 shoal apply -f -
     expect_match "a rolling update" "Warning: a rolling update of writer" "$(_writer Deployment | machine_exec m1 shoal apply -f - 2>&1)"
     _expect_start 1 "the first"
+    await_replication
     for change in 'scale deployment/writer --replicas 2' 'autoscale deployment/writer --max 2' 'rollout restart deployment/writer'; do
         # shellcheck disable=SC2086
         expect_fail 1 machine_exec m2 shoal $change </dev/null
@@ -40,6 +41,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     machine_exec m2 shoal delete deployment writer --wait=false
     _writer Deployment 'strategy: {type: Recreate},' | machine_exec m2 shoal apply -f -
     _expect_start 3 "delete, then apply"
+    await_replication
     machine_exec m3 shoal rollout restart deployment/writer
     _expect_start 4 "Recreate"
     node=$(pods m1 '.items[] | select(ready) | .spec.nodeName')
@@ -49,6 +51,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     machine_exec m2 shoal delete deployment writer --wait=false
     _writer ReplicaSet | machine_exec m2 shoal apply -f -
     _expect_start 6 "another workload"
+    await_replication
     machine_exec m2 shoal delete pod --all --wait=false
     _expect_start 7 "a ReplicaSet"
     machine_exec m1 shoal delete replicaset/writer pvc/records

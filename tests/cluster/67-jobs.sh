@@ -26,6 +26,7 @@ case_a_job_finishes_each_index_once() {
         "$(machine_exec m1 shoal plan -f "$SHOAL_ROOT/examples/sum.yaml")"
     sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/sum.yaml" | machine_exec m1 shoal apply -f -
     expect_match "waited for" "condition met" "$(k m3 wait --for=condition=complete job/sum --timeout=60s)"
+    await_replication
     expect_match "columns" "sum +(Complete +)?4/4" "$(k m4 get jobs)"
     expect_equal "four pods" 4 "$(pods m5 '.items | length')"
     name=$(pods m5 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "3") | .metadata.name')
@@ -43,6 +44,7 @@ case_a_job_fails_as_it_says() {
     apply_job late 'activeDeadlineSeconds: 2' 'sleep 1000'
     apply_job brief 'ttlSecondsAfterFinished: 1' 'true'
     k m3 wait --for=condition=failed job/broken job/fatal job/late --timeout=60s
+    await_replication
     expect_equal "reasons" "BackoffLimitExceeded PodFailurePolicy DeadlineExceeded" \
         "$(k m4 get jobs broken fatal late -o 'jsonpath={.items[*].status.conditions[0].reason}')"
     expect_equal "the log of what failed" "sorry" "$(k m5 logs job/broken)" # The log is final.
@@ -100,6 +102,7 @@ case_a_gang_finds_its_master() {
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/training.yaml"
     machine_exec m2 shoal wait job/training --for=condition=Complete --timeout=60s ||
         fail "$(machine_exec m2 shoal describe pods; machine_exec m2 shoal status)"
+    await_replication
     log=$(final_log m3 "$(pods m3 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "0") | .metadata.name')" | sort)
     expect_equal "who came to the master" $'worker 1 of 4\nworker 2 of 4\nworker 3 of 4' "$log"
     expect_equal "machines that took part" 4 "$(pods m3 '[.items[].spec.nodeName] | unique | length')"

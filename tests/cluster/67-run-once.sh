@@ -40,6 +40,7 @@ END
     expect_soon 30 "both run" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 2 ]]'
     waiting=$(pods m1 '.items[].metadata.name | select(startswith("patient"))')
 
+    await_replication
     machine_link_down m4
     expect_soon 20 "the Pod waits" _status_mentions m1 'pod/once.*waiting for unreachable node m4; the pod fails'
     expect_soon 5 "the Job waits" _status_mentions m1 "$waiting.*without a time limit"

@@ -8,13 +8,16 @@ case_a_cronjob_runs_when_asked() {
     kubectl_start
     sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/nightly-training.yaml" | machine_exec m1 shoal apply -f -
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/tests/cluster/kinds/cronjobs.yaml"
+    await_replication
     expect_match "columns" "nightly-training +30 2 \* \* \* +.*False +0 +<none>" "$(k m3 get cronjobs)"
     expect_match "suspended" "thing +0 3 \* \* \* +.*True +0 +<none>" "$(machine_exec m4 shoal get cj)"
     machine_exec m2 shoal create job now --from cronjob/nightly-training
     machine_exec m5 shoal create job again --from cronjob/nightly-training
     k m3 wait --for=condition=complete job/now job/again --timeout=60s
+    await_replication
     expect_match "its log" "epoch 3: loss 0.3" "$(final_log m4 job/now)"
     machine_exec m1 shoal set image cronjob/thing main=shoal.example/busybox:2
+    await_replication
     expect_equal "its image" "shoal.example/busybox:2" \
         "$(k m2 get cronjob thing -o 'jsonpath={.spec.jobTemplate.spec.template.spec.containers[0].image}')"
     expect_match "its jobs" "again.*now" "$(machine_exec m2 shoal get jobs -o name | tr '\n' ' ')"

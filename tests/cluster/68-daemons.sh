@@ -32,6 +32,7 @@ case_each_machine_runs_one_pod_of_a_daemonset() {
     apply_daemon m1 web:1
     expect_soon 20 "one on each machine" _daemons_are m4 web:1 "m1 m2 m3 m4 m5"
     machine_exec m2 shoal uncordon m3
+    await_replication
     expect_equal "its Service has them all" 5 \
         "$(machine_exec m5 shoal get endpoints watch -o json | jq '[.subsets[].addresses[]] | length')"
 
@@ -43,8 +44,10 @@ case_each_machine_runs_one_pod_of_a_daemonset() {
     expect_soon 20 "it gets its pod back" _daemons_are m1 web:1 "m1 m2 m3 m4 m5"
 
     apply_daemon m3 web:2
+    await_replication
     expect_match "rollout" "successfully rolled out" "$(k m4 rollout status daemonset/watch --timeout=40s)"
     expect_equal "all are new" "m1 m2 m3 m4 m5" "$(_daemons m4 web:2)"
+    await_replication
     expect_match "columns" "watch +5 +5 +5 +5 +5 +<none>" "$(k m5 get ds)"
     machine_exec m2 shoal delete daemonset watch
     machine_exec m2 shoal delete service watch

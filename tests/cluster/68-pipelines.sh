@@ -7,9 +7,11 @@ case_a_pipeline_deploys_what_is_good_enough() {
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/pipeline.yaml"
     expect_match "its steps" "test +Succeeded .*accuracy=1.00.*deploy +Succeeded" \
         "$(machine_exec m2 shoal pipeline run prices --name good --wait | tr '\n' ' ')"
+    await_replication
     expect_match "what was deployed" "^price = 3.0[0-9]* \* size \+ " "$(machine_exec m3 shoal pipeline logs good deploy)"
     expect_match "a step that has not changed" "train +Succeeded .*\(reused from good\) .*test +Succeeded" \
         "$(machine_exec m4 shoal pipeline run prices --set least=2 --name bad --wait | tr '\n' ' ')"
+    await_replication
     expect_match "steps reused" "prices +3 +2 +bad +Succeeded +1 " "$(machine_exec m3 shoal pipeline list)"
     expect_match "not good enough" "deploy +Skipped" "$(machine_exec m5 shoal describe pipelinerun bad)"
     expect_match "refused" "no parameter 'last'; did you mean 'least'" "$(machine_exec m1 shoal pipeline run prices --set last=2 2>&1 || true)"
@@ -48,6 +50,7 @@ spec:
         - {name: main, image: 'shoal.example/busybox:1', command: [echo, 'x=$(steps.try.outputs.x) z=$(steps.try.outputs.z)']}
 YAML
     machine_exec m2 shoal pipeline run search --name one --wait
+    await_replication
     expect_equal "the best" "x=2 z=7" "$(machine_exec m3 shoal pipeline logs one use)"
     expect_match "each result" "score=4 x=3 z=5" "$(machine_exec m4 shoal describe pipelinerun one)"
     machine_exec m1 shoal delete pipeline search
@@ -60,17 +63,20 @@ case_a_pipeline_hands_on_files() {
     given_cluster
     machine_exec m1 shoal apply -f - <"$SHOAL_ROOT/examples/files.yaml"
     expect_match "its steps" "show +Succeeded" "$(machine_exec m2 shoal pipeline run words --name one --wait | tr '\n' ' ')"
+    await_replication
     expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(machine_exec m3 shoal pipeline logs one show | xargs)"
     digest=$(machine_exec m4 shoal get pipelinerun one -o 'jsonpath={.status.steps[0].outputs.files}')
     expect_match "the digest of its files" "^sha256:" "$digest"
     _files_are_private "$digest"
     machine_exec m1 shoal pipeline run words --name two --wait
+    await_replication
     expect_equal "the same files have the same digest" "$digest" \
         "$(machine_exec m5 shoal get pipelinerun two -o 'jsonpath={.status.steps[0].outputs.files}')"
     machine_exec m1 shoal apply -f - <<<"$deep_files"
     expect_match "files that cannot be kept" "step dig failed: .*nested deeper than" "$(machine_exec m1 shoal pipeline run deep --wait 2>&1 || true)"
     machine_exec m1 shoal delete pipeline deep
     machine_exec m1 shoal delete pipelinerun one
+    await_replication
     expect_equal "files of a run that is there" 2 "$(_files_known m2)"
     machine_exec m1 shoal delete pipeline words
     expect_soon 10 "files go with the last run" _knows_no_files m3

@@ -27,6 +27,7 @@ YAML
     expect_soon 20 "a new one beside them" _frontends_are m4 "web:1 web:1 web:1 web:2"
     machine_exec m5 shoal delete pod "$(pods m5 '[.items[] | select(image == "shoal.example/web:1")][0].metadata.name')" --now
     expect_soon 20 "another one in place of an old one" _frontends_are m1 "web:1 web:1 web:2 web:2"
+    await_replication
     expect_match "status" "replicaset.apps/frontend +4/4" "$(machine_exec m2 shoal status)"
     # Orphaned pods survive restarts of their agents, and a new ReplicaSet adopts them.
     before=$(pods_table m1)

@@ -41,6 +41,7 @@ case_members_of_a_statefulset_keep_their_names() {
     kubectl_start
     apply_members m1 3 web:1
     expect_match "rollout" 'complete: 3 new pods' "$(k m2 rollout status statefulset/db --timeout=30s)"
+    await_replication
     expect_equal "members" 'db-0=1 db-1=1 db-2=1' "$(_members m3)"
     expect_match "columns" 'db +3/3 +' "$(k m4 get sts)"
     expect_equal "index and name" 'db-2 2' \
@@ -51,6 +52,7 @@ case_members_of_a_statefulset_keep_their_names() {
     expect_soon 20 "the last member alone is new" _members_run m1 'db-0=1 db-1=1 db-2=2'
     apply_members m4 3 web:2
     expect_soon 30 "all are new" _members_run m1 'db-0=2 db-1=2 db-2=2'
+    await_replication
     k m5 rollout undo statefulset/db
     expect_soon 30 "all are as before" _members_run m1 'db-0=1 db-1=1 db-2=1'
     k m3 scale statefulset db --replicas=1
@@ -105,6 +107,7 @@ case_members_of_a_statefulset_find_their_own_data_again() {
     given_cluster
     apply_diarists 2 Retain
     expect_soon 20 "the second member" _wrote db-1 db-1
+    await_replication
     expect_equal "the volume that users see" data-db-1 \
         "$(pods m4 '.items[] | select(.metadata.name == "db-1").spec.volumes[0].persistentVolumeClaim.claimName')"
     machine_exec m4 shoal delete pod db-0 db-1
@@ -137,6 +140,7 @@ case_a_statefulset_is_created_again_around_its_running_pods() {
     await_ready m1 3
     before=$(_pod_starts m1)
     manifests=$(machine_exec m1 shoal get statefulsets -o json | jq '.items |= map(del(.status) | .metadata |= {name})')
+    await_replication
     machine_exec m3 shoal delete statefulset db web --cascade=orphan
     expect_soon 20 "the StatefulSets are gone" eval '[[ -z $(machine_exec m1 shoal get statefulsets -o name) ]]'
     node=$(_node_of m1 web-0)

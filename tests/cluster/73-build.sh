@@ -32,6 +32,7 @@ case_an_image_is_built_and_runs_anywhere() {
     make_context "$context"
     told=$(machine_exec m1 shoal image build -t shoal.example/built:1 "$context")
     expect_match "the end" '^built shoal.example/built:1 sha256:' "$(tail -n 1 <<<"$told")"
+    await_replication
     expect_equal "what it writes on another machine" $'hello from builder\napp\nworld' \
         "$(machine_exec m4 shoal run shoal.example/built:1)"
     expect_equal "owner, and what is gone" $'12:34\ngone' \

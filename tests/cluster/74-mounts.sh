@@ -83,6 +83,7 @@ spec:
     volumeMounts: [{name: own, mountPath: /own, mountPropagation: HostToContainer}]
 YAML
     await_ready m1 2
+    await_replication
     expect_soon 10 "the other container sees it" eval '[[ $(machine_exec m3 shoal exec driver -c user -- cat /own/a/film) == film ]]'
     expect_equal "another pod" film "$(machine_exec m3 shoal exec reader -- cat /disks/a/film)"
     expect_equal "mounts on the machine" 1 "$(mounts_of m2 disk-of-driver)"

@@ -26,6 +26,7 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'echo hello; mkdir -p /tmp; exec httpd -f -h /tmp']}
 YAML
     _user shoal wait pod/box --for=condition=Ready --timeout=60s
+    await_replication
     expect_equal "kubectl reads the merged file" pod/box "$(_user /tmp/user/kubectl --context shoal/m2 get pods -o name)"
     expect_soon 20 "logs of several pods" eval '_user shoal logs -l app=box | grep hello'
     head -c 10000000 /dev/urandom >"$bytes"

@@ -10,14 +10,18 @@ case_kubectl_works_at_any_agent() {
     cp -- "$SHOAL_ROOT/examples/web.yaml" "$MACHINES_DIR/shared/web.yaml"
     expect_match "apply" "deployment.apps/web created" "$(k m1 apply -f "$MACHINES_DIR/shared/web.yaml")"
     expect_match "status" "successfully rolled out" "$(k m2 rollout status deployment/web --timeout=60s)"
+    await_replication
     expect_match "columns" "web +10/10 +10 +10" "$(k m3 get deployments)"
     expect_match "set image" "image updated" "$(k m4 set image deployment/web web=shoal.example/web:2)"
     expect_match "scale" "scaled" "$(k m5 scale deployment web --replicas=3)"
+    await_replication
     k m1 rollout status deployment/web --timeout=60s
+    await_replication
     expect_match "wide" "shoal.example/web:2" "$(k m2 get deployment web -o wide)"
     expect_match "top pods" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+Mi" "$(k m3 top pods)"
     expect_match "top nodes" "m5 +[0-9]+m +[0-9]+% +[0-9]+Mi" "$(k m4 top nodes)"
     expect_match "autoscale" "autoscaled" "$(k m5 autoscale deployment web --min=3 --max=4 --cpu-percent=70)"
+    await_replication
     expect_match "its target" "Deployment/web .*/70% +3 +4" "$(k m1 get hpa)"
     expect_match "no more" "deleted" "$(k m2 delete hpa web)"
     expect_match "shoal top" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+m +[0-9]+Mi" "$(machine_exec m2 shoal top pods)"
@@ -42,6 +46,7 @@ case_access_has_roles_and_can_be_revoked() {
     kubeconfig_make viewer --role view
     kubeconfig_make shop --role edit --namespace shop --ttl 1h
     expect_match "made" "namespace/shop created" "$(k m2 create namespace shop)"
+    await_replication
     for name in m1 m3 m5; do
         expect_match "view lists" "m1 +Ready" "$(k_as viewer "$name" get nodes --no-headers)"
         expect_match "view writes not" 'User "viewer" cannot create' "$(k_as viewer "$name" create configmap x || true)"
@@ -78,9 +83,11 @@ case_kubectl_makes_secrets_and_configs() {
     expect_equal "value" "open-sesame" "$(k m4 get secret db -o 'jsonpath={.data.password}' | base64 -d)"
     expect_match "tls" "secret/web created" "$(k m3 create secret tls web --cert="$files/cert.pem" --key="$files/key.pem")"
     expect_match "login" "secret/login created" "$(k m4 create secret docker-registry login --docker-server=registry.lan --docker-username=me --docker-password=x)"
+    await_replication
     expect_match "types" 'db +Opaque +2 .*login +kubernetes.io/dockerconfigjson +1 .*web +kubernetes.io/tls +2 ' "$(k m5 get secrets | tr '\n' ' ')"
     k m1 create secret generic db --from-literal=password=changed --dry-run=client -o yaml | grep -v creationTimestamp >"$files/db.yaml"
     expect_match "apply" "secret/db configured" "$(k m1 apply -f "$files/db.yaml")"
+    await_replication
     expect_match "apply again" "secret/db unchanged" "$(k m2 apply -f "$files/db.yaml")"
     k m3 delete configmap/conf secret/db secret/web secret/login
     then_clean
@@ -93,6 +100,7 @@ case_the_python_client_deploys_on_three_machines() {
     expect_match "python" "created tutorial with 3 replicas" \
         "$(machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" python3 "$MACHINES_DIR/shared/deploy.py" 2>&1)"
     await_ready m2 3
+    await_replication
     expect_equal "machines" 3 "$(pods m3 '[.items[].spec.nodeName] | unique | length')"
     k m4 delete deployment tutorial
     then_clean
@@ -105,6 +113,7 @@ case_a_machine_is_drained_and_keeps_its_marks() {
     k m2 scale deployment thing --replicas=5
     await_ready m1 5
     expect_match "label" "labeled" "$(k m3 label node m4 disk=ssd)"
+    await_replication
     expect_match "drain" "node/m4 (drained|evicted)" "$(k m5 drain m4 --ignore-daemonsets --timeout=60s)"
     await_ready m2 5 m4
     expect_match "events" "Killing .*Stopping the pod" "$(k m3 get events)"

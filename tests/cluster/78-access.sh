@@ -69,6 +69,7 @@ case_a_program_in_a_pod_uses_the_api_as_its_service_account() {
     expect_soon 60 "it lists its namespace's pods" _reports "pods: reporter"
     expect_soon 10 "and nothing else" _reports "nodes: 403"
     expect_soon 10 "also by name" _reports "by name: 1"
+    await_replication
     expect_match "can-i" "^yes" "$(k m4 auth can-i list pods --as system:serviceaccount:default:reporter)"
     expect_match "can-i not" "^no" "$(k m4 auth can-i delete pods --as system:serviceaccount:default:reporter || true)"
     { _reporter && echo --- && _reporting_pod; } | machine_exec m1 shoal delete -f -
@@ -83,6 +84,7 @@ case_a_token_of_a_service_account_opens_every_member_until_the_account_is_delete
     k m2 create rolebinding ci --clusterrole=view --serviceaccount=default:ci
     token=$(machine_exec m3 curl -s --unix-socket /run/shoal/shoal.sock -d '{"spec":{"expirationSeconds":600}}' \
         http://shoal/api/v1/namespaces/default/serviceaccounts/ci/token | jq -r .status.token)
+    await_replication
     for name in m1 m5; do
         expect_equal "$name" 200 "$(_status_of "$token" "$name" /api/v1/namespaces/default/pods)"
         expect_equal "another namespace at $name" 403 "$(_status_of "$token" "$name" /api/v1/namespaces/kube-system/pods)"

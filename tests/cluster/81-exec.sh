@@ -17,6 +17,7 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'mkdir -p /tmp; exec httpd -f -p 127.0.0.1:80 -h /tmp']}
 YAML
     machine_exec m1 shoal wait pod/box --for=condition=Ready --timeout=60s
+    await_replication
     machine_exec m2 shoal exec box -- sh -c 'exit 7' || code=$?
     expect_equal "exit code" 7 "$code"
     expect_match "no such program" 'exec "bash": no such file' "$(machine_exec m2 shoal exec box bash 2>&1 || true)"
@@ -86,6 +87,7 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh], stdin: true, tty: true}
 YAML
     machine_exec m1 shoal wait pod/console --for=condition=Ready --timeout=60s
+    await_replication
     # Window sizes and keystrokes use separate streams, so the shell waits for the new size. When the terminal
     # disconnects abruptly, the shell keeps running and keeps its state.
     _terminal m2 shoal attach -it console >/dev/null <<'STEPS'
@@ -140,6 +142,7 @@ spec:
   volumes: [{name: data, emptyDir: {}}]
 YAML
     machine_exec m1 shoal wait pod/box --for=condition=Ready --timeout=60s
+    await_replication
     mkdir -p "$dir/site/deep"
     head -c 5000000 /dev/urandom >"$dir/site/deep/bytes"
     printf 'exit 7\n' >"$dir/site/run"
@@ -172,6 +175,7 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'mkdir -p /tmp/www; echo inside >/tmp/www/index.html; exec httpd -f -p 127.0.0.1:80 -h /tmp/www']}
 YAML
     machine_exec m1 shoal wait pod/sealed --for=condition=Ready --timeout=60s
+    await_replication
     expect_equal "its network" "inside" "$(machine_exec m2 shoal debug sealed --image shoal.example/busybox:1 -- wget -qO- 127.0.0.1)"
     expect_equal "its files and processes" "inside" "$(machine_exec m3 shoal debug sealed --image shoal.example/busybox:1 --target main -- cat /proc/1/root/tmp/www/index.html)"
     _terminal m4 shoal debug -it sealed --image shoal.example/busybox:1 --target main >/dev/null <<'STEPS'
@@ -182,6 +186,7 @@ end 3
 STEPS
     expect_match "no such image" "nosuch" "$(machine_exec m5 shoal debug sealed --image shoal.example/nosuch:1 2>&1 || true)"
     kubectl_start "${KUBECTL:-}"
+    await_replication
     expect_equal "seen anywhere" "debugger-1 debugger-2 debugger-3" "$(k m5 get pod sealed -o 'jsonpath={.status.ephemeralContainerStatuses[*].name}')"
     expect_equal "its own container is still meant" "inside" "$(machine_exec m2 shoal exec sealed cat /tmp/www/index.html)"
     expect_equal "what is piped in has an end" "piped" "$(echo 'echo piped' |
@@ -217,6 +222,7 @@ spec:
   containers: [{name: main, image: shoal.example/busybox:1}]
 YAML
     machine_exec m1 shoal wait pod/site --for=condition=Ready --timeout=60s
+    await_replication
     head -c 3000000 /dev/urandom >"$bytes"
     machine_exec m1 shoal exec -i site -- sh -c 'cat >/tmp/page' <"$bytes"
     for name in m1 m2; do

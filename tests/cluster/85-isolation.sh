@@ -88,6 +88,7 @@ spec:
 YAML
     expect_soon 20 "it says what it waits for" eval \
         'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-mkdir.json: not found in /var/lib/shoal/seccomp"'
+    await_replication
     expect_match "why" "not found in" "$(machine_exec m4 shoal why pod/confined)"
     machine_exec m3 sh -c 'mkdir -p /var/lib/shoal/seccomp/profiles && cat >/var/lib/shoal/seccomp/profiles/no-mkdir.json' <<'JSON'
 {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 95}]}
@@ -95,6 +96,7 @@ JSON
     expect_soon 60 "it starts" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 1 ]]'
     expect_log "its log" "can't create directory '/new': Operation not supported" m1 confined
     machine_exec m3 rm -r /var/lib/shoal/seccomp
+    await_replication
     expect_match "who enters it" "Operation not supported" "$(machine_exec m5 shoal exec confined -- mkdir /other 2>&1 || true)"
     echo copied >"$MACHINES_DIR/shared/copied"
     machine_exec m5 shoal cp "$MACHINES_DIR/shared/copied" confined:/tmp/copied

@@ -55,6 +55,19 @@ clear_scratch_files() {
     find "$MACHINES_DIR/shared" -mindepth 1 -xdev -delete
 }
 
+# digests_agree [NAME...]: succeeds if these nodes, by default all, have the same state and the same live members.
+digests_agree() {
+    local name status first='' pattern='"digest": *"([0-9a-f]+)".*"view": *"([0-9a-f]+)"'
+    for name in ${*:-$(cluster_names)}; do
+        status=$(machine_exec "$name" shoal gossip status -o json) && [[ $status =~ $pattern ]] || return 1
+        [[ ${BASH_REMATCH[*]:1} == "${first:=${BASH_REMATCH[*]:1}}" ]] || return 1
+    done
+}
+
+# await_replication: waits until every node has what any node had at the time of the call. A node answers reads from its
+# own copy. This does not wait for controllers, or for a node to apply the state to its rules, DNS server and proxy.
+await_replication() { expect_soon 45 "all nodes have the same state" digests_agree; }
+
 # expect_log WHAT REGEX VIA ARGUMENT...: waits until the output of `shoal logs ARGUMENT...` matches, with a semicolon in
 # place of each newline. A container is Ready before it has printed anything.
 expect_log() { expect_soon_match 30 "$1" "$2" _log_in_one_line "${@:3}"; }
