@@ -81,6 +81,11 @@ cluster_await_members() {
 }
 _members_are() { [[ $(members_alive "$1") == "$2" ]]; }
 
+# members_not_dead VIA: also counts suspects. On a busy host, any member can be one for a moment.
+members_not_dead() {
+    machine_exec "$1" shoal gossip status -o json | jq '[.members[] | select(.state == "alive" or .state == "suspect")] | length'
+}
+
 # pods VIA [JQ_FILTER]: prints the pod list as JSON, or the result of applying the filter to it.
 pods() { machine_exec "$1" shoal get pods -o json | jq -r "$pods_jq ${2:-.}"; }
 # shellcheck disable=SC2016
@@ -149,6 +154,9 @@ load_begin() {
     cp -- "$SHOAL_ROOT/scripts/lib/requests.py" "$script"
     : >"$(machine_log "$1" load)"
     machine_spawn "$1" load python3 "$script" "${@:2}"
+    # Until it catches SIGTERM (0x4000 in this mask), it has sent nothing, and would die without a report.
+    # shellcheck disable=SC2016
+    await 30 machine_exec "$1" sh -c 'grep "^SigCgt:.*[4-7c-f]...$" "/proc/$(cat /run/load.pid)/status"'
 }
 load_end() {
     machine_signal "$1" load TERM

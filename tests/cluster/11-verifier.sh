@@ -10,6 +10,7 @@ case_the_verifier_names_what_a_case_leaves_behind() {
     machine_exec m1 shoal cordon m3
     machine_exec m1 shoal access create guest --role view
     lease m1 POST '' '{"metadata": {"name": "held"}, "spec": {"holderIdentity": "me", "leaseDurationSeconds": 60}}'
+    expect_soon 30 "m1 releases the images of earlier cases" _images_are_unused m1
     machine_exec m1 shoal image rm shoal.example/web:2
     machine_exec m2 sh -c 'mkdir /tmp/disk && mount -t tmpfs disk /tmp/disk && nft add table ip extra'
     machine_spawn m6 sleeper sleep 1000

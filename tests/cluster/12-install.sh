@@ -88,6 +88,7 @@ case_uninstall_restores_the_host_and_keeps_its_volumes() {
     systemd_make m6
     machine_exec m1 shoal token | machine_exec m6 bash -c 'umask 077; cat >/run/token; echo 0 >/proc/sys/net/ipv4/ip_forward
         rm /etc/shoal/token; echo "{}" >/etc/shoal/registries.yaml'
+    expect_soon 10 "its IPv6 address is settled" network_is_settled m6
     before=$(_installation_traces)
     expect_fail 1 machine_exec m6 shoal uninstall
     expect_match "without an installation" "not installed" "$output"

@@ -33,7 +33,7 @@ case_every_pod_serves_its_page_on_its_node() {
     local pod node address
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     expect_equal "the address of their machine" "$(machine_address m3)" \
         "$(pods m1 '[.items[] | select(.spec.nodeName == "m3") | .status.hostIP] | unique[]')"
     expect_equal "addresses are unique" 10 "$(pods m1 '[.items[].status.podIP] | unique | length')"

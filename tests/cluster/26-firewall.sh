@@ -59,13 +59,13 @@ case_network_policies_are_kept() {
     given_cluster
     talkers | machine_exec m1 shoal apply -f -
     await_ready m1 6
-    expect_equal "without a policy" 2 "$(admitted outsider db)"
+    expect_soon_equal 20 "without a policy" 2 admitted outsider db
     db_policy | machine_exec m3 shoal apply -f -
     await_replication
     expect_soon 5 "outsiders are kept out" eval '[[ $(admitted outsider db) == 0 ]]'
-    expect_equal "who may, may" 2 "$(admitted web db)"
+    expect_soon_equal 20 "who may, may" 2 admitted web db
     expect_equal "the database begins nothing" 0 "$(admitted db outsider)"
-    expect_equal "others are as before" 2 "$(admitted outsider web)"
+    expect_soon_equal 20 "others are as before" 2 admitted outsider web
     port=$(service_get m1 db '.spec.ports[0].nodePort')
     expect_fail 28 machine_exec m6 curl -sS -m 2 "http://$(machine_address m1):$port/"
     # New pods must be in both address lists before they receive any traffic.
@@ -80,7 +80,7 @@ case_network_policies_are_kept() {
     expect_soon 5 "it is made again" eval '[[ $(admitted outsider db) == 0 ]]'
     machine_exec m4 shoal delete networkpolicy db
     expect_soon 5 "without it again" eval '[[ $(admitted outsider db) == 2 ]]'
-    expect_equal "no table is left" "" "$(machine_exec m1 nft list tables | grep policies || true)"
+    expect_soon 20 "no table is left" eval '[[ $(machine_exec m1 nft list tables) != *policies* ]]'
     talkers | machine_exec m1 shoal delete -f -
     then_clean
 }
@@ -141,7 +141,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     machine_exec m1 shoal create namespace bank
     _pod_on default tenant m1
     _pod_on bank victim m2
-    TENANT_PID=$(machine_exec m1 pgrep -x httpd)
+    TENANT_PID=$(machine_exec m1 pgrep -ox httpd) # It forks for each connection.
     victim=$(machine_exec m1 shoal get pod -n bank victim -o json | jq -r .status.podIP)
     for machine in m1 m2; do # counts the datagrams that get past the agent's rules
         machine_exec "$machine" nft 'add table inet evil; add chain inet evil input { type filter hook input priority 100; }
@@ -153,7 +153,9 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     _service_to tunnel "$(machine_address m2)" 7601 30761
     _service_to victim "$victim" 8080 30808
     await_replication
-    expect_soon 5 "a Service leads to the victim" _tenant_connects "$(machine_address m1)" 30808
+    for machine in m1 m2 m3; do
+        expect_soon 5 "a Service leads to the victim at $machine" _tenant_connects "$(machine_address "$machine")" 30808
+    done
 
     # Try the ports of the nodes themselves.
     for address in "$(machine_address m1)" "$(machine_address m2)" "$second" "${victim%.*}.1"; do
@@ -175,6 +177,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
 
     # Neither a Service nor the agent can be used to bypass the victim's policy.
     machine_exec m1 shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny, namespace: bank}, spec: {podSelector: {}}}'
+    expect_soon 20 "m2 has the policy" eval 'machine_exec m2 nft list tables | grep policies'
     expect_soon 5 "the victim is closed" eval '! _tenant_connects "$victim" 8080'
     for machine in m1 m2 m3; do expect_fail 124 _tenant_connects "$(machine_address "$machine")" 30808; done
     _run_sent_to direct "$victim:8080"

@@ -8,9 +8,9 @@ _outside_answers() {
     local port asker=$1
     port=$(service_get m1 db '.spec.ports[0].nodePort')
     expect_soon 5 "a pod asks by the Service's name" eval '[[ $(asked get db:5432/) == seen* ]]'
-    expect_match "a machine" "^seen" "$(machine_exec m2 curl -sS -m 2 "http://$(service_get m2 db .spec.clusterIP):5432/" </dev/null)"
-    expect_match "m6 at a node port" "^seen $(machine_address m3)" \
-        "$(machine_exec m6 curl -sS -m 2 "http://$(machine_address m3):$port/" </dev/null)"
+    expect_soon_match 20 "a machine" "^seen" machine_exec m2 curl -sS -m 2 "http://$(service_get m2 db .spec.clusterIP):5432/"
+    expect_soon_match 20 "m6 at a node port" "^seen $(machine_address m3)" \
+        machine_exec m6 curl -sS -m 2 "http://$(machine_address m3):$port/"
     expect_soon 5 "the Ingress" eval '[[ $(machine_exec m6 curl -sS -m 2 -H "Host: db.example" "http://$(machine_address m4)/" </dev/null) == seen* ]]'
 }
 

@@ -141,16 +141,16 @@ YAML
     port=$(service_get m1 here '.spec.ports[0].nodePort')
     expect_soon 5 "the client's address is kept, and only the machine's own pod answers" \
         eval '[[ $(echoes m6 "http://$(machine_address "$here"):$port/") =~ ^echo-[a-z0-9-]+\ $(machine_address m6)$ ]]'
-    expect_match "by UDP, too" "^echo-.* $(machine_address m6)" "$(talk m6 "$(machine_address "$here")" "$(service_get m1 here '.spec.ports[1].nodePort')")"
+    expect_soon_match 20 "by UDP, too" "^echo-.* $(machine_address m6)" talk m6 "$(machine_address "$here")" "$(service_get m1 here '.spec.ports[1].nodePort')"
     expect_no_match "a machine without one does not answer" echo- "$(echoes m6 "http://$(machine_address "$there"):$port/")"
-    expect_match "except to itself" "^echo-" "$(echoes "$there" "http://$(machine_address "$there"):$port/")"
+    expect_soon_match 20 "except to itself" "^echo-" echoes "$there" "http://$(machine_address "$there"):$port/"
     expect_match "inside, too" "^echo-[a-z0-9-]+ [0-9.]+$" "$(echoes "$here" "http://$(service_get m1 here .spec.clusterIP)/")"
     expect_no_match "and not elsewhere" echo- "$(echoes "$there" "http://$(service_get m1 here .spec.clusterIP)/")"
 
     port=$(service_get m1 same '.spec.ports[0].nodePort')
     expect_match "a client keeps its pod" "^echo-[a-z0-9-]+ [0-9.]+$" "$(echoes m6 "http://$(machine_address "$there"):$port/")"
     asker=$(pods m1 '.items[] | select(.metadata.name == "asker").status.podIP')
-    expect_match "another name" "echo-.* $asker" "$(asked get alias/)"
+    expect_soon_match 20 "another name" "echo-.* $asker" asked get alias/
     machine_exec m1 shoal delete service early here same alias
     machine_exec m1 shoal delete deployment echo
     machine_exec m1 shoal delete pod asker

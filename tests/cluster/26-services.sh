@@ -34,6 +34,16 @@ answers() {
 }
 _answer_from() { [[ $(answers "$1" "$2" | grep -c '^web-') == "$3" && $(answers "$1" "$2" | grep -c failed) == 0 ]]; }
 
+# expect_net_check VIA BROKEN OTHERS: one report must match BROKEN and not OTHERS. A probe waits for only a second, so on a
+# busy host a report can also name a connection that works.
+expect_net_check() {
+    await 20 _net_check_names "$@" || fail "expected /$2/ without /$3/, but net check says"$'\n'"$output"
+}
+_net_check_names() {
+    output=$(machine_exec "$1" shoal net check 2>&1)
+    (($? == 1)) && [[ $output =~ $2 && ! $output =~ $3 ]]
+}
+
 # One node drops the packets that another node sends to its pod network.
 _net_check_names_a_pair() {
     expect_soon 10 "all connections work" machine_exec m2 shoal net check
@@ -42,10 +52,8 @@ table ip cut {
     chain input { type filter hook prerouting priority raw; ip saddr $(machine_address m5) tcp dport 7600 drop; }
 }
 RULES
-    expect_fail 1 machine_exec m1 shoal net check
+    expect_net_check m1 "m5 +node +m4 +no response within 1 s" "m[1-4] +(node|pods) +m"
     machine_exec m4 nft delete table ip cut
-    expect_match "the pair" "m5 +node +m4 +no response within 1 s" "$output"
-    expect_no_match "others" "m[1-4] +(node|pods) +m" "$output"
 }
 
 case_services_work_from_everywhere() {
@@ -110,7 +118,7 @@ YAML
 }
 
 case_an_update_fails_no_request() {
-    local address port
+    local address port name
     given_cluster
     { web_deployment 3 && cat <<'YAML'; } | machine_exec m1 shoal apply -f -
 ---
@@ -125,7 +133,9 @@ YAML
     await_ready m1 3
     address=$(service_get m1 web .spec.clusterIP)
     port=$(service_get m1 web '.spec.ports[0].nodePort')
-    expect_soon 5 "the node port answers" _answer_from m6 "http://$(machine_address m2):$port/" 3
+    for name in m1 m2 m3; do
+        expect_soon 5 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 3
+    done
     load_begin m6 100 "http://$(machine_address m1):$port/" "http://$(machine_address m3):$port/"
     load_begin m2 100 "http://$address/"
     web_deployment 3 2 | machine_exec m1 shoal apply -f -
@@ -143,7 +153,7 @@ YAML
 traces() { machine_exec "$1" sh -c 'ip -o link show type bridge; ip -o link show type veth | grep -v eth0; ip route show proto 83; nft list tables' 2>&1; }
 
 case_a_node_leaves_without_a_gap() {
-    local port
+    local port name
     given_cluster
     { web_deployment 5 && cat <<'YAML'; } | machine_exec m1 shoal apply -f -
 ---
@@ -157,14 +167,16 @@ spec:
 YAML
     await_ready m1 5
     port=$(service_get m1 web '.spec.ports[0].nodePort')
-    expect_soon 5 "the node port answers" _answer_from m6 "http://$(machine_address m2):$port/" 5
+    for name in m1 m2; do
+        expect_soon 5 "the node port of $name answers" _answer_from m6 "http://$(machine_address "$name"):$port/" 5
+    done
     load_begin m6 100 "http://$(machine_address m1):$port/" "http://$(machine_address m2):$port/"
     expect_match "it has left" "has left the cluster" "$(machine_exec m3 shoal leave)"
     await_ready m1 5 m3
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
     expect_soon 5 "its agent has ended" eval '! machine_spawned m3 agent'
     expect_equal "nothing is left on the machine" "" "$(traces m3)"
-    expect_equal "four members" 4 "$(members_alive m1)"
+    expect_soon_equal 20 "four members" 4 members_alive m1
     cluster_agent_start m3
     cluster_await_members m1 5
     # Pods also leave a node when a user adds a NoExecute taint.

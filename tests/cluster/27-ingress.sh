@@ -91,8 +91,8 @@ YAML
     done
     expect_soon 10 "the expiry has a metric" eval '[[ $(machine_exec m2 curl -sS --unix-socket /run/shoal/shoal.sock \
         http://shoal/metrics) == *expiration_timestamp_seconds?ingress=?default/secure* ]]'
-    expect_match "by http" "308 https://shop.example/" \
-        "$(machine_exec m6 curl -sS -o /dev/null -w '%{http_code} %{redirect_url}' -H 'Host: shop.example' "http://$(machine_address m4)/" </dev/null)"
+    expect_soon_match 20 "by http" "308 https://shop.example/" \
+        machine_exec m6 curl -sS -o /dev/null -w '%{http_code} %{redirect_url}' -H 'Host: shop.example' "http://$(machine_address m4)/"
     machine_exec m1 shoal delete ingress secure
     machine_exec m1 shoal delete secret shop-tls
     _a_service_waits_for_port_80
@@ -114,7 +114,7 @@ _a_service_waits_for_port_80() {
     late_service nobody | machine_exec m1 shoal apply -f -
     await_replication
     expect_match "who has it" "host port 80 is used by the Ingresses" "$(machine_exec m3 shoal describe service late)"
-    expect_match "as an event" "PortTaken.*is used by the Ingresses" "$(machine_exec m2 shoal get events)"
+    expect_soon_match 20 "as an event" "PortTaken.*is used by the Ingresses" machine_exec m2 shoal get events
     _page_everywhere "version 1" || fail "the Service has taken the port"
     machine_exec m1 shoal delete ingress shop
     late_service shop | machine_exec m1 shoal apply -f -
@@ -211,6 +211,9 @@ case_connections_outlive_agents() {
     socket_open m6 websocket "$(machine_address m1)" 80
     socket_open m6 connection "$(machine_address m2)" "$port"
     socket_open m3 connection "$address" 8080
+    for name in $(cluster_names); do
+        expect_soon_match 20 "the name on $name" "$address" name_at "$name" echo.default.svc.cluster.local
+    done
     for name in $(cluster_names); do machine_signal "$name" agent KILL; done
     socket_lives m6 websocket
     socket_lives m6 connection
@@ -273,6 +276,9 @@ case_a_restart_of_agents_fails_no_connection() {
     read -r pod holder _ < <(pods_table m1)
     other=$(cluster_names | grep -vx "$holder" | tail -n 1)
     port=$(service_get m1 shop '.spec.ports[0].nodePort')
+    for name in "$holder" "$other"; do
+        expect_soon 20 "the node port of $name" machine_exec m6 curl -sSf -m 5 "http://$(machine_address "$name"):$port/"
+    done
     load_begin m6 300 "http://$(machine_address "$other")/" "http://$(machine_address "$other"):$port/" "http://$(machine_address "$holder"):$port/"
     for name in "$holder" "$other"; do
         machine_signal "$name" agent TERM
@@ -393,7 +399,7 @@ case_a_failing_canary_is_stopped() {
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
     await_replication
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
-    expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
+    expect_soon_match 20 "events" "CanaryStopped" machine_exec m3 shoal get events
     # The rollout continues with mirrored requests. They also fail, but no client sees the errors.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
@@ -438,7 +444,7 @@ YAML
     expect_match "update" "successfully rolled out" "$(k m4 rollout status deployment/site --timeout=60s)"
     expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
-    expect_match "autoscaler" "site +Deployment/site +.*/500m +3 +6 +3" "$(k m5 get hpa)"
+    expect_soon_match 20 "autoscaler" "site +Deployment/site +.*/500m +3 +6 +3" k m5 get hpa
     k m1 delete -f "$file"
     registry_remove m6
     remove_added_images

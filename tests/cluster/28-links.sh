@@ -54,9 +54,9 @@ case_machines_on_two_links() {
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name"):$port/big"); done
     urls+=("http://$(service_get m1 all .spec.clusterIP)/big" http://all/big "http://$(machine_address m6):8080/big")
     for pod in $(pods m1 '.items[].metadata.name'); do
-        expect_equal "what $pod does not reach" "" "$(fetch_all "$pod" "${urls[@]}")"
+        expect_soon_equal 20 "what $pod does not reach" "" eval 'fetch_all "$pod" "${urls[@]}" || echo "exec failed"'
     done
-    expect_match "direct routes on one link" "/24 via $(machine_address m2) dev eth0" "$(machine_exec m1 ip route show proto 83)"
+    expect_soon_match 20 "direct routes on one link" "/24 via $(machine_address m2) dev eth0" machine_exec m1 ip route show proto 83
     expect_no_match "and only there" "via $(machine_address m4) dev eth0" "$(machine_exec m1 ip route show proto 83)"
     # If the kernel lacks WireGuard, Shoal reports the consequences.
     expect_equal "plain VXLAN is named" "$(machine_exec m1 ip link | grep -c ' vxshoal0')" \
@@ -68,9 +68,7 @@ table ip cut {
     chain input { type filter hook prerouting priority raw; ip saddr $(machine_address m1) udp dport { 7601, 7602 } drop; }
 }
 RULES
-    expect_fail 1 machine_exec m2 shoal net check
-    expect_match "the pair, and why" "m1 +pods +m4 +no response within 1 s.*UDP port 760[12]" "$output"
-    expect_no_match "no others" "m[235] +pods +m" "$output"
+    expect_net_check m2 "m1 +pods +m4 +no response within 1 s.*UDP port 760[12]" "m[235] +pods +m"
     machine_exec m4 nft delete table ip cut
 
     # The link starts to drop the addresses of pods, as most clouds do, and the nodes change to the tunnel.

@@ -33,7 +33,7 @@ case_a_machine_that_leaves_is_as_it_was() {
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
         echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
     # The previous case may have just rebooted the machine.
-    expect_soon 10 "its IPv6 address is settled" eval '[[ $(network_of m6) != *tentative* ]]'
+    expect_soon 10 "its IPv6 address is settled" network_is_settled m6
     before=$(network_of m6)
     _pod_cidr_is_refused 10.77.0.0/24 "overlaps the host route 10.77.0.0/24 dev eth0"
     _pod_cidr_is_refused 10.100.0.0/24 "is in the Service range"
@@ -73,7 +73,7 @@ YAML
     machine_exec m1 shoal delete pod guest
     _leaves_after_its_last_request
     expect_soon 10 "its agent has ended" eval '! machine_spawned m6 agent'
-    expect_equal "the network of m6" "$before" "$(network_of m6)"
+    expect_soon_equal 20 "the network of m6" "$before" network_of m6
     machine_exec m6 sh -c 'nft delete table ip mine; rm -rf /var/lib/shoal/*'
     machine_exec m1 shoal delete service front
 }

@@ -11,7 +11,7 @@ case_a_dead_machine_is_replaced_and_comes_back() {
     local victim others
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     victim=$(busiest)
     others=$(pods_not_on m1 "$victim")
     machine_power_off "$victim"
@@ -62,7 +62,7 @@ case_two_of_five_machines_left_still_accept_and_heal() {
 case_both_sides_of_a_cut_cable_serve_and_merge() {
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     machine_link_down m4
     await_ready m1 10 m4 15
     # The isolated node keeps running its pods.

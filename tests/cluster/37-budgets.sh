@@ -21,7 +21,7 @@ case_a_budget_keeps_a_machine_and_lets_one_pod_go() {
     given_cluster
     sed 's|replicas: 10|replicas: 5|' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
     budget 'maxUnavailable: 0'
-    await_ready m1 5
+    await_spread m1 5
     await_replication
     expect_fail 1 machine_exec m5 shoal leave --timeout 1s
     expect_match "why it stays" 'node m5: 1 pod is still running; pod/web-.* is waiting: The disruption budget web needs 5 healthy' "$output"
@@ -42,7 +42,7 @@ case_two_drains_at_once_share_a_budget() {
     sed 's|replicas: 10|replicas: 5|; s|^        imagePullPolicy.*|&\n        readinessProbe: {tcpSocket: {port: 8080}, initialDelaySeconds: 1, periodSeconds: 1}|' \
         "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
     budget 'minAvailable: 4'
-    await_ready m5 5
+    await_spread m5 5
     await_replication
     expect_match "what may go" 'web +4 +N/A +1 ' "$(machine_exec m3 shoal get pdb)"
     rm -f "$seen" "$seen.stop"

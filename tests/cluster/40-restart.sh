@@ -7,6 +7,7 @@ case_containers_outlive_their_agent_and_are_adopted() {
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_spread m1 10
+    await_pages
     read -r pod node address _ < <(pods_table m1)
     before=$(container_pids "$node")
     expect_match "container processes of $node" '[0-9]' "$before"
@@ -15,7 +16,7 @@ case_containers_outlive_their_agent_and_are_adopted() {
     cluster_agent_start "$node"
     expect_soon 10 "the pods of $node are listed" eval "[[ \$(pods $node '[.items[] | select(ready)] | length') == 10 ]]"
     expect_equal "container processes" "$before" "$(container_pids "$node")"
-    expect_match "the agent's log" '[Aa]dopt' "$(tail -n 50 "$(machine_log "$node")")"
+    expect_soon_match 20 "the agent's log" '[Aa]dopt' tail -n 50 "$(machine_log "$node")"
     expect_equal "restarts" 0 "$(pods m1 '[.items[] | restarts] | add')"
     then_deleted web
 }
@@ -42,9 +43,10 @@ case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     cluster_agent_start m2
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_spread m1 10
+    await_pages
     before=$(container_pids m2)
     expect_match "container processes of m2" '[0-9]' "$before"
-    expect_equal "the API that the pods of m2 use" m2 "$(_api_nodes m2)"
+    expect_soon_equal 20 "the API that the pods of m2 use" m2 _api_nodes m2
     machine_signal m2 agent TERM
     expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
     expect_equal "container processes" "$before" "$(container_pids m2)"
@@ -64,6 +66,7 @@ case_all_agents_restarted_change_nothing() {
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_spread m1 10
+    await_pages
     before=$(pods_table m1)
     pids=$(for name in $(cluster_names); do container_pids "$name"; done)
     for name in $(cluster_names); do machine_signal "$name" agent KILL; done

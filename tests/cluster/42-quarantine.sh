@@ -18,6 +18,7 @@ given_planted_cluster() {
     for name in m1 m2 m3; do cluster_await_agent "$name"; done
     planted_deployment good harmless 3 | machine_exec m1 shoal apply -f -
     await_ready m1 3
+    await_pages
 }
 
 # planted_deployment NAME WORD REPLICAS

@@ -126,6 +126,7 @@ case_a_full_disk_is_reported_and_survived() {
     spare=m$((CLUSTER_SIZE + 1))
     # The new node could be chosen to keep a copy of an image. That download would take the filler's space for a moment,
     # and removing the small filler would then leave the disk full.
+    expect_soon 30 "m1 releases the images of earlier cases" _images_are_unused m1
     for image in "${fixture_images[@]}"; do machine_exec m1 shoal image rm "shoal.example/${image/-/:}"; done
     machine_exec "$spare" mount -t tmpfs -o size=4M tmpfs /var/lib/shoal
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token

@@ -16,7 +16,7 @@ case_another_clusters_token_is_refused_and_counted() {
     before=$(refused_by m1)
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/other
     expect_soon 15 "m1 counts refusals" eval '(( $(refused_by m1) > before ))'
-    expect_equal "members of the cluster" 5 "$(members_alive m1)"
+    expect_equal "members of the cluster" 5 "$(members_not_dead m1)"
     machine_exec m6 rm /etc/shoal/other
     reset_spare
     then_clean
@@ -42,7 +42,7 @@ case_noise_at_the_port_is_counted_and_changes_nothing() {
             head -c "$size" /dev/urandom >"/dev/tcp/$0/7600" || true
         done; done' "$address" 2>/dev/null
     expect_soon 10 "m2 counts refusals" eval '(( $(refused_by m2) >= before + 30 ))'
-    status=$(members_alive m2)
+    status=$(members_not_dead m2)
     expect_equal "members" 5 "$status"
     then_clean
 }

@@ -37,7 +37,7 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
         [[ $(sealing_key m2) != "$old" ]] || fail "m2 still seals with key $old"
     done
     expect_equal "members held dead on the way" "$before" "$(deaths)"
-    expect_equal "members" 5 "$(members_alive m5)"
+    expect_equal "members" 5 "$(members_not_dead m5)"
     await_ready m1 10
     # Secrets are sealed only with the newest key. Versions that older keys sealed are shown undecrypted.
     expect_equal "versions of a Secret" "b3Blbi1zZXNhbWU= ! ! !" "$(machine_exec m4 shoal history secret db -o json |
@@ -69,7 +69,7 @@ case_a_member_that_missed_a_revocation_is_told_what_to_do() {
     machine_agent_start m5 --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 15 "m1 says so" grep -q 'needs a new token' "$(machine_log m1)"
     expect_soon 15 "m5 says so" grep -q 'needs a new token' "$(machine_log m5)"
-    expect_equal "members" 4 "$(members_alive m1)"
+    expect_equal "members" 4 "$(members_not_dead m1)"
     machine_signal m5 agent KILL
     cluster_share_token m1
     cluster_agent_start m5
@@ -92,7 +92,7 @@ case_an_expired_token_admits_nobody() {
     expect_fail 1 machine_exec m6 shoal --server "$(machine_address m1)" --token-file /etc/shoal/short status
     expect_match "what the command says" 'rejected the token' "$output"
     expect_soon 5 "m1 counts it" eval '(( $(refusals m1 expired_token) > before ))'
-    expect_equal "members" 5 "$(members_alive m1)"
+    expect_equal "members" 5 "$(members_not_dead m1)"
     machine_exec m6 rm -rf /var/lib/shoal/late
     machine_exec m6 rm /etc/shoal/short
     then_clean
@@ -124,7 +124,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     expect_soon 5 "m2 shows a certificate of the new authority" eval '[[ $(authority m2) != "$before" ]]'
     expect_no_match "a further rotation" 'authority' "$(machine_exec m1 shoal key rotate)"
     machine_exec m3 shoal node unban m5
-    expect_equal "m5 does not have the key" 4 "$(members_alive m1)"
+    expect_equal "m5 does not have the key" 4 "$(members_not_dead m1)"
     machine_signal m5 agent KILL
     cluster_share_token m1
     cluster_agent_start m5

@@ -22,9 +22,9 @@ case_bad_manifests_are_refused_with_their_place() {
 case_a_manifest_without_end_is_refused_quickly() {
     local since
     given_cluster
-    since=$(now_us)
     # `yes` is killed by SIGPIPE when `head` exits.
     { yes -- '- aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' || true; } | head -c 50000000 >"$MACHINES_DIR/shared/large.yaml"
+    since=$(now_us)
     expect_fail 1 machine_exec m1 shoal apply -f "$MACHINES_DIR/shared/large.yaml"
     expect_match "what it says" 'large.yaml' "$output"
     head -c 200000 /dev/zero | tr '\0' '[' >"$MACHINES_DIR/shared/deep.yaml"
@@ -54,7 +54,7 @@ case_a_compose_project_runs_on_the_cluster() {
     expect_match "the URL" 'web +http://[0-9.]+:8080' "$(machine_exec m2 shoal up -f "$file")"
     expect_soon 20 "its pods are ready" eval '[[ $(pods m3 "[.items[] | select(ready)] | length") == 4 ]]'
     for n in 1 2 3; do
-        expect_equal "visit $n" "Welcome, visitor $n" "$(machine_exec m6 curl -sS -m 5 "http://$(machine_address "m$n"):8080/cgi-bin/visits")"
+        expect_soon_equal 20 "visit $n" "Welcome, visitor $n" machine_exec m6 curl -sS -m 5 "http://$(machine_address "m$n"):8080/cgi-bin/visits"
     done
     expect_no_match "the second run" 'created|configured|deleted' "$(machine_exec m2 shoal up -f "$file")"
     expect_match "the volume" 'numbers kept' "$(machine_exec m2 shoal down -f "$file")"

@@ -42,6 +42,7 @@ case_webhooks_and_policies_see_the_pods_of_workloads() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=injector \
         -addext "subjectAltName=IP:$(machine_address m6)" -keyout "$files.key" -out "$files.crt" 2>/dev/null
     machine_spawn m6 injector python3 "$files.py" 8443 "$files.crt" "$files.key"
+    expect_soon 20 "the webhook listens" machine_exec m6 bash -c ': </dev/tcp/127.0.0.1/8443'
     _admission_rules "$files.crt" | machine_exec m1 shoal apply -f -
     await_replication
     _web_named web | machine_exec m1 shoal apply -f -

@@ -76,6 +76,7 @@ case_a_volume_of_another_claim_is_not_mounted() {
     given_cluster
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
+    expect_soon 20 "the manifest" _diary_has_manifest "$(diary_node)"
     volume=$(machine_exec m1 shoal get pvc diary -o json | jq -r .spec.volumeName)
     other="m4"; [[ $(diary_node) != m4 ]] || other="m3"
     machine_exec "$(diary_node)" sed -i s,/default/,/other/, "/var/lib/shoal/volumes/$volume/about"

@@ -36,7 +36,7 @@ case_a_deleted_application_is_restored_with_its_volume() {
     printf 'bit rot' | dd of="$pack" bs=1 seek=100000 conv=notrunc status=none
     expect_fail 1 machine_exec m3 shoal backup run
     expect_soon 20 "the status reports the damage" status_says m1 "the backup of pvc/diary in default is damaged"
-    _backup_metric_is shoal_backup_damaged 1 || fail "no metric shows the damage"
+    expect_soon 20 "a metric shows the damage" _backup_metric_is shoal_backup_damaged 1
     machine_exec m3 shoal backup run
     _restic_restores "$storage" restic
     expect_equal "what restic restored" "$(machine_exec m1 shoal exec deployment/diary -- sh -c 'cd /data && sha256sum *' </dev/null)" \

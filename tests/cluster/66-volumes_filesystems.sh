@@ -88,7 +88,7 @@ case_a_directory_is_converted_with_one_restart_and_a_restore_keeps_the_file_syst
     expect_soon 60 "the first pod" _in_books m1 'test -s /data/log'
     machine_exec m1 shoal annotate pvc books shoal.dev/filesystem=dedicated
     expect_soon 60 "the second pod" _books_is m1 "btrfs start start"
-    expect_match "the Event" "Converting .*because the PVC asks for one" "$(machine_exec m1 shoal get events)"
+    expect_soon_match 20 "the Event" "Converting .*because the PVC asks for one" machine_exec m1 shoal get events
     machine_exec m1 shoal volume snapshot books copy
     machine_exec m1 shoal volume restore books --from copy --replace
     expect_equal "Ready pods after the restore" 1 "$(pods_ready m1)"

@@ -24,8 +24,8 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     expect_soon 20 "the warning" status_says m2 "its data has no replica on another node"
     machine_exec m2 shoal annotate pvc diary shoal.dev/replicas=1 shoal.dev/replication-interval=10s
     expect_soon 90 "the replica" has_replica_since m2 0
-    expect_match "the metric" 'shoal_volume_replica_age_seconds\{[^}]*replica_node="m2"\} [0-9]' \
-        "$(machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics)"
+    expect_soon_match 20 "the metric" 'shoal_volume_replica_age_seconds\{[^}]*replica_node="m2"\} [0-9]' \
+        machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics
 
     expect_match "the drain" "node/m1 drained" "$(machine_exec m2 shoal drain --yes m1)"
     expect_equal "the replica is complete" true \
@@ -36,7 +36,7 @@ case_a_volume_fails_over_after_the_only_voter_is_lost() {
     machine_exec m2 shoal lease reset --voters-are-lost --off-for-good=m1
     machine_exec m2 shoal volume failover diary --node-is-off --yes
     expect_soon 60 "the pod has its data" diary_says 2 m2
-    expect_match "the Event" "FailedOver .*replica on m2" "$(machine_exec m2 shoal get events)"
+    expect_soon_match 20 "the Event" "FailedOver .*replica on m2" machine_exec m2 shoal get events
     expect_soon 20 "the note" status_says m2 "may be lost, for up to"
     expect_soon 20 "the metric" _exports_loss m2
 

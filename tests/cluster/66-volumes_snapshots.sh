@@ -38,6 +38,7 @@ spec:
         volumeMounts: [{name: left, mountPath: /left}, {name: right, mountPath: /right}]
 YAML
     await_ready m1 1
+    expect_soon 20 "the PVCs are bound" eval 'pvc_is_bound left && pvc_is_bound right'
 }
 
 # pvc_directory PVC: prints the volume's directory on the host.

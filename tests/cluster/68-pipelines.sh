@@ -122,10 +122,12 @@ case_a_run_is_sent_to_mlflow() {
     cp -- "$SHOAL_ROOT/tests/cluster/mlflow.py" "$MACHINES_DIR/shared/"
     rm -f -- "$log"
     machine_spawn m6 mlflow python3 "$MACHINES_DIR/shared/mlflow.py" "$log"
+    expect_soon 20 "MLflow listens" machine_exec m6 curl -s http://127.0.0.1:5000/
     _apply_tracked "$(machine_address m6)" # a typical user-defined Service
     machine_exec m2 shoal pipeline run tracked --name one --wait
     expect_soon 30 "MLflow's name of the run" _is_tracked m3 one .runID abc
-    expect_equal "requests" "experiments/create runs/search runs/create runs/log-batch runs/update" "$(jq -r .path "$log" | xargs)"
+    expect_soon_equal 20 "requests" "experiments/create runs/search runs/create runs/log-batch runs/update" \
+        jq -rs 'map(.path) | join(" ")' "$log"
     expect_equal "the Host header" tracker.default.svc:5000 "$(jq -r .host "$log" | sort -u)"
     expect_equal "parameters" epochs=3 "$(_sent "$log" 'params[] | "\(.key)=\(.value)"')"
     expect_equal "metrics" train/accuracy=0.93 "$(_sent "$log" 'metrics[] | "\(.key)=\(.value)"')"

@@ -106,6 +106,7 @@ _is_marked() { machine_exec m1 shoal get pvc "$1" -o json | jq -e '.metadata.ann
 case_members_of_a_statefulset_find_their_own_data_again() {
     given_cluster
     apply_diarists 2 Retain
+    expect_soon 20 "the first member" _wrote db-0 db-0
     expect_soon 20 "the second member" _wrote db-1 db-1
     await_replication
     expect_equal "the volume that users see" data-db-1 \

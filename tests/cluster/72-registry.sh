@@ -27,7 +27,7 @@ case_an_image_comes_from_a_registry_or_says_why_not() {
     expect_soon 20 "the pod runs" one_is_ready
     expect_soon 10 "the other says why it does not" eval \
         "machine_exec m2 shoal describe pod missing | grep -E 'ErrImagePull|ImagePullBackOff'"
-    expect_match "the reason" "$REGISTRY_HOST does not have the image" "$(machine_exec m2 shoal describe pod missing)"
+    expect_soon_match 20 "the reason" "$REGISTRY_HOST does not have the image" machine_exec m2 shoal describe pod missing
     machine_exec m1 shoal delete pod good missing
     registry_remove m6
     remove_added_images
@@ -182,7 +182,7 @@ case_a_moved_tag_gives_one_version_the_same_bytes() {
     deploy_tag 2 2
     expect_soon 30 "another version gets what the tag means now" _runs_other_than "$before"
     deploy_tag 2 1
-    await_ready m1 2
+    expect_soon_equal 30 "the versions of the pods" "1 1" pods m1 '[.items[] | select(ready) | .metadata.labels.version] | join(" ")'
     expect_equal "the images after going back, when no pod of that version was left" "$before" "$(image_ids)"
     machine_exec m1 shoal delete deployment moving
     registry_remove m6

@@ -29,6 +29,7 @@ YAML
     await_replication
     expect_equal "kubectl reads the merged file" pod/box "$(_user /tmp/user/kubectl --context shoal/m2 get pods -o name)"
     expect_soon 20 "logs of several pods" eval '_user shoal logs -l app=box | grep hello'
+    expect_soon 20 "its server listens" _user shoal exec box -- nc 127.0.0.1 80 -e true </dev/null
     head -c 10000000 /dev/urandom >"$bytes"
     expect_equal "exec" "$(sha256sum <"$bytes")" "$(_user shoal exec -i box tee /tmp/bytes <"$bytes" | sha256sum)"
     machine_spawn m6 forward "${_as_user[@]}" shoal port-forward box 8080:80

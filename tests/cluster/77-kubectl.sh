@@ -18,13 +18,13 @@ case_kubectl_works_at_any_agent() {
     k m1 rollout status deployment/web --timeout=60s
     await_replication
     expect_match "wide" "shoal.example/web:2" "$(k m2 get deployment web -o wide)"
-    expect_match "top pods" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+Mi" "$(k m3 top pods)"
-    expect_match "top nodes" "m5 +[0-9]+m +[0-9]+% +[0-9]+Mi" "$(k m4 top nodes)"
+    expect_soon_match 20 "top pods" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+Mi" k m3 top pods
+    expect_soon_match 20 "top nodes" "m5 +[0-9]+m +[0-9]+% +[0-9]+Mi" k m4 top nodes
     expect_match "autoscale" "autoscaled" "$(k m5 autoscale deployment web --min=3 --max=4 --cpu-percent=70)"
     await_replication
     expect_match "its target" "Deployment/web .*/70% +3 +4" "$(k m1 get hpa)"
     expect_match "no more" "deleted" "$(k m2 delete hpa web)"
-    expect_match "shoal top" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+m +[0-9]+Mi" "$(machine_exec m2 shoal top pods)"
+    expect_soon_match 20 "shoal top" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+m +[0-9]+Mi" machine_exec m2 shoal top pods
     expect_soon 20 "its last hour is remembered" eval \
         'machine_exec m2 shoal top node m5 --since 1h 2>&1 | grep -Eq "memory +[0-9]+[KM]i +[0-9]+[KM]i +[0-9]+[KM]i +[^ ]"'
     expect_match "patch" "patched" "$(k m3 patch deployment web --type json -p '[{"op":"replace","path":"/spec/replicas","value":2}]')"
@@ -110,14 +110,15 @@ case_a_machine_is_drained_and_keeps_its_marks() {
     given_cluster
     kubectl_start
     k m1 apply -f "$MACHINES_DIR/shared/kinds/deployments.yaml"
+    await_ready m1 1
     k m2 scale deployment thing --replicas=5
     await_ready m1 5
     expect_match "label" "labeled" "$(k m3 label node m4 disk=ssd)"
     await_replication
     expect_match "drain" "node/m4 (drained|evicted)" "$(k m5 drain m4 --ignore-daemonsets --timeout=60s)"
     await_ready m2 5 m4
-    expect_match "events" "Killing .*Stopping the pod" "$(k m3 get events)"
-    expect_match "describe" "Scaled up from 1 to 5 replicas" "$(k m1 describe deployment thing)"
+    expect_soon_match 20 "events" "Killing .*Stopping the pod" k m3 get events
+    expect_soon_match 20 "describe" "Scaled up from 1 to 5 replicas" k m1 describe deployment thing
     machine_signal m4 agent TERM
     expect_soon 10 "the agent has ended" _has_ended m4 agent
     cluster_agent_start m4

@@ -176,6 +176,7 @@ spec:
 YAML
     machine_exec m1 shoal wait pod/sealed --for=condition=Ready --timeout=60s
     await_replication
+    expect_soon 20 "its server listens" machine_exec m1 shoal exec sealed -- wget -qO- 127.0.0.1 </dev/null
     expect_equal "its network" "inside" "$(machine_exec m2 shoal debug sealed --image shoal.example/busybox:1 -- wget -qO- 127.0.0.1)"
     expect_equal "its files and processes" "inside" "$(machine_exec m3 shoal debug sealed --image shoal.example/busybox:1 --target main -- cat /proc/1/root/tmp/www/index.html)"
     _terminal m4 shoal debug -it sealed --image shoal.example/busybox:1 --target main >/dev/null <<'STEPS'
@@ -223,6 +224,7 @@ spec:
 YAML
     machine_exec m1 shoal wait pod/site --for=condition=Ready --timeout=60s
     await_replication
+    expect_soon 20 "its server listens" machine_exec m1 shoal exec site -- nc 127.0.0.1 80 -e true </dev/null
     head -c 3000000 /dev/urandom >"$bytes"
     machine_exec m1 shoal exec -i site -- sh -c 'cat >/tmp/page' <"$bytes"
     for name in m1 m2; do

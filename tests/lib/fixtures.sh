@@ -76,6 +76,13 @@ _log_in_one_line() { machine_exec "$1" shoal logs "${@:2}" | tr '\n' ';'; }
 # final_log VIA ARGUMENT...: prints the log of a container that has exited. It must be complete without waiting.
 final_log() { machine_exec "$1" shoal logs "${@:2}"; }
 
+# await_pages: waits until every pod serves its page. Without a probe, nginx is Ready before it listens or has a worker.
+await_pages() {
+    local -a urls
+    mapfile -t urls < <(pods m1 '.items[] | "http://\(.status.podIP):8080/"')
+    expect_soon 30 "every pod serves its page" machine_exec m1 curl -sSf -m 5 --fail-early "${urls[@]}"
+}
+
 # then_clean: waits until the deleted pods and their processes are gone.
 then_clean() { await_no_pods m1; }
 

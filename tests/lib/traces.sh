@@ -24,6 +24,9 @@ network_of() {
         sed -E '/ sh[dt]shoal0@/s/^[0-9]+: |@if[0-9]+|link-netnsid [0-9]+//g' | sort # Each agent creates its probe endpoints anew.
 }
 
+# network_is_settled NAME: fails during the duplicate address detection that follows a boot.
+network_is_settled() { [[ $(network_of "$1") != *tentative* ]]; }
+
 # traces_of_pods NAME: prints processes, cgroups, mounts, network state and files. Logs of terminated pods are kept on
 # purpose.
 traces_of_pods() {
