@@ -287,7 +287,7 @@ case_a_restart_of_agents_fails_no_connection() {
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
     # Delete the pod, and kill its agent during the last second in which the pod still serves requests.
     machine_exec "$holder" shoal delete pod "$pod" --wait=false
-    expect_soon 5 "the pod stops" eval '[[ $(machine_exec "$other" shoal get pods) == *Terminating* ]]'
+    expect_soon 5 "the pod stops" eval '[[ $(pods "$other" ".items[] | select(ready) | .metadata.name") != *"$pod"* ]]'
     machine_signal "$holder" agent KILL
     cluster_agent_start "$holder"
     expect_soon 20 "the pod is replaced all the same" eval '[[ $(pods_table m1) != *"$pod"* && $(pods_ready m1) == 1 ]]'
@@ -389,24 +389,27 @@ _canary_is_stopped() {
 }
 
 case_a_failing_canary_is_stopped() {
-    local output
+    local name
     given_cluster
     ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
     ingress_broken | machine_exec m1 shoal apply -f -
     await_ready m1 2
     expect_soon 15 "the canary is stopped" _canary_is_stopped m4
-    expect_soon 5 "every machine has the other version alone" eval \
-        '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
+    for name in m2 m5; do
+        expect_soon 5 "$name has the other version alone" eval \
+            '[[ $(machine_exec m6 curl -sS "http://$(machine_address "$name")/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
+    done
     await_replication
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_soon_match 20 "events" "CanaryStopped" machine_exec m3 shoal get events
     # The rollout continues with mirrored requests. They also fail, but no client sees the errors.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
-    output=$(machine_exec m1 shoal describe ingress canary)
-    expect_match "it continues" "copies of 50 of 100" "$output"
     expect_soon 15 "it is stopped again" _canary_is_stopped m1
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
+    # Without requests, nothing stops it while it is described.
+    machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped-
+    expect_match "it continues" "copies of 50 of 100" "$(machine_exec m1 shoal describe ingress canary)"
     machine_exec m1 shoal delete ingress canary
     machine_exec m1 shoal delete service echo
     machine_exec m1 shoal delete pod echo

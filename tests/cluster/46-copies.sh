@@ -4,9 +4,13 @@
 
 # copy_disk FROM TO
 copy_disk() {
+    local state=disk/var-lib-shoal/state.mdb
     # The running agent creates and deletes files during the copy.
     cp -a -- "$(machine_dir "$1")/disk/var-lib-shoal/." "$(machine_dir "$2")/disk/var-lib-shoal/" 2>/dev/null || true
+    # A copy that overlaps with writes can be torn. One that still equals its source afterward is not.
+    expect_soon 20 "a consistent copy of the state" _copy_exactly "$(machine_dir "$1")/$state" "$(machine_dir "$2")/$state"
 }
+_copy_exactly() { cp -- "$1" "$2" && cmp -- "$1" "$2"; }
 
 # expect_agent_exits NAME PATTERN: the last line of the agent's log must match PATTERN.
 expect_agent_exits() {

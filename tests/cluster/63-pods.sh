@@ -78,10 +78,11 @@ spec:
   containers:
   - name: main
     image: shoal.example/busybox:1
-    command: [/bin/sh, -c, 'echo main >>/host/said; sleep 2; echo main ends >>/host/said; printf "no work left" >/dev/termination-log; exit 3']
+    command: [/bin/sh, -c, 'echo main >>/host/said; until [ -e /host/go ]; do sleep 0.1; done; echo main ends >>/host/said; printf "no work left" >/dev/termination-log; exit 3']
     volumeMounts: [{name: host, mountPath: /host}]
 YAML
     expect_soon 20 "both are Ready" eval '[[ $(machine_exec m3 shoal get pod pair) == *"2/2 "*Running* ]]'
+    machine_exec m2 touch /tmp/pair/go
     expect_soon 20 "it has failed" eval '[[ $(pods m4 ".items[0].status.phase") == Failed ]]'
     expect_equal "the order" "side;main;main ends;side ends;" "$(machine_exec m2 cat /tmp/pair/said | tr '\n' ';')"
     await_replication

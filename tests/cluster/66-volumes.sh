@@ -145,7 +145,9 @@ _diary_is_moving() { machine_exec m1 shoal get volumebindings -o json | grep -q 
 case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     local node other said
     given_cluster
-    apply_diary 's/terminationGracePeriodSeconds: 0/terminationGracePeriodSeconds: 4/'
+    # The pod stops only once /data/exit exists, so the move cannot finish before it is interrupted.
+    apply_diary 's/terminationGracePeriodSeconds: 0/terminationGracePeriodSeconds: 100/
+        s/sleep 1000/trap "echo stopping; until [ -e \/data\/exit ]; do sleep 0.1; done; exit" TERM; sleep 1000 \& wait/'
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
     other="m4"; [[ $node != m4 ]] || other="m3"
@@ -158,8 +160,11 @@ case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     expect_match "the refusal" "deployment/diary cannot run on $other: the node is cordoned" "$said"
     machine_exec m1 shoal uncordon "$other"
 
-    machine_exec m1 timeout -s KILL 3 shoal volume move diary "$other" || true
+    machine_spawn m1 move shoal volume move diary "$other"
+    expect_soon 30 "the pod gets SIGTERM" _diary_is_stopping
+    machine_signal m1 move KILL
     expect_soon 5 "the claim is marked" _diary_is_moving
+    touch "$(data_of "$node")/volumes/$(diary_volume)/data/exit"
     expect_soon 40 "the pod starts again where it was" diary_says 2
     expect_equal "the node" "$node" "$(diary_node)"
 

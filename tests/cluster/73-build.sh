@@ -81,9 +81,11 @@ case_run_starts_one_container_and_ends_as_it_does() {
     expect_equal "exit code" 3 "$status"
     expect_equal "output" 'A is 1' "$(<"$MACHINES_DIR/said")"
     status=0
-    # Without --foreground, timeout sends the signal twice, and a second Ctrl-C abandons the cleanup.
-    machine_exec m2 timeout --foreground --preserve-status -s INT 1 shoal run --name stopped shoal.example/busybox:1 \
-        sh -c 'trap "exit 0" TERM; sleep 1000 & wait' || status=$?
+    machine_exec m2 sh -c 'echo $$ >/run/client.pid; exec "$@"' sh shoal run --name stopped shoal.example/busybox:1 \
+        sh -c 'trap "exit 0" TERM; echo started; sleep 1000 & wait' >"$MACHINES_DIR/said" &
+    expect_soon 30 "the container runs" grep started "$MACHINES_DIR/said"
+    machine_signal m2 client INT
+    wait $! || status=$?
     expect_equal "exit code after Ctrl-C" 130 "$status"
     expect_fail 125 machine_exec m2 shoal run m1:9/none:1
     expect_match "what it says" 'none:1' "$output"

@@ -5,12 +5,13 @@
 agent_socket() { printf '/proc/%s/root/run/shoal/shoal.sock' "$(_machine_pid "$1")"; }
 
 case_a_watch_resumes_at_another_peer() {
-    local follower
+    local follower said=$MACHINES_DIR/shared/followed
     given_cluster
     machine_exec m1 shoal get nodes >/dev/null
-    python3 "$SHOAL_ROOT/tests/cluster/follow.py" "$(agent_socket m2)" "$(agent_socket m3)" "$(agent_socket m1)" &
+    python3 "$SHOAL_ROOT/tests/cluster/follow.py" "$(agent_socket m2)" "$(agent_socket m3)" "$(agent_socket m1)" \
+        > >(tee "$said") &
     follower=$!
-    sleep 2
+    expect_soon 60 "the watch is under way" grep "under way" "$said"
     machine_power_off m2
     wait "$follower" || fail "the watch and what there is differ"
     machine_exec m1 shoal delete configmaps follow-{0..5} --ignore-not-found

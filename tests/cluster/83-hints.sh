@@ -34,10 +34,12 @@ _hinted_manifests() {
 _has_hint() { machine_exec m2 shoal status --problems | grep -A 1 -E -- "$1" | grep -E -- "^    Hint: .*$2"; }
 _expect_hint() { await 30 _has_hint "$@" || fail "no hint /$2/ for /$1/ in: $(machine_exec m2 shoal status --problems)"; }
 
-# _run_hints: runs every command in the hints through a shell, those that remove something last. Prints their output.
+# _run_hints [REGEX]: runs every command in the hints through a shell, those that remove something last. Prints their
+# output. It waits for hints that match REGEX, because a container that keeps crashing has none while it runs.
 _run_hints() {
-    local commands command removes='^shoal (delete|node|access revoke) '
-    commands=$(machine_exec m2 shoal status --problems | grep '^    Hint: ' | grep -oP '`\Kshoal [^`]*' | sort -u)
+    local wanted=${1:-.} problems commands command removes='^shoal (delete|node|access revoke) '
+    expect_soon 30 "the hints" eval 'problems=$(machine_exec m2 shoal status --problems); [[ $problems =~ $wanted ]]'
+    commands=$(grep '^    Hint: ' <<<"$problems" | grep -oP '`\Kshoal [^`]*' | sort -u)
     while read -r command; do
         machine_exec m2 env EDITOR=true sh -c "$command" </dev/null || fail "this hint failed: $command"
     done < <(sed -E "/$removes/d" <<<"$commands"; sed -nE "/$removes/p" <<<"$commands" | sort -r)
@@ -60,7 +62,7 @@ case_hints_fit_their_causes_and_run_as_printed() {
     _expect_hint 'the Job failed' '`shoal logs job/report -n hinted`'
     _expect_hint 'Service absent does not exist' 'correct the backend'
     _expect_hint 'credential visitor: expires' '`shoal kubeconfig --access visitor`'
-    output=$(_run_hints)
+    output=$(_run_hints 'shoal logs quitter-')
     expect_match "the logs that the hints lead to" 'first words.*no input' "$output"
 
     machine_exec m2 env EDITOR='sed -i s/16Mi/128Mi/' shoal edit deployment/eater -n hinted

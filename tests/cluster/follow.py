@@ -12,7 +12,7 @@ import time
 
 PATH = "/api/v1/namespaces/default/configmaps"
 KEYS = [f"follow-{number}" for number in range(6)]
-WRITES = 300
+WRITES_BEFORE, WRITES_AFTER, WRITES_MAX = 150, 150, 5000
 
 
 class Gone(Exception):
@@ -61,9 +61,9 @@ def ask(path, method, url, document=None):
 
 
 class Writer(threading.Thread):
-    def __init__(self, agents):
+    def __init__(self, agents, follower):
         super().__init__()
-        self.agents, self.refused = agents, []
+        self.agents, self.follower, self.refused = agents, follower, []
 
     def write(self, number):
         key = KEYS[number % len(KEYS)]
@@ -87,7 +87,14 @@ class Writer(threading.Thread):
                 continue
 
     def run(self):
-        for number in range(WRITES):
+        """Writes for as long as it takes the caller to stop the first agent, and then some more."""
+        remaining = WRITES_AFTER
+        for number in range(WRITES_MAX):
+            if number == WRITES_BEFORE:
+                print("under way", flush=True)
+            remaining -= self.follower.resumed > 0
+            if remaining == 0:
+                return
             self.write(number)
             time.sleep(0.01)
 
@@ -139,16 +146,21 @@ class Follower(threading.Thread):
                 time.sleep(0.05)
 
 
+def stored(agent):
+    """The last writes went through other agents, and may not have reached this one yet."""
+    _, answer = ask(agent, "GET", PATH)
+    return {item["metadata"]["name"]: int(item["data"]["number"]) for item in answer["items"] if item["metadata"]["name"] in KEYS}
+
+
 def main():
     agents = sys.argv[1:]
-    follower, writer = Follower(agents), Writer(agents)
+    follower = Follower(agents)
+    writer = Writer(agents, follower)
     follower.start()
     writer.start()
     writer.join()
-    _, answer = ask(agents[-1], "GET", PATH)
-    there = {item["metadata"]["name"]: int(item["data"]["number"]) for item in answer["items"] if item["metadata"]["name"] in KEYS}
     until = time.monotonic() + 5
-    while follower.known != there and time.monotonic() < until:
+    while follower.known != (there := stored(agents[-1])) and time.monotonic() < until:
         time.sleep(0.05)
     print(f"resumed {follower.resumed}, expired {follower.expired}, refused writes {writer.refused}, wrong {follower.wrong}")
     if follower.known != there:
