@@ -56,7 +56,7 @@ YAML
     expect_soon 10 "the pod has both pages, sent to its machine" \
         eval '[[ $(machine_exec m2 shoal logs traveller | grep -cx "seen $(machine_address "$node")") == 2 ]]'
     expect_match "the DNS server sees no files of the node" '^$' \
-        "$(machine_exec "$node" sh -c 'ls "$(dirname "$(grep -lx shoal-edge /proc/[0-9]*/comm | head -n 1)")/root" | xargs')"
+        "$(machine_exec "$node" sh -c 'ls "$(dirname "$(grep -lx shoal-edge /proc/[0-9]*/comm | sed -n 1p)")/root" | xargs')"
     expect_soon 5 "m6 reaches the published port" eval '[[ $(machine_exec m6 curl -sS -m 2 "http://$(machine_address "$node"):8088/" </dev/null) == inside ]]'
     # The agent restores the network configuration after someone deletes it.
     machine_exec "$node" sh -c 'ip link delete shoal0 && nft flush ruleset'

@@ -168,7 +168,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
         for port in 30760 30761; do _tenant_sends "$(machine_address "$machine")" "$port"; done
     done
     machine_exec m1 sysctl -qw net.ipv6.conf.all.disable_ipv6=0
-    expect_soon 5 "IPv6 is disabled again" eval '! machine_exec m1 ip -6 -o address | grep -qE " sh[0-9a-f]{13} "'
+    expect_soon 5 "IPv6 is disabled again" eval '! machine_exec m1 ip -6 -o address | grep -E " sh[0-9a-f]{13} "'
     mac=$(_in_tenant ip -j neigh show nud permanent | jq -r '.[0].lladdr')
     link_local=$(printf 'fe80::%02x%s:%sff:fe%s:%s%s' $((0x${mac:0:2} ^ 2)) "${mac:3:2}" "${mac:6:2}" "${mac:9:2}" "${mac:12:2}" "${mac:15:2}")
     for address in "$link_local" ff02::1; do _tenant_sends "$address%eth0" 7600; done

@@ -137,7 +137,7 @@ YAML
 
     await_replication
     here=$(pods m1 '[.items[] | select(.metadata.labels.app == "echo").spec.nodeName] | first')
-    there=$(comm -23 <(cluster_names | sort) <(pods m1 '.items[] | select(.metadata.labels.app == "echo").spec.nodeName' | sort) | head -1)
+    there=$(comm -23 <(cluster_names | sort) <(pods m1 '.items[] | select(.metadata.labels.app == "echo").spec.nodeName' | sort) | sed -n 1p)
     port=$(service_get m1 here '.spec.ports[0].nodePort')
     expect_soon 5 "the client's address is kept, and only the machine's own pod answers" \
         eval '[[ $(echoes m6 "http://$(machine_address "$here"):$port/") =~ ^echo-[a-z0-9-]+\ $(machine_address m6)$ ]]'

@@ -316,9 +316,9 @@ canary_share() { machine_exec m6 curl -sS -m 10 "${@:3}" "http://$(machine_addre
 
 _canary_counted() {
     machine_exec "$1" shoal describe ingress canary | tr '\n' ' ' |
-        grep -qE 'canary +20 of 100 +[0-9]{2,3} +0 +shop +the rest +[0-9]{3} +0' || return 1
+        grep -E 'canary +20 of 100 +[0-9]{2,3} +0 +shop +the rest +[0-9]{3} +0' || return 1
     machine_exec "$1" curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
-        grep -q 'requests_total{ingress="default/canary",.*service="default/canary",code="2xx"} [0-9]'
+        grep 'requests_total{ingress="default/canary",.*service="default/canary",code="2xx"} [0-9]'
 }
 
 case_a_canary_takes_its_share() {
@@ -385,7 +385,7 @@ ingress_broken() {
 }
 _canary_is_stopped() {
     canary_share m2 100 >/dev/null
-    machine_exec "$1" shoal describe ingress canary | grep -q "canary is stopped: .* of .* requests .* the limit is 5%"
+    machine_exec "$1" shoal describe ingress canary | grep "canary is stopped: .* of .* requests .* the limit is 5%"
 }
 
 case_a_failing_canary_is_stopped() {

@@ -133,7 +133,7 @@ case_a_rollout_that_fails_is_told_and_undone() {
     given_cluster
     kubectl_start
     spread_web 1 | machine_exec m1 shoal apply -f - --wait
-    expect_soon 10 "the first version is known to work" eval 'k m2 rollout history deployment/web-1 >/dev/null && machine_exec m2 shoal rollout history deployment/web-1 | grep -q complete'
+    expect_soon 10 "the first version is known to work" eval 'k m2 rollout history deployment/web-1 >/dev/null && machine_exec m2 shoal rollout history deployment/web-1 | grep complete'
     spread_web 1 "$broken" | machine_exec m1 shoal apply -f -
     await_replication
     expect_fail 1 k m2 rollout status deployment/web-1 --timeout=60s

@@ -46,7 +46,7 @@ case_each_pod_has_devices_of_its_own() {
     expect_equal "the devices of four pods" $'m2/0 yes \nm2/1 yes \nm3/0 yes \nm3/1 yes ' "$used"
     expect_match "describe tells which" 'Devices: +example.com/gpu gpu-[01]' "$(machine_exec m5 shoal describe pods)"
     machine_exec m1 shoal scale deployment train --replicas 5
-    expect_soon 10 "the fifth waits and says why" eval 'machine_exec m5 shoal status | grep -q "not enough example.com/gpu"'
+    expect_soon 10 "the fifth waits and says why" eval 'machine_exec m5 shoal status | grep "not enough example.com/gpu"'
     # The next pod gets the released device, even if the agent has restarted since it was allocated.
     machine_signal m2 agent KILL
     cluster_agent_start m2

@@ -64,7 +64,7 @@ case_two_drains_at_once_share_a_budget() {
     wait "$second" || fail "the second drain ends with $?: $(<"$seen.second")"
     : >"$seen.stop"
     wait "$recorder"
-    expect_equal "the fewest that were Ready" 4 "$(sort -n "$seen" | head -n 1)"
+    expect_equal "the fewest that were Ready" 4 "$(sort -n "$seen" | sed -n 1p)"
     machine_exec m5 shoal uncordon m3 m4
     machine_signal m6 gate KILL
     machine_exec m1 shoal delete pdb web

@@ -243,7 +243,7 @@ case_a_write_that_lost_is_told_of() {
     cluster_await_members m1 5
     expect_soon 15 "all agree" digests_agree
     for loser in m4 m5; do
-        expect_soon 5 "history on $loser" eval 'machine_exec $loser shoal history deployment web | grep -q ConflictLost'
+        expect_soon 5 "history on $loser" eval 'machine_exec $loser shoal history deployment web | grep ConflictLost'
         expect_match "describe on $loser" 'ConflictLost: *version [0-9]+, written on m4' "$(machine_exec "$loser" shoal describe deployment web)"
     done
     for loser in m1 m4; do

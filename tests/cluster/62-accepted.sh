@@ -38,7 +38,7 @@ case_a_node_does_not_give_what_it_forbids() {
     host_path_pod pinned 'nodeName: m5,' | machine_exec m1 shoal apply -f -
     host_path_pod free '' | machine_exec m5 shoal apply -f -
     await_ready m1 1 m5
-    expect_soon 5 "describe says why" eval 'machine_exec m2 shoal describe pod pinned | grep -q "m5 forbids hostPath\|node forbids hostPath"'
+    expect_soon 5 "describe says why" eval 'machine_exec m2 shoal describe pod pinned | grep "m5 forbids hostPath\|node forbids hostPath"'
     machine_exec m1 shoal delete pod pinned free
     machine_signal m5 agent TERM
     cluster_agent_start m5

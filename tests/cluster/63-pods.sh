@@ -128,7 +128,7 @@ spec:
   - {name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, 'grep -ql "[a]gent" /proc/[0-9]*/cmdline && echo sees it; sleep 1000 & sleep 1000']}
 YAML
     expect_soon 20 "a neighbor's process, and its own setting" eval '[[ $(machine_exec m3 shoal logs shared -c two | tail -n 1) == 600 ]]'
-    expect_soon 20 "the machine's processes" eval 'machine_exec m3 shoal logs host | grep -qx "sees it"'
+    expect_soon 20 "the machine's processes" eval 'machine_exec m3 shoal logs host | grep -x "sees it"'
     expect_soon 20 "its time is over" eval '[[ $(machine_exec m4 shoal get pod late) == *DeadlineExceeded* ]]'
     machine_exec m1 shoal delete pod/shared pod/host pod/late
     then_clean

@@ -9,8 +9,8 @@ metadata: {name: settings}
 data: {LEVEL: $1, app.conf: "level = $1"}
 YAML
 }
-says() { machine_exec m3 shoal describe pod reader | grep -q "$1"; }
-logs_say() { machine_exec m3 shoal logs reader | grep -qx "$1"; }
+says() { machine_exec m3 shoal describe pod reader | grep "$1"; }
+logs_say() { machine_exec m3 shoal logs reader | grep -x "$1"; }
 
 case_a_pod_reads_its_config_and_sees_it_change() {
     given_cluster

@@ -33,7 +33,7 @@ case_a_rollout_is_undone_by_any_client() {
 }
 _is_revision() { [[ $(k "$1" get deployment web -o 'jsonpath={.metadata.annotations.deployment\.kubernetes\.io/revision}') == "$2" ]]; }
 
-_daemon_runs() { pods "$1" "[.items[] | select(ready and image == \"shoal.example/$2\")] | length" | grep -qx 5; }
+_daemon_runs() { pods "$1" "[.items[] | select(ready and image == \"shoal.example/$2\")] | length" | grep -x 5; }
 
 case_a_daemonset_has_a_history() {
     local revisions

@@ -28,7 +28,7 @@ spec:
 YAML
 }
 diary_says() { # LINES (in the Ready pod)
-    [[ $(machine_exec "${2:-m1}" shoal logs "$(pods "${2:-m1}" '[.items[] | select(ready) | .metadata.name] | join(" ")')" | head -n 1) == "$1" ]]
+    [[ $(machine_exec "${2:-m1}" shoal logs "$(pods "${2:-m1}" '[.items[] | select(ready) | .metadata.name] | join(" ")')" | sed -n 1p) == "$1" ]]
 }
 diary_node() { pods m1 '[.items[] | select(ready) | .spec.nodeName] | join(" ")'; }
 
@@ -67,7 +67,7 @@ YAML
     expect_soon 10 "the volume goes with its claim" no_volumes
     then_clean
 }
-diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of claim \"diary\" is on $2, which is down"; }
+diary_waits() { machine_exec "$1" shoal describe deployment diary | grep "the data of claim \"diary\" is on $2, which is down"; }
 no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
 
 # Claims of two namespaces can have the same UID, and with it the same name for their volumes.
@@ -140,7 +140,7 @@ case_a_volume_moves_with_its_data() {
     then_clean
 }
 
-_diary_is_moving() { machine_exec m1 shoal get volumebindings -o json | grep -q movingTo; }
+_diary_is_moving() { machine_exec m1 shoal get volumebindings -o json | grep movingTo; }
 
 case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
     local node other said
@@ -216,7 +216,7 @@ YAML
     machine_exec m1 shoal delete pod/tuesday pvc/tuesday pvc/monday
     then_clean
 }
-_tuesday_says() { machine_exec m3 shoal logs tuesday | tr '\n' ' ' | sed 's/ $//' | grep -qE "$1"; }
+_tuesday_says() { machine_exec m3 shoal logs tuesday | tr '\n' ' ' | sed 's/ $//' | grep -E "$1"; }
 
 case_a_claim_gets_the_directory_that_a_user_describes() {
     given_cluster
@@ -273,8 +273,8 @@ spec:
     volumeMounts: [{name: photos, mountPath: /photos}, {name: scratch, mountPath: /scratch}]
 YAML
 }
-_photos_says() { [[ $(machine_exec m4 shoal logs "$1" 2>/dev/null | head -n 1) == "$2" ]]; }
-_photos_waits() { machine_exec m4 shoal describe pod "$1" | grep -qF "$2"; }
+_photos_says() { [[ $(machine_exec m4 shoal logs "$1" 2>/dev/null | sed -n 1p) == "$2" ]]; }
+_photos_waits() { machine_exec m4 shoal describe pod "$1" | grep -F "$2"; }
 
 _diary_is_stopping() { [[ $(machine_exec m1 shoal logs deployment/diary) == *stopping* ]]; }
 

@@ -140,7 +140,7 @@ case_a_move_keeps_the_scheduled_snapshots() {
     expect_soon 60 "the first snapshot" snapshot_ids_match left '^[0-9a-f]{8}'
     machine_exec m1 shoal annotate pvc left --overwrite shoal.dev/snapshot-schedule=
     ids=$(snapshot_ids left) home=$(pods m1 '.items[0].spec.nodeName')
-    away=$(cluster_names | grep -vx "$home" | head -n 1)
+    away=$(cluster_names | grep -vx "$home" | sed -n 1p)
     machine_exec m1 shoal volume move left "$away"
     expect_soon 60 "the old copy is listed" eval 'machine_exec m1 shoal volume list | grep "has its snapshots"'
     machine_exec m1 shoal volume move left "$home"

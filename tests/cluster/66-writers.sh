@@ -17,7 +17,7 @@ _writer() { # KIND [FIELDS]
         template: {metadata: {labels: {app: writer}}, spec: $(_writer_pod)}}}"
 }
 _writer_name() { pods m1 '[.items[] | select(ready) | .metadata.name] | join(" ")'; }
-_writer_starts() { machine_exec m1 shoal logs "$(_writer_name)" | head -n 1; }
+_writer_starts() { machine_exec m1 shoal logs "$(_writer_name)" | sed -n 1p; }
 _writer_has_started() { [[ $(_writer_starts | wc -w) == "$1" ]]; }
 _expect_start() { # NUMBER WHAT
     expect_soon 30 "$2: the next pod" _writer_has_started "$1"
@@ -58,7 +58,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     then_clean
 }
 
-_waits_for_volume() { pods m1 '.items[].status' | grep -q 'is in use by pod first, and its claim is ReadWriteOncePod'; }
+_waits_for_volume() { pods m1 '.items[].status' | grep 'is in use by pod first, and its claim is ReadWriteOncePod'; }
 _bare_writer() { echo "{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: $(_writer_pod)}" | machine_exec m1 shoal apply -f -; }
 
 case_read_write_once_pod_admits_one_pod() {

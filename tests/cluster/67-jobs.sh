@@ -16,7 +16,7 @@ spec:
       containers: [{name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, '$3']}]
 YAML
 }
-_is_gone_pod() { ! machine_exec "$1" shoal get pods -o name | grep -q "$2"; }
+_is_gone_pod() { [[ $(machine_exec "$1" shoal get pods -o name) != *"$2"* ]]; }
 
 case_a_job_finishes_each_index_once() {
     local name

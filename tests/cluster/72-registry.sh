@@ -104,7 +104,7 @@ spec:
       containers: [{name: main, image: '$REGISTRY_HOST/private/web:1', ports: [{containerPort: 9, hostPort: 9}]}]
 YAML
     expect_soon 20 "it says which Secret is missing" eval \
-        "machine_exec m2 shoal describe deployment private | grep -q 'secrets/default/right not found'"
+        "machine_exec m2 shoal describe deployment private | grep 'secrets/default/right not found'"
     login_secret right secret
     await_ready m1 5 "" 60
     # Every node has the image now, but another namespace cannot use it, either by name or by digest.

@@ -189,7 +189,7 @@ _start_build_pod() {
 {apiVersion: v1, kind: Pod, metadata: {name: $1},
  spec: {nodeName: m1, restartPolicy: Never, containers: [{name: build, image: "builder.shoal.dev/pause:1"}]}}
 YAML
-    expect_soon 30 "the pod runs" eval "machine_exec m1 shoal get -n red pod $1 | grep -q Running"
+    expect_soon 30 "the pod runs" eval "machine_exec m1 shoal get -n red pod $1 | grep Running"
 }
 
 case_a_build_context_cannot_be_a_link_to_the_image_store() {

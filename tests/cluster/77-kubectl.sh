@@ -26,7 +26,7 @@ case_kubectl_works_at_any_agent() {
     expect_match "no more" "deleted" "$(k m2 delete hpa web)"
     expect_soon_match 20 "shoal top" "web-[a-z0-9-]+ +[0-9]+m +[0-9]+m +[0-9]+Mi" machine_exec m2 shoal top pods
     expect_soon 20 "its last hour is remembered" eval \
-        'machine_exec m2 shoal top node m5 --since 1h 2>&1 | grep -Eq "memory +[0-9]+[KM]i +[0-9]+[KM]i +[0-9]+[KM]i +[^ ]"'
+        'machine_exec m2 shoal top node m5 --since 1h 2>&1 | grep -E "memory +[0-9]+[KM]i +[0-9]+[KM]i +[0-9]+[KM]i +[^ ]"'
     expect_match "patch" "patched" "$(k m3 patch deployment web --type json -p '[{"op":"replace","path":"/spec/replicas","value":2}]')"
     expect_match "label" "labeled" "$(k m4 label deployment web team=shop)"
     expect_match "diff" $'\n\+  replicas: 10\n' "$(k m5 diff -f "$MACHINES_DIR/shared/web.yaml" || true)"

@@ -58,13 +58,13 @@ spec:
 YAML
 }
 
-_reports() { machine_exec m2 shoal logs reporter 2>/dev/null | grep -qx "$1"; }
+_reports() { machine_exec m2 shoal logs reporter 2>/dev/null | grep -x "$1"; }
 
 case_a_program_in_a_pod_uses_the_api_as_its_service_account() {
     given_cluster
     kubectl_start
     _reporting_pod | machine_exec m1 shoal apply -f -
-    expect_soon 20 "it says what is missing" eval 'machine_exec m3 shoal describe pod reporter | grep -q "serviceaccount \"reporter\" not found"'
+    expect_soon 20 "it says what is missing" eval 'machine_exec m3 shoal describe pod reporter | grep "serviceaccount \"reporter\" not found"'
     _reporter | machine_exec m2 shoal apply -f -
     expect_soon 60 "it lists its namespace's pods" _reports "pods: reporter"
     expect_soon 10 "and nothing else" _reports "nodes: 403"

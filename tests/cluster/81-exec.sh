@@ -233,7 +233,7 @@ YAML
     expect_match "its loopback" "connection refused" "$(k m2 get --raw "$pods/site:81/proxy/page" || true)"
     expect_match "no TLS" "ServiceUnavailable" "$(k m2 get --raw "$pods/https:site:80/proxy/page" || true)"
     expect_match "node metrics" 'pod="site"|node_cpu' "$(k m1 get --raw /api/v1/nodes/m2/proxy/metrics/cadvisor)"
-    expect_soon 10 "an unknown handler" eval 'k m1 get pod sandboxed -o json | grep -q "no runtime for"'
+    expect_soon 10 "an unknown handler" eval 'k m1 get pod sandboxed -o json | grep "no runtime for"'
     k m1 delete configmap kube-root-ca.crt --timeout=10s
     expect_match "the root CA" "BEGIN CERTIFICATE" "$(k m2 get configmap kube-root-ca.crt -o yaml)"
     machine_exec m1 shoal delete pod site sandboxed

@@ -26,7 +26,7 @@ spec:
           volumeMounts: [{name: data, mountPath: /data}]
 YAML
     expect_soon 20 "the pod is evicted" eval '[[ $(_pod m2 scratch .status.phase) == *Failed* ]]'
-    first=$(_pod m2 scratch 'select(.status.phase == "Failed") | .spec.nodeName' | head -n 1)
+    first=$(_pod m2 scratch 'select(.status.phase == "Failed") | .spec.nodeName' | sed -n 1p)
     await_replication
     expect_match "why" 'EmptyDir volume "data" exceeds the limit "1Mi"' "$(_pod m3 scratch .status.message)"
     expect_soon 5 "another node runs the slot" eval '[[ $(_pod m1 scratch ".spec.nodeName" | grep -cvx "$first") -gt 0 ]]'

@@ -46,7 +46,7 @@ apply_many_keys() { # VALUE
     jq -n --arg value "$1" '{apiVersion: "v1", kind: "ConfigMap", metadata: {name: "many"},
         data: ([range(500) | {key: "k\(.)", value: $value}] | from_entries)}' | machine_exec m1 shoal apply -f -
 }
-many_says() { machine_exec m3 shoal logs many | grep -qx "$1"; }
+many_says() { machine_exec m3 shoal logs many | grep -x "$1"; }
 
 # This many files are written by a background job, not by the event loop.
 case_a_pod_gets_hundreds_of_config_files_and_sees_them_change() {
