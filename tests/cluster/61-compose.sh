@@ -73,7 +73,8 @@ YAML
     compose_run back up
     echo MODE=typo >"$project/.env"
     sed -i 's/first/second/; s/\b80\b/90/; s/removed:/added:/' "$project/compose.yaml"
-    expect_fail 1 compose_run back up --timeout 4s
+    # The timeout includes the writes. The command says what it waits for only 3 s after them.
+    expect_fail 1 compose_run back up --timeout 8s
     expect_match "what it waits for" 'Waiting: service web: ' "$output"
     expect_match "the way back" 'Reverting the changes.*web ready' "$output"
     expect_match "an undo" 'already reverted' "$(machine_exec m1 shoal rollout undo deployment/web)"
