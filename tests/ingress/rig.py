@@ -1,5 +1,6 @@
 """Starts the ingress proxy (src/ingress) on free loopback ports as the shim does, and configures it as the agent does."""
 
+import fcntl
 import ipaddress
 import os
 import pathlib
@@ -9,6 +10,8 @@ import socket
 import struct
 import subprocess
 import tempfile
+import termios
+import time
 
 BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES, CHALLENGE, DNS_CLIENT, PROXY_PROTOCOL, ON_DEMAND = range(1, 15)
 TLS_HOSTS = 2  # for `redirects`
@@ -161,6 +164,9 @@ class Edge:
 
     def replace(self):
         """Hands the sockets to a new process. The old process finishes its pending requests."""
+        # A process that is still starting would die of the signal, and leave the agent's connection to its successor.
+        while fcntl.ioctl(self.agent, termios.TIOCOUTQ, bytes(4)) != bytes(4):
+            time.sleep(0.01)
         old = self.process
         self.process = self.start()
         old.send_signal(signal.SIGTERM)

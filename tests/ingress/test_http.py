@@ -35,6 +35,7 @@ class Pod(http.server.ThreadingHTTPServer):
     def __init__(self, name):
         self.name = name
         self.requests = 0
+        self.holding, self.release = threading.Event(), threading.Event()
         super().__init__(("127.0.0.1", 0), Handler)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -70,6 +71,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if self.path == "/slow":
             time.sleep(0.5)
+        if self.path == "/held":
+            self.server.holding.set()
+            self.server.release.wait()
         if self.path == "/none":
             self.send_response(204)
             self.end_headers()
@@ -316,15 +320,18 @@ class Http(unittest.TestCase):
         return client
 
     def test_a_replaced_process_ends_with_its_last_request(self):
-        self.feed_web()
+        pod = self.pods[0]
+        self.feed(backend("web", pod.address), routes("a", ("", "/", False, "web")))
         with contextlib.ExitStack() as stack:
             idle, busy = self.connect(stack), self.connect(stack)
             agent = stack.enter_context(self.edge.agent.dup())
             hangup = select.poll()
             hangup.register(agent, 0)
-            busy.request("GET", "/slow")
+            busy.request("GET", "/held")
+            self.assertTrue(pod.holding.wait(30))
             old = self.edge.replace()
             self.assertEqual(hangup.poll(0), [])
+            pod.release.set()
             self.assertEqual(busy.getresponse().status, 200)
             self.assertEqual(idle.sock.recv(1), b"")
         old.wait(10)
@@ -371,8 +378,9 @@ class Http(unittest.TestCase):
 
     def test_failing_pods(self):
         one, two = self.pods
-        with socket.create_server(("127.0.0.1", 0)) as closed:
-            nobody = closed.getsockname()
+        closed = self.enterContext(socket.socket())  # It stays bound, so that no other test gets its port.
+        closed.bind(("127.0.0.1", 0))
+        nobody = closed.getsockname()
         self.feed(backend("web", one.address, nobody), backend("gone", nobody),
                   routes("a", ("", "/", False, "web"), ("", "/gone", False, "gone")))
         for _ in range(20):
@@ -381,11 +389,12 @@ class Http(unittest.TestCase):
         # A terminating pod finishes its pending requests and receives no new ones.
         self.feed(backend("web", one.address), routes("a", ("", "/", False, "web")))
         answers = []
-        thread = threading.Thread(target=lambda: answers.append(self.ask("/slow")))
+        thread = threading.Thread(target=lambda: answers.append(self.ask("/held")))
         thread.start()
-        time.sleep(0.1)
+        self.assertTrue(one.holding.wait(30))
         self.feed(backend("web", two.address, finishing=[one.address]), routes("a", ("", "/", False, "web")))
         self.assertIn("two", self.ask("/")[1])
+        one.release.set()
         thread.join()
         self.assertIn("one", answers[0][1])
 
