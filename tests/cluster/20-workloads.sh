@@ -23,7 +23,7 @@ case_apply_runs_and_is_the_same_at_every_peer_and_idempotent() {
         expect_soon 5 "$name shows the same pods" eval "[[ \$(pods_table $name) == \"\$before\" ]]"
     done
     expect_match "a second apply, at m2" 'unchanged' "$(machine_exec m2 shoal apply -f "$SHOAL_ROOT/examples/web.yaml")"
-    sleep 1
+    sleep 1 # Gives an unwanted change time to happen.
     expect_equal "pods after the second apply" "$before" "$(pods_table m1)"
     expect_match "apply from standard input" 'unchanged' "$(machine_exec m3 shoal apply -f - <"$SHOAL_ROOT/examples/web.yaml")"
     then_deleted web

@@ -50,7 +50,7 @@ case_a_deployment_scales_to_zero_and_wakes_for_1000_requests() {
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/on-demand.yaml"
     { queue_server queue '' && queue_server on-host 'hostNetwork: true'; } | machine_exec m1 shoal apply -f -
     await_ready m1 3
-    sleep 30
+    sleep 30 # The idle window.
     expect_soon 60 "the idle Deployment has no pod" eval '[[ $(pods_of_app on-demand) == 0 ]]'
     machine_exec m2 shoal label deployment on-demand edited=while-idle
     expect_equal "the statuses" '{"200":1000}' "$(first_requests 1000)"

@@ -74,7 +74,7 @@ case_all_agents_restarted_change_nothing() {
     for name in $(cluster_names); do cluster_await_agent "$name"; done
     cluster_await_members m1 5
     await_ready m1 10
-    sleep 3
+    sleep 3 # Gives an unwanted change time to happen.
     expect_equal "names, nodes, addresses, restarts" "$before" "$(pods_table m1)"
     expect_equal "processes" "$pids" "$(for name in $(cluster_names); do container_pids "$name"; done)"
     then_deleted web

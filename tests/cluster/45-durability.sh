@@ -51,7 +51,7 @@ case_kill_9_of_all_agents_under_writes_loses_nothing_acknowledged() {
             writers+=($!)
         done
         for name in m1 m2 m3; do expect_soon 15 "a first write on $name" test -s "$dir/$name"; done
-        sleep "0.$((RANDOM % 900 + 100))"
+        sleep "0.$((RANDOM % 900 + 100))" # Kills at a random moment.
         for name in $(cluster_names | shuf --random-source=<(yes "$RANDOM")); do machine_signal "$name" agent KILL; done
         kill "${writers[@]}" 2>/dev/null || true
         wait "${writers[@]}" 2>/dev/null || true

@@ -192,7 +192,7 @@ case_a_network_that_flaps_every_three_seconds_loses_nothing() {
         sleep 3 # this sets the duration of the fault; it does not wait for a condition
         machines_join m1 m2
         put_namespace m2 "flap-again-$round" "$round"
-        sleep 3
+        sleep 3 # and this the time until the next fault
     done
     then_all_agree
     for round in 1 2 3; do

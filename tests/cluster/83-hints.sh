@@ -62,7 +62,7 @@ case_hints_fit_their_causes_and_run_as_printed() {
     _expect_hint 'the Job failed' '`shoal logs job/report -n hinted`'
     _expect_hint 'Service absent does not exist' 'correct the backend'
     _expect_hint 'credential visitor: expires' '`shoal kubeconfig --access visitor`'
-    output=$(_run_hints 'shoal logs quitter-')
+    output=$(_run_hints 'logs quitter-')
     expect_match "the logs that the hints lead to" 'first words.*no input' "$output"
 
     machine_exec m2 env EDITOR='sed -i s/16Mi/128Mi/' shoal edit deployment/eater -n hinted

@@ -110,7 +110,7 @@ YAML
     expect_fail 1 machine_exec m6 shoal exec owner-0 -- dd if=/dev/zero of=/data/junk bs=64k
     expect_soon 30 "the PVC is named" _hog_is_named
     expect_match "status" 'PVC default/hog exceeds its size of 10Mi' "$(machine_exec m6 shoal status)"
-    expect_match "the Event" 'VolumeOverSize.*hog' "$(machine_exec m6 shoal events)"
+    expect_soon_match 20 "the Event" 'VolumeOverSize.*hog' machine_exec m6 shoal events
     machine_signal m6 agent KILL
     machine_agent_start m6
     cluster_await_agent m6
