@@ -34,11 +34,17 @@ _hinted_manifests() {
 _has_hint() { machine_exec m2 shoal status --problems | grep -A 1 -E -- "$1" | grep -E -- "^    Hint: .*$2"; }
 _expect_hint() { await 30 _has_hint "$@" || fail "no hint /$2/ for /$1/ in: $(machine_exec m2 shoal status --problems)"; }
 
+# _problems_match REGEX: sets `problems`.
+_problems_match() {
+    problems=$(machine_exec m2 shoal status --problems)
+    [[ $problems =~ $1 ]]
+}
+
 # _run_hints [REGEX]: runs every command in the hints through a shell, those that remove something last. Prints their
 # output. It waits for hints that match REGEX, because a container that keeps crashing has none while it runs.
 _run_hints() {
-    local wanted=${1:-.} problems commands command removes='^shoal (delete|node|access revoke) '
-    expect_soon 30 "the hints" eval 'problems=$(machine_exec m2 shoal status --problems); [[ $problems =~ $wanted ]]'
+    local problems commands command removes='^shoal (delete|node|access revoke) '
+    expect_soon 30 "the hints" _problems_match "${1:-.}"
     commands=$(grep '^    Hint: ' <<<"$problems" | grep -oP '`\Kshoal [^`]*' | sort -u)
     while read -r command; do
         machine_exec m2 env EDITOR=true sh -c "$command" </dev/null || fail "this hint failed: $command"

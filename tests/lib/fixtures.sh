@@ -58,7 +58,9 @@ clear_scratch_files() {
 # digests_agree [NAME...]: succeeds if these nodes, by default all, have the same state and the same live members.
 digests_agree() {
     local name status first='' pattern='"digest": *"([0-9a-f]+)".*"view": *"([0-9a-f]+)"'
-    for name in ${*:-$(cluster_names)}; do
+    local -a names=("$@")
+    (($# > 0)) || mapfile -t names < <(cluster_names)
+    for name in "${names[@]}"; do
         status=$(machine_exec "$name" shoal gossip status -o json) && [[ $status =~ $pattern ]] || return 1
         [[ ${BASH_REMATCH[*]:1} == "${first:=${BASH_REMATCH[*]:1}}" ]] || return 1
     done
