@@ -20,12 +20,15 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     local name first
     given_cluster
     expect_soon 60 "all five vote" eval '[[ $(voters m2) == 5 ]]'
-    expect_match "taking a lease" '201$' "$(lease m1 POST '' "$(claim ctl me 60)")"
+    expect_match "taking a lease" '201$' "$(lease m1 POST '' "$(claim long me 600)")"
+    first=$(token m4 long)
+    expect_match "making it again elsewhere" 'already exists.*409$' "$(lease m3 POST '' "$(claim long you 600)" | tr '\n' ' ' | sed 's/ *$//')"
+    expect_match "taking it while it is held" 'held by me' "$(lease m3 PUT /long "$(claim long you 600)")"
+    expect_match "renewing it by way of another machine" '200$' "$(lease m5 PUT /long "$(claim long me 600)")"
+    expect_equal "the token after a renewal" "$first" "$(token m2 long)"
+    expect_match "deleting it" '200$' "$(lease m1 DELETE /long)"
+    expect_match "taking a lease that expires" '201$' "$(lease m1 POST '' "$(claim ctl me 5)")"
     first=$(token m4 ctl)
-    expect_match "making it again elsewhere" 'already exists.*409$' "$(lease m3 POST '' "$(claim ctl you 5)" | tr '\n' ' ' | sed 's/ *$//')"
-    expect_match "taking it while it is held" 'held by me' "$(lease m3 PUT /ctl "$(claim ctl you 60)")"
-    expect_match "renewing it by way of another machine" '200$' "$(lease m5 PUT /ctl "$(claim ctl me 60)")"
-    expect_equal "the token after a renewal" "$first" "$(token m2 ctl)"
 
     # Two of the five voters lose power. The other three are still a majority.
     machine_power_off m4
