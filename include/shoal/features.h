@@ -12,6 +12,8 @@
 #define CORE_FEATURE_LEASE_EXTENSIONS 13
 /* Every node reports the connections to Services that scale to zero (docs/adr/0203). */
 #define CORE_FEATURE_WAKING_CONNECTIONS 13
+/* The annotation auth-url of Ingresses (docs/adr/0215). */
+#define CORE_FEATURE_FORWARD_AUTH 13
 /* Source volumes (docs/adr/0201). */
 #define CORE_FEATURE_SOURCE_VOLUMES 13
 /* The ranks of a gang restart together (docs/adr/0199). */

@@ -28,7 +28,7 @@
 
 /* For each kind, what this node must update when an object changes. */
 static const struct dependents {
-    bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers;
+    bool pod, pod_files, pull_credentials, clones, volumes, challenges, autoscalers, backends;
     enum ingress_scope ingresses;
 } dependents_by_kind[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_POD] = {.pod = true},
@@ -41,7 +41,7 @@ static const struct dependents {
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
     [MODEL_KIND_INGRESS] = {.autoscalers = true, .ingresses = INGRESS_SCOPE_OBJECT},
-    [MODEL_KIND_SERVICE] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
+    [MODEL_KIND_SERVICE] = {.backends = true, .ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.ingresses = INGRESS_SCOPE_ON_DEMAND},
     [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_ACMEORDER] = {.challenges = true},
@@ -74,6 +74,8 @@ static void update_dependents(struct agent *agent, const char *text)
         volume_clone_check_soon(agent);
     if (dependents->challenges)
         update_challenges(agent, text);
+    if (dependents->backends)
+        ingress_proxy_service_changed(agent, &key);
     if (dependents->volumes) {
         volume_review_soon(agent);
         filesystems_review_soon(agent);

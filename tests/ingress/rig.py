@@ -53,10 +53,14 @@ def sized(data):
     return struct.pack(">I", len(data)) + data
 
 
-def access(closed=False, allow=(), deny=(), users=None, realm="", satisfy_any=False, rps=0, rpm=0, burst=5, connections=0, unlimited=()):
-    """Builds the access rules for `routes`. `users` is an htpasswd file. The ranges must be IPv4."""
+def access(closed=False, allow=(), deny=(), users=None, realm="", satisfy_any=False, rps=0, rpm=0, burst=5, connections=0, unlimited=(),
+           forward=("",) * 6):
+    """Builds the access rules for `routes`. `users` is an htpasswd file. The ranges must be IPv4.
+
+    `forward` is (path, host, backend, method, response fields, sign-in URL).
+    """
     return (bytes([closed]) + cidrs(*allow) + cidrs(*deny) + bytes([users is not None]) + sized((users or "").encode()) + text(realm)
-            + struct.pack(">BIIII", satisfy_any, rps, rpm, burst, connections) + cidrs(*unlimited))
+            + b"".join(map(text, forward)) + struct.pack(">BIIII", satisfy_any, rps, rpm, burst, connections) + cidrs(*unlimited))
 
 
 def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,

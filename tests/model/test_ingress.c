@@ -169,12 +169,59 @@ START_TEST(access_annotations_are_decoded)
 }
 END_TEST
 
+static const struct {
+    const char *annotations, *expected;
+} servers[] = {
+    {"auth-url: 'http://a.b.svc.cluster.local:4180/c?d'",
+     "GET a.b.svc.cluster.local:4180/c?d b/a:4180  "},
+    {"auth-url: 'http://a.b.svc', " NGINX "auth-method: HEAD, " NGINX
+     "auth-response-headers: 'X-User , X-Email'",
+     "HEAD a.b.svc/ b/a:80 X-User,X-Email "},
+    {"auth-url: 'http://a.b.svc.example/'", "GET a.b.svc.example/ /:  "},
+    {"auth-url: 'https://$host/a', " NGINX "auth-signin: '/b?c&rd=$request_uri'",
+     "GET /a /:  /b?c&rd=$request_uri"},
+    {"auth-url: 'https://$host/a', " NGINX "auth-signin: '/b?rd=1', " NGINX
+     "auth-signin-redirect-param: r",
+     "GET /a /:  /b?rd=1&r=$scheme://$http_host$escaped_request_uri"},
+};
+
+START_TEST(auth_urls_are_decoded)
+{
+    char text[512];
+    (void)snprintf(text, sizeof(text), NGINX "%s", servers[_i].annotations);
+    struct model_ingress ingress = decode(text);
+    const struct model_forward_auth *auth = &ingress.access.forward;
+    (void)snprintf(text, sizeof(text), "%s %s%s %s/%s:%s %s %s", auth->method, auth->host,
+                   auth->path, auth->namespace_name, auth->service, auth->port,
+                   auth->response_fields, auth->signin);
+    ck_assert_str_eq(text, servers[_i].expected);
+    model_ingress_fini(&ingress);
+}
+END_TEST
+
+#define WITH_URL "auth-url\":\"http://a.b.svc\",\"" NGINX
+
 /* Each is rejected when it is written, but another version may have stored it. */
 static const struct {
     const char *name, *value;
     bool is_closed;
 } unenforceable[] = {
-    {"auth-url", "http://a.example", true},
+    {"auth-tls-secret", "a", true},
+    {"auth-url", "a.example/auth", true},
+    {"auth-url", "http://169.254.169.254/latest", true},
+    {"auth-url", "http://[::1]:6443/", true},
+    {"auth-url", "http://a@b.example/", true},
+    {"auth-url", "http://a.b.svc:65536/", true},
+    {"auth-url", "https://a.b.svc/", true},
+    {"auth-url", "http://a.b.svc/$request_uri", true},
+    {"auth-url", "http://a.b.svc/ HTTP/1.1\\r\\n", true},
+    {"auth-signin", "https://a.example", true},
+    {WITH_URL "auth-signin", "https://$cookie_a", true},
+    {WITH_URL "auth-signin", "/a\\r\\nSet-Cookie:a", true},
+    {WITH_URL "auth-method", "DELETE", true},
+    {WITH_URL "auth-response-headers", "X-User,Content-Length", true},
+    {WITH_URL "auth-response-headers", "X_User", true},
+    {WITH_URL "auth-type\":\"basic\",\"" NGINX "auth-secret", "users", true},
     {"auth-type", "digest", true},
     {"auth-type", "basic", true},
     {"auth-secret", "users", true},
@@ -223,6 +270,7 @@ int main(void)
     tcase_add_test(tcase, a_path_pattern_may_contain_a_question_mark);
     tcase_add_test(tcase, a_controller_name_may_have_several_segments);
     tcase_add_test(tcase, access_annotations_are_decoded);
+    tcase_add_loop_test(tcase, auth_urls_are_decoded, 0, sizeof(servers) / sizeof(servers[0]));
     tcase_add_loop_test(tcase, invalid_access_annotations_fail_closed, 0,
                         sizeof(unenforceable) / sizeof(unenforceable[0]));
     suite_add_tcase(suite, tcase);

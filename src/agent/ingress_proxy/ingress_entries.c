@@ -37,6 +37,25 @@ static void put_ranges(struct model_ingress_ranges ranges, struct buf *value)
         value, (struct bytes){(const uint8_t *)ranges.items, ranges.count * sizeof(struct cidr)});
 }
 
+/* A Service of another namespace is addressed by a key that it has only if it consents. */
+static void put_forward_auth(const struct model_ingress *ingress, struct buf *value)
+{
+    const struct model_forward_auth *auth = &ingress->access.forward;
+    char backend[INGRESS_PROXY_BACKEND_BYTES_MAX];
+    ingress_put_string(value, auth->path);
+    ingress_put_string(value, auth->host);
+    if (auth->service[0] != '\0')
+        buf_printf(
+            value, "%s%s",
+            ingress_proxy_backend_key(auth->namespace_name, auth->service, auth->port, backend),
+            strcmp(auth->namespace_name, ingress->namespace_name) != 0 ? INGRESS_PROXY_AUTH_SUFFIX
+                                                                       : "");
+    buf_append_byte(value, 0);
+    ingress_put_string(value, auth->method);
+    ingress_put_string(value, auth->response_fields);
+    ingress_put_string(value, auth->signin);
+}
+
 /* Appends the access rules. They are part of the routes' entry, so that the proxy never has routes
  * without their rules. */
 static void put_access(struct agent *agent, const struct model_ingress *ingress, struct buf *value)
@@ -53,6 +72,7 @@ static void put_access(struct agent *agent, const struct model_ingress *ingress,
     ingress_put_u8(value, needs_password);
     ingress_put_bytes(value, bytes_of_buf(&users));
     ingress_put_string(value, access->realm);
+    put_forward_auth(ingress, value);
     ingress_put_u8(value, access->satisfy_any);
     ingress_put_u32(value, access->requests_per_second);
     ingress_put_u32(value, access->requests_per_minute);

@@ -372,6 +372,15 @@ static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
     arena_fini(&arena);
 }
 
+static void put_service_entries(const struct agent *agent, const struct service *service,
+                                struct buf *frames)
+{
+    table_entries_of_service(service, agent->serves_http, frames);
+    if (agent->serves_http &&
+        ingress_is_auth_server(agent->core, service->namespace_name, service->name))
+        table_entries_of_auth_server(service, frames);
+}
+
 /* Appends the entries of `object`, which is a name in the table cache. */
 static void put_entries(struct ingress_proxy *ingress_proxy, const char *object, struct buf *frames)
 {
@@ -398,7 +407,7 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     const struct service *service =
         services_find(core_services(ingress_proxy->agent->core), namespace_name, slash + 1);
     if (service != NULL)
-        table_entries_of_service(service, ingress_proxy->agent->serves_http, frames);
+        put_service_entries(ingress_proxy->agent, service, frames);
     else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
         put_api(ingress_proxy, frames);
     else if (strcmp(object, DNS_SERVICE_OBJECT) == 0)
@@ -577,6 +586,15 @@ void ingress_proxy_object_changed(struct agent *agent, const struct model_key *k
         mark_namespace(agent->ingress_proxy, key->namespace_name);
     else
         agent->ingress_proxy->ingresses_stale = true;
+    schedule(agent->ingress_proxy, 0);
+}
+
+void ingress_proxy_service_changed(struct agent *agent, const struct model_key *key)
+{
+    const struct service service = {.namespace_name = key->namespace_name, .name = key->name};
+    if (agent->ingress_proxy == NULL || !agent->serves_http)
+        return;
+    (void)mark_service(agent->ingress_proxy, &service);
     schedule(agent->ingress_proxy, 0);
 }
 

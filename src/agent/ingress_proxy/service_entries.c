@@ -261,6 +261,20 @@ void table_entries_of_service(const struct service *service, bool backends, stru
     }
 }
 
+void table_entries_of_auth_server(const struct service *service, struct buf *frames)
+{
+    for (size_t i = 0; service->spec != NULL && i < service->spec->ports_count; i++) {
+        const struct model_service_port *port = &service->spec->ports[i];
+        char name[32], key[INGRESS_PROXY_BACKEND_BYTES_MAX];
+        buf_auto_t pods = BUF_INIT;
+        (void)snprintf(name, sizeof(name), "%u" INGRESS_PROXY_AUTH_SUFFIX, port->port);
+        (void)ingress_proxy_backend_key(service->namespace_name, service->name, name, key);
+        put_pods(service, i, &pods);
+        if (port->protocol == MODEL_PROTOCOL_TCP && pods.size_bytes > 0)
+            ingress_put_frame(frames, INGRESS_BACKEND, bytes_of_string(key), bytes_of_buf(&pods));
+    }
+}
+
 void table_entries_of_dns_service(uint32_t dns_ip, struct buf *frames)
 {
     static const struct model_service_port ports[] = {

@@ -17,6 +17,11 @@ const char *ingress_proxy_backend_key(const char *namespace_name, const char *se
                                       const char *port,
                                       char key[static INGRESS_PROXY_BACKEND_BYTES_MAX]);
 
+/* Appends the pods behind each port again, for the auth-urls of other namespaces. Their backend
+ * keys end with the suffix. */
+#define INGRESS_PROXY_AUTH_SUFFIX " auth"
+void table_entries_of_auth_server(const struct service *service, struct buf *frames);
+
 /* Appends the records of the built-in Service "kube-dns". Its name resolves to `dns_ip`, the name
  * server in the pods' resolv.conf. */
 void table_entries_of_dns_service(uint32_t dns_ip, struct buf *frames);

@@ -17,6 +17,7 @@
 #include "kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "service/ingress.h"
 #include "shoal/certificates.h"
 
@@ -38,6 +39,14 @@ bool ingress_is_served(const struct core *core, const char *class_name)
 {
     struct core_object class;
     return !find_class(core, class_name, &class) || model_ingress_class_served(class.body);
+}
+
+bool ingress_is_auth_server(const struct core *core, const char *namespace_name, const char *name)
+{
+    struct core_object service;
+    return lookup_object(core, &model_kind_service, namespace_name, name, &service) &&
+           bytes_equal_string(slice_annotation(service.body, MODEL_ANNOTATION_AUTH_SERVER),
+                              "\"true\"");
 }
 
 /* Returns true if the addresses in the status are Shoal's to report. Shoal also serves classes that
@@ -350,6 +359,33 @@ static void check_users(struct api *api, const struct model_ingress *ingress,
                   ingress->access.secret, error.message);
 }
 
+static void check_auth_server(struct api *api, const struct model_ingress *ingress,
+                              struct ingress_faults *faults)
+{
+    const struct model_forward_auth *auth = &ingress->access.forward;
+    const struct services *services = core_services(api->host.core);
+    char host[MODEL_NAME_CHARS_MAX + 1];
+    size_t spent_bytes = 0;
+    if (auth->service[0] == '\0') {
+        (void)snprintf(host, sizeof(host), "%.*s", (int)strcspn(auth->host, ":"), auth->host);
+        const char *owner = services_host_owner(services, host);
+        if (host[0] != '\0' && (owner == NULL || strcmp(owner, ingress->namespace_name) != 0))
+            add_fault(faults, INGRESS_FAULT_SETTING, "",
+                      "no Ingress of this namespace serves %s, the host of auth-url; name the "
+                      "server as http://SERVICE.NAMESPACE.svc:PORT/PATH",
+                      host);
+    } else if (strcmp(auth->namespace_name, ingress->namespace_name) == 0) {
+        check_backend(api, services, auth->namespace_name,
+                      &(struct model_ingress_route){.service = auth->service, .port = auth->port},
+                      &spent_bytes, faults);
+    } else if (!ingress_is_auth_server(api->host.core, auth->namespace_name, auth->service)) {
+        add_fault(faults, INGRESS_FAULT_SETTING, "",
+                  "all requests are rejected until Service %s/%s, which auth-url names, has the "
+                  "annotation " MODEL_ANNOTATION_AUTH_SERVER ": \"true\"",
+                  auth->namespace_name, auth->service);
+    }
+}
+
 static void check_access(struct api *api, const struct model_ingress *ingress,
                          struct ingress_faults *faults)
 {
@@ -359,6 +395,7 @@ static void check_access(struct api *api, const struct model_ingress *ingress,
                   access->is_closed ? "all requests are rejected" : "it is ignored");
     if (access->secret[0] != '\0')
         check_users(api, ingress, faults);
+    check_auth_server(api, ingress, faults);
 }
 
 /* ---- Requests received by this node */

@@ -60,6 +60,10 @@ bool grant_reload(struct api_request *request, json_t *json, struct model_object
 bool secret_grant(struct api_request *request, const struct resource_path *path,
                   struct model_object *object);
 
+/* ---- ingresses.c */
+/* Rejects a new auth-url while an older agent would deny every request because of it. */
+bool ingress_admit(struct api_request *request, const struct model_object *object);
+
 /* ---- jobs.c */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);
 /* The `admit` hook of Jobs and CronJobs. Rejects the fields that an older agent would ignore. */

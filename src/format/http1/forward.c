@@ -37,16 +37,18 @@ static bool is_one_of(struct bytes name, const char *const *names, size_t count)
     return false;
 }
 
-/* Returns true if the field is in `replaced`. '_' counts as '-', because CGI and WSGI servers treat
- * "X_Real_IP" as "X-Real-IP". */
-static bool is_replaced(struct bytes name)
+/* Returns true if the field is in `replaced` or in the list `hidden`. '_' counts as '-', because
+ * CGI and WSGI servers treat "X_Real_IP" as "X-Real-IP". PHP does the same with '.'. */
+static bool is_replaced(struct bytes name, const char *hidden)
 {
-    uint8_t dashed[32];
+    uint8_t dashed[64];
     if (name.size_bytes > sizeof(dashed))
         return false;
     for (size_t i = 0; i < name.size_bytes; i++)
-        dashed[i] = name.data[i] == '_' ? '-' : name.data[i];
-    return is_one_of((struct bytes){dashed, name.size_bytes}, replaced, COUNT(replaced));
+        dashed[i] = name.data[i] == '_' || name.data[i] == '.' ? '-' : name.data[i];
+    name.data = dashed;
+    return is_one_of(name, replaced, COUNT(replaced)) ||
+           (hidden != NULL && http1_list_has(bytes_of_string(hidden), name));
 }
 
 /* Returns true if a Connection field lists `name`, which makes it hop-by-hop. Host is exempt. */
@@ -70,8 +72,7 @@ static bool is_withheld(const struct http1_client *client, struct bytes name)
 {
     if (client->is_proxied && http1_equals_nocase(name, "forwarded"))
         return false;
-    return is_replaced(name) ||
-           (client->hides_credentials && http1_equals_nocase(name, "authorization"));
+    return is_replaced(name, client->hidden_fields);
 }
 
 /* `client` is NULL for a response. */
@@ -162,6 +163,15 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
     buf_append_text(out, "\r\n");
 }
 
+void http1_add_fields(struct buf *head, struct bytes fields)
+{
+    if (fields.size_bytes == 0)
+        return;
+    head->size_bytes -= strlen("\r\n");
+    buf_append_bytes(head, fields);
+    buf_append_text(head, "\r\n");
+}
+
 void http1_forward_response(const struct http1_head *head, enum http1_persistence persistence,
                             struct buf *out)
 {
@@ -247,16 +257,13 @@ void http1_redirect(struct bytes host, struct bytes target, bool closes, struct 
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 
-/* `realm` is NULL unless the response is a challenge. */
-static void write_response(unsigned status, const char *text, const char *realm, bool closes,
-                           bool with_body, struct buf *out)
+void http1_write_response_with(unsigned status, const char *text, const char *fields, bool closes,
+                               bool with_body, struct buf *out)
 {
     const char *reason = http1_reason(status);
     /* The body also has three status digits, a space and two newlines. */
     size_t size_bytes = strlen(reason) + strlen(text) + 6;
-    buf_printf(out, "HTTP/1.1 %u %s\r\n", status, reason);
-    if (realm != NULL)
-        buf_printf(out, "WWW-Authenticate: Basic realm=\"%s\"\r\n", realm);
+    buf_printf(out, "HTTP/1.1 %u %s\r\n%s", status, reason, fields);
     buf_printf(out, "Content-Type: text/plain; charset=utf-8\r\nContent-Length: %zu\r\n%s\r\n",
                size_bytes, closes ? "Connection: close\r\n" : "");
     if (with_body)
@@ -266,11 +273,5 @@ static void write_response(unsigned status, const char *text, const char *realm,
 void http1_write_response(unsigned status, const char *text, bool closes, bool with_body,
                           struct buf *out)
 {
-    write_response(status, text, NULL, closes, with_body, out);
-}
-
-void http1_write_challenge(const char *realm, bool closes, bool with_body, struct buf *out)
-{
-    write_response(401, "A valid user name and password are required.", realm, closes, with_body,
-                   out);
+    http1_write_response_with(status, text, "", closes, with_body, out);
 }

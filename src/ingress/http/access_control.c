@@ -1,4 +1,4 @@
-/* Applies an Ingress's rate limits, address lists and basic authentication to a request, in nginx's
+/* Applies an Ingress's rate limits, address lists and authentication to a request, in nginx's
  * order and with its status codes (docs/adr/0089). */
 #include <string.h>
 
@@ -6,8 +6,23 @@
 #include "http_internal.h"
 #include "logins.h"
 
-/* How long a request may wait for its password to be verified. */
+/* How long a request may wait for its credentials to be verified. */
 #define LOGIN_MS 20000
+
+/* `realm` must need no escapes (RFC 7617). */
+static void ask_for_password(struct downstream *client, const char *realm)
+{
+    buf_auto_t field = BUF_INIT;
+    buf_printf(&field, "WWW-Authenticate: Basic realm=\"%s\"\r\n", realm);
+    downstream_respond_with(client, 401, "A valid user name and password are required.",
+                            buf_text(&field));
+}
+
+static void await_login(struct downstream *client)
+{
+    client->state = CLIENT_LOGIN;
+    client->deadline_ms = uv_now(client->http->loop) + LOGIN_MS;
+}
 
 static void on_login_done(void *user, bool matches)
 {
@@ -18,7 +33,7 @@ static void on_login_done(void *user, bool matches)
         return;
     }
     exchange_choose(client, client->target); /* A canary must not count this request. */
-    downstream_ask_for_password(client, client->realm);
+    ask_for_password(client, client->realm);
 }
 
 void http_enable_passwords(struct http *http, struct password_worker *worker, uint64_t seed)
@@ -28,6 +43,10 @@ void http_enable_passwords(struct http *http, struct password_worker *worker, ui
 
 void access_control_give_up(struct downstream *client)
 {
+    if (client->subrequest != NULL) {
+        subrequest_conclude(client);
+        return;
+    }
     exchange_choose(client, client->target);
     downstream_respond(client, 503, "Too many passwords are waiting to be verified.");
 }
@@ -53,7 +72,7 @@ static bool authenticate(struct downstream *client, const struct route *route,
     struct logins *logins = client->http->logins;
     struct password_attempt attempt = {.hash = ""};
     if (!read_attempt(route->access, head, &attempt)) {
-        downstream_ask_for_password(client, route->access->realm);
+        ask_for_password(client, route->access->realm);
         return false;
     }
     if (logins_is_known(logins, &attempt))
@@ -64,8 +83,7 @@ static bool authenticate(struct downstream *client, const struct route *route,
         return false;
     }
     client->realm = mem_strdup(route->access->realm);
-    client->state = CLIENT_LOGIN;
-    client->deadline_ms = uv_now(client->http->loop) + LOGIN_MS;
+    await_login(client);
     return true;
 }
 
@@ -86,7 +104,7 @@ static bool reject(struct downstream *client, unsigned status, const char *text)
 }
 
 bool access_control_begin(struct downstream *client, const struct route *route,
-                          const struct http1_head *head)
+                          const struct http1_head *head, const struct http1_client *from)
 {
     const struct access_policy *policy = route->access;
     struct address peer;
@@ -101,6 +119,11 @@ bool access_control_begin(struct downstream *client, const struct route *route,
     enum access_verdict verdict = access_decide(policy, peer.ip);
     if (verdict == ACCESS_FORBIDDEN)
         return reject(client, 403, "This address is not allowed.");
+    if (verdict == ACCESS_NEEDS_SERVER) {
+        await_login(client);
+        return subrequest_begin(client, route, head, from) ||
+               reject(client, 500, "The authentication server of this Ingress is not available.");
+    }
     return verdict == ACCESS_GRANTED || authenticate(client, route, head, peer.ip);
 }
 
@@ -110,7 +133,9 @@ void access_control_end(struct downstream *client)
         logins_cancel(client->http->logins, client->login);
     if (client->rate != NULL)
         rate_limiter_end(client->http->limiter, client->rate);
+    subrequest_free(client->subrequest);
     mem_free(client->realm);
+    client->subrequest = NULL;
     client->login = NULL;
     client->rate = NULL;
     client->realm = NULL;

@@ -71,20 +71,20 @@ static void send_response(struct downstream *client, unsigned status, struct buf
     downstream_next(client);
 }
 
-void downstream_respond(struct downstream *client, unsigned status, const char *text)
+void downstream_respond_with(struct downstream *client, unsigned status, const char *text,
+                             const char *fields)
 {
     struct buf response = BUF_INIT;
-    if (client->http->dispatch != NULL && status == 502)
-        text = "The agent closed the connection without a valid response.";
-    http1_write_response(status, text, must_close(client), !client->head_only, &response);
+    http1_write_response_with(status, text, fields, must_close(client), !client->head_only,
+                              &response);
     send_response(client, status, &response);
 }
 
-void downstream_ask_for_password(struct downstream *client, const char *realm)
+void downstream_respond(struct downstream *client, unsigned status, const char *text)
 {
-    struct buf response = BUF_INIT;
-    http1_write_challenge(realm, must_close(client), !client->head_only, &response);
-    send_response(client, 401, &response);
+    if (client->http->dispatch != NULL && status == 502)
+        text = "The agent closed the connection without a valid response.";
+    downstream_respond_with(client, status, text, "");
 }
 
 /* ---- The head */
@@ -128,12 +128,9 @@ static bool is_idempotent(struct bytes method)
 static void note_request(struct downstream *client, const struct http1_head *head,
                          struct http1_client from, const struct route *route, struct bytes normal)
 {
-    char id[33];
     buf_auto_t target = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
-    from.request_id = next_id(client->http, id);
-    from.hides_credentials =
-        route != NULL && route->access != NULL && route->access->needs_password;
+    from.hidden_fields = access_hidden_fields(route != NULL ? route->access : NULL);
     client->is_1_0 = head->is_1_0;
     client->head_only = http1_equals_nocase(head->method, "HEAD");
     client->idempotent = is_idempotent(head->method);
@@ -218,7 +215,7 @@ static void follow_route(struct downstream *client, const struct route *route,
         downstream_respond(client, 405, "TRACE requests are not forwarded.");
     } else if (head->body_bytes > target->body_bytes_max) {
         downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
-    } else if (access_control_begin(client, route, head)) {
+    } else if (access_control_begin(client, route, head, from)) {
         exchange_choose(client, choose_version(client, route, head));
         if (client->state != CLIENT_LOGIN)
             exchange_begin(client);
@@ -238,9 +235,10 @@ static bool begins_h2(const struct downstream *client)
 static void route_request(struct downstream *client, const struct http1_head *head)
 {
     struct http *http = client->http;
-    char address[ADDRESS_TEXT_BYTES_MAX];
+    char address[ADDRESS_TEXT_BYTES_MAX], id[33];
     struct http1_client from;
     forwarding_describe(client, head, address, &from);
+    from.request_id = next_id(http, id);
     buf_auto_t normal = BUF_INIT;
     struct bytes target = routes_normalize(head->target, &normal);
     const struct route *route = routes_find(http->routes, http->found_count, head->host, target);

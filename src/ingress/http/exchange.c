@@ -6,6 +6,7 @@
 
 #include "api_dispatch.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "http_internal.h"
 
 /* Timeout for connecting to a pod. It leaves time to try a second pod before the client gives
@@ -226,6 +227,18 @@ void exchange_begin(struct downstream *client)
     client->deadline_ms = now_ms(client) + CONNECT_MS;
 }
 
+void exchange_begin_internal(struct downstream *client, struct target *target)
+{
+    client->closes = true;
+    client->request = downstream_next_number(client->http);
+    client->started_ms = now_ms(client);
+    client->sent_is_complete = true;
+    target->references++;
+    client->target = target;
+    exchange_choose(client, target);
+    exchange_begin(client);
+}
+
 void exchange_attach(struct downstream *client, struct stream *channel)
 {
     const struct stream_events events = events_of(client);
@@ -375,6 +388,8 @@ static void take_response(struct downstream *client)
                            : client->is_1_0 ? HTTP1_KEEP_ALIVE
                                             : HTTP1_PERSIST,
                            &out);
+    if (client->subrequest != NULL)
+        http1_add_fields(&out, bytes_of_buf(&client->subrequest->cookies));
     struct stream *connection = client->connection; /* `pass_body` may free the client. */
     stream_cork(connection);
     stream_write(client->stream, (struct bytes){out.data, out.size_bytes});

@@ -27,7 +27,10 @@ static void on_ready(uv_idle_t *idle)
         return;
     }
     downstream_unready(client);
-    downstream_take_request(client);
+    if (client->state == CLIENT_LOGIN && client->subrequest != NULL)
+        subrequest_conclude(client);
+    else
+        downstream_take_request(client);
 }
 
 void downstream_ready(struct downstream *client)

@@ -29,6 +29,10 @@ static void measure_client(const struct downstream *client)
     bytes[BUDGET_STATE] += sizeof(*client);
     bytes[BUDGET_BUFFERS] += client->input.capacity_bytes + client->sent.capacity_bytes +
                              client->response.capacity_bytes;
+    if (client->subrequest != NULL)
+        bytes[BUDGET_BUFFERS] += client->subrequest->signin.capacity_bytes +
+                                 client->subrequest->response.capacity_bytes +
+                                 client->subrequest->cookies.capacity_bytes;
     if (client->upstream != NULL)
         bytes[BUDGET_BUFFERS] += stream_buffered_bytes(client->upstream);
 }

@@ -18,17 +18,6 @@ static void drop(void *user, struct bytes data)
     (void)data;
 }
 
-static bool is_full(const void *user)
-{
-    (void)user;
-    return false;
-}
-
-static void ignore(void *user)
-{
-    (void)user;
-}
-
 static void on_end(void *user)
 {
     struct mirror *mirror = user;
@@ -37,12 +26,7 @@ static void on_end(void *user)
     mem_free(mirror);
 }
 
-static const struct stream_part part = {.write = drop,
-                                        .is_full = is_full,
-                                        .pause = ignore,
-                                        .resume = ignore,
-                                        .finish = on_end,
-                                        .close = on_end};
+static const struct stream_part part = {.write = drop, .finish = on_end, .close = on_end};
 
 void mirror_request(const struct downstream *client, struct target *version)
 {
@@ -60,15 +44,8 @@ void mirror_request(const struct downstream *client, struct target *version)
         stream_close(stream);
         return;
     }
-    copy->closes = true;
     copy->idempotent = client->idempotent;
     copy->head_only = client->head_only;
-    copy->request = downstream_next_number(http);
-    copy->started_ms = uv_now(http->loop);
-    copy->sent_is_complete = true;
     buf_append(&copy->sent, client->sent.data, client->sent.size_bytes);
-    version->references++;
-    copy->target = version;
-    exchange_choose(copy, version);
-    exchange_begin(copy);
+    exchange_begin_internal(copy, version);
 }

@@ -192,7 +192,8 @@ void stream_write(struct stream *stream, struct bytes data)
 bool stream_is_full(const struct stream *stream)
 {
     if (stream->part != NULL)
-        return !stream->closed && stream->part->is_full(stream->part_user);
+        return !stream->closed && stream->part->is_full != NULL &&
+               stream->part->is_full(stream->part_user);
     return stream->unsent_bytes > FULL_BYTES;
 }
 
@@ -269,10 +270,10 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
 
 void stream_pause(struct stream *stream)
 {
-    if (!stream->closed && !stream->paused && stream->part != NULL)
-        stream->part->pause(stream->part_user);
-    else if (!stream->closed && !stream->paused)
+    if (!stream->closed && !stream->paused && stream->part == NULL)
         (void)uv_read_stop((uv_stream_t *)&stream->tcp);
+    else if (!stream->closed && !stream->paused && stream->part->pause != NULL)
+        stream->part->pause(stream->part_user);
     stream->paused = true;
 }
 
@@ -280,10 +281,10 @@ void stream_resume(struct stream *stream)
 {
     bool was_paused = stream->paused;
     stream->paused = false;
-    if (!stream->closed && was_paused && stream->part != NULL)
-        stream->part->resume(stream->part_user);
-    else if (!stream->closed && was_paused)
+    if (!stream->closed && was_paused && stream->part == NULL)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
+    else if (!stream->closed && was_paused && stream->part->resume != NULL)
+        stream->part->resume(stream->part_user);
 }
 
 /* Starts the linger timer once the kernel has all output. Closing with unread input would reset the

@@ -61,7 +61,7 @@ void stream_close(struct stream *stream); /* Closes immediately. Accepts NULL. *
  * called after `finish` or `close`. */
 struct stream_part {
     void (*write)(void *user, struct bytes data);
-    bool (*is_full)(const void *user);
+    bool (*is_full)(const void *user); /* This and the next two may be NULL. */
     void (*pause)(void *user);
     void (*resume)(void *user);
     void (*finish)(void *user);

@@ -124,14 +124,24 @@ static struct target *find_or_add(struct http *http, const char *set, const stru
     return old != NULL ? old : target;
 }
 
+struct target *target_new_unlisted(struct http *http, const char *backend_key, uint64_t timeout_ms)
+{
+    struct target *target = mem_alloc(1, sizeof(*target) + 1);
+    target->backend = backends_hold(http->backends, backend_key);
+    target->timeout_ms = timeout_ms;
+    return target;
+}
+
 void target_release(struct http *http, struct target *target)
 {
     ASSERT(target->references > 0);
     if (--target->references > 0)
         return;
-    RB_REMOVE(targets, &http->targets, target);
-    ingress_put_frame(&http->dropped, INGRESS_COUNTS, bytes_of_string(target->key),
-                      (struct bytes){0});
+    if (target->key[0] != '\0') {
+        RB_REMOVE(targets, &http->targets, target);
+        ingress_put_frame(&http->dropped, INGRESS_COUNTS, bytes_of_string(target->key),
+                          (struct bytes){0});
+    }
     backend_release(http->backends, target->backend);
     mem_free(target->replacement);
     buf_fini(&target->folded_path);
@@ -182,6 +192,13 @@ static const struct access_policy *take_access(const struct http *http, struct r
     access->needs_password = ingress_take_number(reader, 1) != 0;
     access->users = ingress_take_bytes(reader);
     access->realm = ingress_take_string(reader);
+    access->forward.path = ingress_take_string(reader);
+    access->forward.host = ingress_take_string(reader);
+    access->forward.backend = ingress_take_string(reader);
+    access->forward.method = ingress_take_string(reader);
+    access->forward.response_fields = ingress_take_string(reader);
+    access->forward.signin = ingress_take_string(reader);
+    access->needs_server = access->forward.path[0] != '\0';
     access->satisfy_any = ingress_take_number(reader, 1) != 0;
     limits->per_second = (uint32_t)ingress_take_number(reader, 4);
     limits->per_minute = (uint32_t)ingress_take_number(reader, 4);

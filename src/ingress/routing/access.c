@@ -20,8 +20,8 @@ bool access_ranges_contain(struct access_ranges ranges, const uint8_t ip[static 
 
 bool access_restricts(const struct access_policy *policy)
 {
-    return policy->is_closed || policy->needs_password || policy->allowed.count > 0 ||
-           policy->denied.count > 0;
+    return policy->is_closed || policy->needs_password || policy->needs_server ||
+           policy->allowed.count > 0 || policy->denied.count > 0;
 }
 
 static bool ranges_equal(struct access_ranges a, struct access_ranges b)
@@ -30,12 +30,20 @@ static bool ranges_equal(struct access_ranges a, struct access_ranges b)
            (a.count == 0 || memcmp(a.items, b.items, a.count * sizeof(a.items[0])) == 0);
 }
 
+static bool servers_equal(const struct forward_auth *a, const struct forward_auth *b)
+{
+    return strcmp(a->path, b->path) == 0 && strcmp(a->host, b->host) == 0 &&
+           strcmp(a->method, b->method) == 0 && strcmp(a->response_fields, b->response_fields) == 0;
+}
+
 bool access_implies(const struct access_policy *policy, const struct access_policy *other)
 {
     if (other == NULL || !access_restricts(other))
         return true;
     return policy != NULL && !other->is_closed && policy->satisfy_any == other->satisfy_any &&
            policy->needs_password == other->needs_password &&
+           policy->needs_server == other->needs_server &&
+           (!policy->needs_server || servers_equal(&policy->forward, &other->forward)) &&
            bytes_equal(policy->users, other->users) &&
            ranges_equal(policy->allowed, other->allowed) &&
            ranges_equal(policy->denied, other->denied);
@@ -45,14 +53,24 @@ enum access_verdict access_decide(const struct access_policy *policy, const uint
 {
     bool is_denied = access_ranges_contain(policy->denied, ip);
     bool is_allowed = !is_denied && access_ranges_contain(policy->allowed, ip);
-    if (policy->satisfy_any && policy->needs_password)
-        return is_allowed ? ACCESS_GRANTED : ACCESS_NEEDS_PASSWORD;
+    const enum access_verdict credentials = policy->needs_password ? ACCESS_NEEDS_PASSWORD
+                                            : policy->needs_server ? ACCESS_NEEDS_SERVER
+                                                                   : ACCESS_GRANTED;
+    if (policy->satisfy_any && credentials != ACCESS_GRANTED)
+        return is_allowed ? ACCESS_GRANTED : credentials;
     if (is_denied || (policy->allowed.count > 0 && !is_allowed))
         return ACCESS_FORBIDDEN;
-    return policy->needs_password ? ACCESS_NEEDS_PASSWORD : ACCESS_GRANTED;
+    return credentials;
 }
 
 /* ---- Header fields */
+
+const char *access_hidden_fields(const struct access_policy *policy)
+{
+    if (policy != NULL && policy->needs_password)
+        return "authorization";
+    return policy != NULL && policy->needs_server ? policy->forward.response_fields : NULL;
+}
 
 static bool is_separator(uint8_t byte)
 {

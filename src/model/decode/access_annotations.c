@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/json_foreach.h"
+#include "forward_auth.h"
 #include "model/decode/ingress.h"
 #include "schema/tables.h"
 #include "validation/formats.h"
@@ -109,6 +110,17 @@ static const struct annotation {
     {"auth-secret", is_secret, "must be the name of a Secret"},
     {"auth-secret-type", is_secret_type, "must be \"auth-file\" or \"auth-map\""},
     {"auth-realm", is_realm, "must be one line of at most 256 bytes, without '\"' and '\\'"},
+    {"auth-url", model_is_auth_url,
+     "must be http://SERVICE.NAMESPACE.svc:PORT/PATH, https://$host/PATH, or a URL that an Ingress "
+     "of this namespace serves, and have no other variables"},
+    {"auth-signin", model_is_signin_url,
+     "must be a URL without a fragment, whose variables are $host, $http_host, $scheme, "
+     "$request_uri, $escaped_request_uri or $request_method"},
+    {"auth-signin-redirect-param", model_is_signin_parameter,
+     "must be the name of a query parameter"},
+    {"auth-method", model_is_auth_method, "must be \"GET\", \"HEAD\" or \"POST\""},
+    {"auth-response-headers", model_is_auth_response_fields,
+     "must be a list of header names without '_', and without Host and hop-by-hop headers"},
     {"allowlist-source-range", is_ranges, RANGES},
     {"whitelist-source-range", is_ranges, RANGES},
     {"denylist-source-range", is_ranges, RANGES},
@@ -160,6 +172,19 @@ static void check_authentication(const json_t *metadata, model_access_report *re
                "must name a Secret in the Ingress's own namespace");
 }
 
+static void check_forward_auth(const json_t *metadata, model_access_report *report, void *context)
+{
+    static const char *const dependents[] = {KEY("auth-signin"), KEY("auth-signin-redirect-param"),
+                                             KEY("auth-method"), KEY("auth-response-headers")};
+    const char *url = value_of(metadata, KEY("auth-url"));
+    for (size_t i = 0; i < MODEL_COUNT(dependents) && url == NULL; i++)
+        if (value_of(metadata, dependents[i]) != NULL)
+            report(context, dependents[i], MODEL_REASON_INVALID,
+                   "requires auth-url; without it, requests would not be authenticated");
+    if (url != NULL && value_of(metadata, KEY("auth-type")) != NULL)
+        report(context, KEY("auth-url"), MODEL_REASON_INVALID, "cannot be combined with auth-type");
+}
+
 void model_check_access(const json_t *metadata, model_access_report *report, void *context)
 {
     const char *allowlist = value_of(metadata, KEY("allowlist-source-range"));
@@ -179,6 +204,7 @@ void model_check_access(const json_t *metadata, model_access_report *report, voi
         report(context, KEY("whitelist-source-range"), MODEL_REASON_INVALID,
                "must not differ from allowlist-source-range, which is its newer name");
     check_authentication(metadata, report, context);
+    check_forward_auth(metadata, report, context);
 }
 
 /* ---- Decoding */
@@ -242,6 +268,8 @@ struct model_ingress_access model_decode_access(struct model_decoder *decoder,
     const char *secret = value_of(metadata, KEY("auth-secret"));
     const char *realm = value_of(metadata, KEY("auth-realm"));
     model_check_access(metadata, note_problem, &decoding);
+    access->forward = model_decode_forward_auth(
+        decoder, access->is_closed ? NULL : json_object_get(metadata, "annotations"));
     if (access->is_closed)
         return *access;
     access->allowed =

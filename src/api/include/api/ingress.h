@@ -12,6 +12,9 @@
  * use "nginx" or no class to mean the cluster's default controller. */
 bool ingress_is_served(const struct core *core, const char *class_name);
 
+/* Returns true if the Service lets the Ingresses of other namespaces name it in auth-url. */
+bool ingress_is_auth_server(const struct core *core, const char *namespace_name, const char *name);
+
 /* Sets the weight of a stepped canary to that of its current step. Returns the 1-based step number,
  * or 0 if the canary has no steps, is stopped or has not started. `uid` is the Ingress's UID. */
 size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[static 16],

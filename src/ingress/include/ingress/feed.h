@@ -35,11 +35,11 @@ enum ingress_frame_kind {
      * HTTP/2, u64 maximum body size, u64 idle timeout in ms, string owner, u32 total weight (0
      * unless this is a canary), u32 weight, u8 mirrors, and the strings header, header value and
      * cookie (routing/canary.h). Then the access rules (routing/access.h): u8 closed, bytes allowed
-     * and denied, u8 needs a password, bytes users, string realm, u8 satisfy any, u32 per second,
-     * per minute, burst multiplier and open requests, and bytes unlimited. A list of ranges is an
-     * array of `struct cidr`. Then for each route: strings host and path, u8 exact, u8 `enum
-     * ingress_redirect`, strings backend and replacement ("" for none), u8 replaces the whole path
-     * (routing/routes.h). */
+     * and denied, u8 needs a password, bytes users, string realm, the six strings of `struct
+     * forward_auth` (all "" for none), u8 satisfy any, u32 per second, per minute, burst multiplier
+     * and open requests, and bytes unlimited. A list of ranges is an array of `struct cidr`. Then
+     * for each route: strings host and path, u8 exact, u8 `enum ingress_redirect`, strings backend
+     * and replacement ("" for none), u8 replaces the whole path (routing/routes.h). */
     INGRESS_ROUTES,
     /* Key: any string. Value: u64 order, strings owner, chain and key (PEM), then the host names to
      * serve. A certificate serves only hosts of the same owner. If two match a host, the lower

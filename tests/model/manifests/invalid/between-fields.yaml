@@ -49,7 +49,7 @@ kind: Ingress
 metadata:
   name: annotations
   annotations:
-    nginx.ingress.kubernetes.io/auth-url: http://a.example
+    nginx.ingress.kubernetes.io/auth-snippet: http://a.example
     nginx.ingress.kubernetes.io/proxy-body-size: large
     nginx.ingress.kubernetes.io/proxy-read-timeout: long
 spec: {defaultBackend: {service: {name: web, port: {number: 80}}}}

@@ -3,7 +3,7 @@ kind: Ingress
 metadata:
   name: wrong
   annotations:
-    nginx.ingress.kubernetes.io/auth-url: http://a.example
+    nginx.ingress.kubernetes.io/auth-snippet: http://a.example
     nginx.ingress.kubernetes.io/ssl-redirect: "yes"
     nginx.ingress.kubernetes.io/proxy-body-size: big
     nginx.ingress.kubernetes.io/proxy-read-timeout: 1m

@@ -1,4 +1,5 @@
-/* Decides which clients an Ingress serves, as nginx's access and auth_basic modules do. */
+/* Decides which clients an Ingress serves, as nginx's access, auth_basic and auth_request modules
+ * do. */
 #ifndef SHOAL_ROUTING_ACCESS_H
 #define SHOAL_ROUTING_ACCESS_H
 
@@ -11,6 +12,16 @@ struct access_ranges {
     size_t count;
 };
 
+/* The server that authenticates requests (routing/forward_auth.h). */
+struct forward_auth {
+    const char *path;    /* With the query. */
+    const char *host;    /* "" for the host of each request. */
+    const char *backend; /* "" if the host and path are looked up in the routes. */
+    const char *method;
+    const char *response_fields; /* The names of those that pods get, separated by commas. */
+    const char *signin;          /* May be "". */
+};
+
 /* The rules of one Ingress. It borrows its arrays and strings. */
 struct access_policy {
     bool is_closed;               /* The rules are unusable, so no client is served. */
@@ -19,7 +30,9 @@ struct access_policy {
     bool needs_password;
     struct bytes users; /* An htpasswd file. */
     const char *realm;
-    bool satisfy_any; /* Either an allowed address or a password is enough. */
+    bool needs_server; /* Never set together with `needs_password`. */
+    struct forward_auth forward;
+    bool satisfy_any; /* Either an allowed address or credentials are enough. */
     struct rate_limits limits;
     struct access_ranges unlimited; /* Addresses to which the limits do not apply. */
 };
@@ -33,9 +46,18 @@ bool access_restricts(const struct access_policy *policy);
  * Differing rules count as false without being compared further. */
 bool access_implies(const struct access_policy *policy, const struct access_policy *other);
 
-enum access_verdict { ACCESS_GRANTED, ACCESS_FORBIDDEN, ACCESS_NEEDS_PASSWORD };
+enum access_verdict {
+    ACCESS_GRANTED,
+    ACCESS_FORBIDDEN,
+    ACCESS_NEEDS_PASSWORD,
+    ACCESS_NEEDS_SERVER
+};
 /* The policy must not be closed. */
 enum access_verdict access_decide(const struct access_policy *policy, const uint8_t ip[static 16]);
+
+/* Returns the fields that pods must not get from the client, for `struct http1_client`. `policy`
+ * may be NULL. */
+const char *access_hidden_fields(const struct access_policy *policy);
 
 /* Replaces `ip`, the peer's address, with the client's. While the address is in `trusted`, that is
  * the preceding entry of X-Forwarded-For, as with nginx's real_ip_recursive. */

@@ -16,6 +16,21 @@ struct model_ingress_ranges {
     size_t count;
 };
 
+/* With "true", the Ingresses of all namespaces may name this Service in their auth-url. */
+#define MODEL_ANNOTATION_AUTH_SERVER "shoal.dev/auth-server"
+
+/* The server that auth-url names (docs/adr/0215). Every string is "" if there is none. */
+struct model_forward_auth {
+    const char *path; /* Starts with "/", and may have a query. */
+    const char *host; /* With the URL's port, if any; "" for the host of each request. */
+    /* The Service that `host` names. All are "" if it is the host of an Ingress. */
+    const char *namespace_name, *service, *port;
+    const char *method;
+    const char *response_fields; /* Header names, separated by commas. */
+    /* Where a client without credentials is sent, or "". Has variables (routing/forward_auth.h). */
+    const char *signin;
+};
+
 struct model_ingress_access {
     struct model_ingress_ranges allowed; /* Empty to allow every address. */
     struct model_ingress_ranges denied;
@@ -23,7 +38,8 @@ struct model_ingress_access {
     const char *secret;
     bool secret_is_map; /* Each key is a user. Otherwise the key "auth" is an htpasswd file. */
     const char *realm;
-    bool satisfy_any; /* An allowed address needs no password, and a password admits any address. */
+    struct model_forward_auth forward; /* Never set together with `secret`. */
+    bool satisfy_any; /* An allowed address needs no credentials, and they admit any address. */
 
     /* Limits for each client address; 0 for no limit. */
     uint32_t requests_per_second, requests_per_minute, connections;

@@ -1,0 +1,192 @@
+#include "forward_auth.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/address.h"
+#include "base/ascii.h"
+#include "model/decode/ingress.h"
+#include "schema/tables.h"
+#include "validation/formats.h"
+
+#define AUTH_VALUE_BYTES_MAX 1024
+#define AUTH_NAME_BYTES_MAX  64
+
+#define AUTH_NAME "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+/* The characters of RFC 3986 except "#" and "$". */
+#define AUTH_URL AUTH_NAME "-._~:/?[]@!&'()*+,;=%"
+
+/* ---- auth-url */
+
+struct auth_url {
+    char host[256]; /* "" for the host of each request. */
+    char port[6];   /* "" if the URL has none. */
+    char service[64], namespace_name[64];
+    const char *path; /* Points into the URL; may be "". */
+};
+
+/* Fills in the Service if the host is SERVICE.NAMESPACE.svc, with or without the domain. */
+static void find_auth_service(struct auth_url *url)
+{
+    int end = 0;
+    if (sscanf(url->host, "%63[^.].%63[^.].svc%n", url->service, url->namespace_name, &end) != 2 ||
+        end == 0 || (url->host[end] != '\0' && strcmp(url->host + end, ".cluster.local") != 0))
+        url->service[0] = url->namespace_name[0] = '\0';
+}
+
+static bool parse_auth_url(const char *text, struct auth_url *ret_url)
+{
+    static const char *const own_host[] = {"$host", "$http_host", "$best_http_host", NULL};
+    const bool is_secure = string_has_prefix(text, "https://");
+    struct auth_url *url = ret_url;
+    struct address literal;
+    *url = (struct auth_url){.host = ""};
+    if (strlen(text) > AUTH_VALUE_BYTES_MAX || (!is_secure && !string_has_prefix(text, "http://")))
+        return false;
+    text = strchr(text, ':') + strlen("://");
+    size_t length = strcspn(text, ":/");
+    (void)snprintf(url->host, sizeof(url->host), "%.*s", (int)length, text);
+    text += length;
+    if (*text == ':') {
+        length = strspn(++text, "0123456789");
+        (void)snprintf(url->port, sizeof(url->port), "%.*s", (int)length, text);
+        if (length == 0 || length > 5 || text[0] == '0' || strtoul(text, NULL, 10) > UINT16_MAX)
+            return false;
+        text += length;
+    }
+    url->path = text;
+    if ((*text != '/' && *text != '\0') || text[strspn(text, AUTH_URL)] != '\0')
+        return false;
+    if (string_in_list(url->host, own_host)) {
+        url->host[0] = '\0';
+        return true;
+    }
+    find_auth_service(url);
+    return model_format_fits(MODEL_FORMAT_SUBDOMAIN, url->host) &&
+           address_parse(url->host, 0, &literal, &ERROR_INIT) < 0 &&
+           !(is_secure && url->service[0] != '\0');
+}
+
+bool model_is_auth_url(const char *text)
+{
+    struct auth_url url;
+    return parse_auth_url(text, &url);
+}
+
+/* ---- The other annotations */
+
+bool model_is_signin_url(const char *text)
+{
+    /* ingress/routing/forward_auth.c has their values. */
+    static const char *const variables[] = {
+        "host",        "http_host",           "best_http_host", "scheme", "pass_access_scheme",
+        "request_uri", "escaped_request_uri", "request_method", NULL};
+    char name[AUTH_NAME_BYTES_MAX];
+    if (text[0] == '\0' || strlen(text) > AUTH_VALUE_BYTES_MAX)
+        return false;
+    while (*(text += strspn(text, AUTH_URL)) == '$') {
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strspn(text + 1, AUTH_NAME "_"), text + 1);
+        if (!string_in_list(name, variables))
+            return false;
+        text++;
+    }
+    return *text == '\0';
+}
+
+bool model_is_signin_parameter(const char *text)
+{
+    const size_t length = strspn(text, AUTH_NAME "-_");
+    return length > 0 && length <= AUTH_NAME_BYTES_MAX && text[length] == '\0';
+}
+
+bool model_is_auth_method(const char *text)
+{
+    return string_in_list(text, (const char *const[]){"GET", "HEAD", "POST", NULL});
+}
+
+/* The server must not change where the pod's request goes, or where it ends. */
+static bool is_reserved_field(const char *name, size_t length)
+{
+    static const char *const reserved[] = {"connection", "content-length",    "expect", "host",
+                                           "keep-alive", "transfer-encoding", "te",     "upgrade"};
+    for (size_t i = 0; i < MODEL_COUNT(reserved); i++)
+        if (strlen(reserved[i]) == length && strncasecmp(name, reserved[i], length) == 0)
+            return true;
+    return false;
+}
+
+/* Appends the names in the list to `names`, with only commas between them. */
+static bool parse_field_names(const char *text, struct buf *names)
+{
+    static const char separators[] = ", \t\r\n";
+    if (strlen(text) > AUTH_VALUE_BYTES_MAX)
+        return false;
+    while (*(text += strspn(text, separators)) != '\0') {
+        const size_t length = strspn(text, AUTH_NAME "-");
+        if (length == 0 || length > AUTH_NAME_BYTES_MAX || is_reserved_field(text, length))
+            return false;
+        buf_printf(names, "%s%.*s", names->size_bytes > 0 ? "," : "", (int)length, text);
+        text += length;
+    }
+    return true;
+}
+
+bool model_is_auth_response_fields(const char *text)
+{
+    buf_auto_t names = BUF_INIT;
+    return parse_field_names(text, &names);
+}
+
+/* ---- Decoding */
+
+static const char *auth_annotation(const json_t *annotations, const char *name, const char *missing)
+{
+    char key[128];
+    (void)snprintf(key, sizeof(key), MODEL_INGRESS_ANNOTATION "%s", name);
+    const char *value = json_string_value(json_object_get(annotations, key));
+    return value != NULL ? value : missing;
+}
+
+/* Like ingress-nginx, adds a parameter with the requested URL unless the query has it. */
+static void put_signin(const char *url, const char *parameter, struct buf *signin)
+{
+    const char *query = strchr(url, '?');
+    buf_append_text(signin, url);
+    for (const char *at = query; at != NULL; at = strchr(at + 1, '&'))
+        if (string_has_prefix(at + 1, parameter) && at[1 + strlen(parameter)] == '=')
+            return;
+    if (url[0] != '\0')
+        buf_printf(signin, "%c%s=$scheme://$http_host$escaped_request_uri",
+                   query != NULL ? '&' : '?', parameter);
+}
+
+static const char *keep_auth_text(struct model_decoder *decoder, const char *text)
+{
+    return model_arena_text(&decoder->arena, text, strlen(text));
+}
+
+struct model_forward_auth model_decode_forward_auth(struct model_decoder *decoder,
+                                                    const json_t *annotations)
+{
+    buf_auto_t host = BUF_INIT, fields = BUF_INIT, signin = BUF_INIT;
+    struct auth_url url;
+    if (!parse_auth_url(auth_annotation(annotations, "auth-url", ""), &url))
+        return (struct model_forward_auth){"", "", "", "", "", "", "", ""};
+    if (url.host[0] != '\0')
+        buf_printf(&host, "%s%s%s", url.host, url.port[0] != '\0' ? ":" : "", url.port);
+    (void)parse_field_names(auth_annotation(annotations, "auth-response-headers", ""), &fields);
+    put_signin(auth_annotation(annotations, "auth-signin", ""),
+               auth_annotation(annotations, "auth-signin-redirect-param", "rd"), &signin);
+    const char *port = url.port[0] != '\0' ? url.port : "80";
+    return (struct model_forward_auth){
+        .path = keep_auth_text(decoder, url.path[0] != '\0' ? url.path : "/"),
+        .host = keep_auth_text(decoder, buf_text(&host)),
+        .namespace_name = keep_auth_text(decoder, url.namespace_name),
+        .service = keep_auth_text(decoder, url.service),
+        .port = keep_auth_text(decoder, url.service[0] != '\0' ? port : ""),
+        .method = keep_auth_text(decoder, auth_annotation(annotations, "auth-method", "GET")),
+        .response_fields = keep_auth_text(decoder, buf_text(&fields)),
+        .signin = keep_auth_text(decoder, buf_text(&signin))};
+}
