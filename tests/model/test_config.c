@@ -144,6 +144,52 @@ START_TEST(files_of_volumes)
 }
 END_TEST
 
+static int note_owner(void *context, const struct model_file *file, struct error *error)
+{
+    (void)error;
+    buf_printf(context, "%o %u;", file->mode, file->user);
+    return 0;
+}
+
+/* The user of an init container, that of a container, fsGroup, and the token beside another file.
+ */
+static const struct {
+    int64_t init_user, user, group;
+    const char *files;
+} token_modes[] = {
+    {MODEL_ID_NONE, MODEL_ID_NONE, MODEL_ID_NONE, "644 0;644 0;"},
+    {1000, 1000, MODEL_ID_NONE, "600 1000;644 0;"},
+    {0, 1000, MODEL_ID_NONE, "644 0;644 0;"},
+    {MODEL_ID_NONE, 1000, MODEL_ID_NONE, "644 0;644 0;"},
+    {0, 1000, 2000, "600 0;644 0;"},
+    {1000, 1000, 2000, "600 1000;644 0;"},
+};
+
+START_TEST(a_token_has_the_mode_that_the_kubelet_gives_it)
+{
+    static const char name[] = MODEL_CONFIG_TOKENS "600/";
+    const struct model_volume_item items[] = {
+        {"token", 0644, {.source = MODEL_VALUE_KEY, .text = "token", .object = name}},
+        {"level", 0644, {.source = MODEL_VALUE_KEY, .text = "level", .object = "configmaps/a"}}};
+    const struct model_volume volume = {
+        .kind = MODEL_VOLUME_FILES, .items = items, .items_count = 2};
+    const struct model_container init = {.security.run_as_user = token_modes[_i].init_user};
+    const struct model_container container = {.security.run_as_user = token_modes[_i].user};
+    const struct model_pod owner = {.init_containers = &init,
+                                    .init_containers_count = 1,
+                                    .containers = &container,
+                                    .containers_count = 1,
+                                    .fs_group = token_modes[_i].group};
+    json_auto_t *configs = configs_of(A, NULL);
+    buf_auto_t text = BUF_INIT;
+    model_config_put_text(configs, name, "token", "x");
+    const struct model_pod_facts facts = {.configs = configs};
+    ck_assert_int_eq(
+        model_config_each_file(&volume, &owner, &facts, note_owner, &text, &ERROR_INIT), 0);
+    ck_assert_str_eq(buf_text(&text), token_modes[_i].files);
+}
+END_TEST
+
 /* Many items can name the same key, so a small object could otherwise fill the disk. */
 START_TEST(files_share_one_size_limit)
 {
@@ -213,6 +259,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, references_and_missing_keys);
     tcase_add_test(tcase, files_of_volumes);
+    tcase_add_loop_test(tcase, a_token_has_the_mode_that_the_kubelet_gives_it, 0,
+                        sizeof(token_modes) / sizeof(token_modes[0]));
     tcase_add_test(tcase, files_share_one_size_limit);
     tcase_add_test(tcase, variables);
     suite_add_tcase(suite, tcase);

@@ -51,13 +51,13 @@ static int put_owned(int dir_fd, const char *name, const struct directory *direc
                      const struct model_file *file, struct error *error)
 {
     bool owned = directory->group != MODEL_ID_NONE;
+    uid_t user = directory->users_base + file->user;
     gid_t group = directory->users_base + (owned ? (gid_t)directory->group : 0);
     if (config_files_write(dir_fd, name, file->mode | (owned ? 0440 : 0), file->data, error) < 0)
         return -1;
-    return (!owned && directory->users_base == 0) ||
-                   fchownat(dir_fd, name, directory->users_base, group, AT_SYMLINK_NOFOLLOW) == 0
+    return (!owned && user == 0) || fchownat(dir_fd, name, user, group, AT_SYMLINK_NOFOLLOW) == 0
                ? 0
-               : error_set_errno(error, errno, "cannot change the group of %s", name);
+               : error_set_errno(error, errno, "cannot change the owner of %s", name);
 }
 
 /* Writes a file such as "a/b/c", creating its parent directories. */

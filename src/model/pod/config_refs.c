@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/pod_rules.h"
@@ -219,10 +220,9 @@ struct files {
     struct error *error;
 };
 
-static int emit_file(struct files *files, const char *path, uint32_t mode, struct bytes data)
+static int emit_file(struct files *files, struct model_file file)
 {
-    const struct model_file file = {.path = path, .mode = mode, .data = data};
-    files->size_bytes += data.size_bytes;
+    files->size_bytes += file.data.size_bytes;
     if (files->size_bytes > MODEL_CONFIG_VOLUME_BYTES_MAX)
         return error_set(files->error, ERROR_LIMIT,
                          "the files of a volume must not exceed %zu bytes in total",
@@ -239,11 +239,41 @@ static int emit_all_files(struct files *files, const struct model_volume_item *i
         JSON_OBJECT_FOREACH (key, value, map) {
             const struct bytes data = {(const uint8_t *)json_text(value),
                                        json_string_length(value)};
-            if (emit_file(files, key, item->mode, data) < 0)
+            if (emit_file(files,
+                          (struct model_file){.path = key, .mode = item->mode, .data = data}) < 0)
                 return -1;
         }
     }
     return 0;
+}
+
+/* Returns the runAsUser that all containers share, or MODEL_ID_NONE. */
+static int64_t shared_user(const struct model_pod *pod)
+{
+    const int64_t user =
+        pod->containers_count > 0 ? pod->containers[0].security.run_as_user : MODEL_ID_NONE;
+    for (size_t i = 0; i < pod->containers_count; i++)
+        if (pod->containers[i].security.run_as_user != user)
+            return MODEL_ID_NONE;
+    for (size_t i = 0; i < pod->init_containers_count; i++)
+        if (pod->init_containers[i].security.run_as_user != user)
+            return MODEL_ID_NONE;
+    return user;
+}
+
+/* Like the kubelet, keeps a token private if the pod's user or group is known. */
+static struct model_file file_of_item(const struct model_pod *pod,
+                                      const struct model_volume_item *item, struct bytes data)
+{
+    struct model_file file = {.path = item->path, .mode = item->mode, .data = data};
+    if (item->value.source != MODEL_VALUE_KEY || !is_token(item->value.object))
+        return file;
+    const int64_t user = shared_user(pod);
+    if (user != MODEL_ID_NONE || pod->fs_group != MODEL_ID_NONE)
+        file.mode = 0600;
+    if (user != MODEL_ID_NONE)
+        file.user = (uint32_t)user;
+    return file;
 }
 
 int model_config_each_file(const struct model_volume *volume, const struct model_pod *pod,
@@ -261,8 +291,7 @@ int model_config_each_file(const struct model_volume *volume, const struct model
         if (item->path == NULL)
             result = emit_all_files(&files, item, facts->configs);
         else if (model_value_append(&item->value, pod, NULL, facts, &data))
-            result = emit_file(&files, item->path, item->mode,
-                               (struct bytes){data.data, data.size_bytes});
+            result = emit_file(&files, file_of_item(pod, item, bytes_of_buf(&data)));
     }
     return result;
 }

@@ -54,7 +54,8 @@ json_t *model_config_strings(const json_t *configs, const char *name);
 
 struct model_file {
     const char *path; /* Relative, without "..". */
-    uint32_t mode;
+    uint32_t mode;    /* Before the pod's fsGroup is applied. */
+    uint32_t user;    /* The owner's ID in the pod. */
     struct bytes data;
 };
 
