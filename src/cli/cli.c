@@ -22,7 +22,7 @@ const struct cli_option cli_options_remote[] = {
      .help = "Agent address, unix:PATH or HOST[:PORT] (default: $SHOAL_SERVER)"},
     {.name = "token-file",
      .value = "FILE",
-     .help = "Cluster token file, required for HOST (default: $SHOAL_TOKEN_FILE)"},
+     .help = "A node's key file, required for HOST (default: $SHOAL_TOKEN_FILE)"},
     {.name = NULL},
 };
 const struct cli_option cli_options_namespace[] = {CLI_OPTION_NAMESPACE, {.name = NULL}};

@@ -88,10 +88,10 @@ const struct cli_command command_token = {
     .synopsis = "",
     .summary = "Print a token for joining the cluster",
     .description =
-        "The token authenticates a joining node or a remote command until it expires, according "
-        "to\n"
-        "each node's own clock. It does not contain the cluster key, but `shoal key rotate`\n"
-        "invalidates it. Store it in a file that only root can read.",
+        "The token lets a node join until it expires, according to each node's own clock. It "
+        "is\n"
+        "not a credential for the API, but a node that has joined is fully trusted. `shoal key\n"
+        "rotate` invalidates it. Store it in a file that only root can read.",
     .examples =
         "umask 077; shoal token > token   # then: shoal agent --join ... --token-file token\n"
         "shoal token --ttl 15m            # for a node that joins right away",

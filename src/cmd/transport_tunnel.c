@@ -186,20 +186,35 @@ static void tunnel_fini(void *context)
     mem_free(endpoint);
 }
 
+#define TUNNEL_REMEDY                                                                              \
+    "on a node, add --token-file /var/lib/shoal/key, and elsewhere use the file that `shoal "      \
+    "kubeconfig` prints"
+
+static int read_cluster_key(const char *path, struct seal_cluster *ret_cluster, struct error *error)
+{
+    if (net_key_file_read(path, ret_cluster, error) == 0)
+        return 0;
+    if (net_token_file_read(path, ret_cluster, &ERROR_INIT) < 0)
+        return -1;
+    seal_cluster_fini(ret_cluster);
+    return error_set(error, ERROR_DENIED,
+                     "%.200s holds a join token, which gives no access to the API; " TUNNEL_REMEDY,
+                     path);
+}
+
 int transport_tunnel_create(uv_loop_t *loop, const struct cli_server *server,
                             struct cli_transport *ret_transport, struct error *error)
 {
     struct endpoint *endpoint = MEM_NEW(struct endpoint);
     int result = 0;
     if (server->token_file == NULL)
-        result = error_set(error, ERROR_INVALID,
-                           "--server %.200s requires the cluster token: save the output of `shoal "
-                           "token` on a node to a file with mode 0600 and add --token-file FILE",
-                           server->address);
+        result =
+            error_set(error, ERROR_INVALID,
+                      "--server %.200s requires the cluster key; " TUNNEL_REMEDY, server->address);
     if (result == 0)
         result = seal_init(error);
     if (result == 0)
-        result = net_token_file_read(server->token_file, &endpoint->cluster, error);
+        result = read_cluster_key(server->token_file, &endpoint->cluster, error);
     if (result == 0)
         result = net_open_client(loop, &endpoint->cluster, &endpoint->net, error);
     if (result < 0) {

@@ -84,13 +84,10 @@ case_an_expired_token_admits_nobody() {
     install -m 600 "$MACHINES_DIR/short" "$(machine_dir m6)/disk/etc-shoal/short"
     expect_no_match "what a token contains" "$(machine_exec m1 tail -c 40 /var/lib/shoal/key)" "$(cat "$MACHINES_DIR/short")"
     sleep 2 # wait until the token has expired
+    before=$(refusals m1 expired_token)
     expect_fail 1 machine_exec m6 timeout 20 shoal agent --name m6 --data-dir /var/lib/shoal/late \
         --join "$(machine_address m1)" --token-file /etc/shoal/short
     expect_match "what the joiner says" 'rejected the token .*has expired .*shoal token' "$output"
-    # A command with that token is also rejected.
-    before=$(refusals m1 expired_token)
-    expect_fail 1 machine_exec m6 shoal --server "$(machine_address m1)" --token-file /etc/shoal/short status
-    expect_match "what the command says" 'rejected the token' "$output"
     expect_soon 5 "m1 counts it" eval '(( $(refusals m1 expired_token) > before ))'
     expect_equal "members" 5 "$(members_not_dead m1)"
     machine_exec m6 rm -rf /var/lib/shoal/late
@@ -122,7 +119,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     expect_no_match "the keys after a refusal" installed "$(machine_exec m1 shoal key list)"
     expect_match "what the rotation says" 'certificate authority was replaced' "$(machine_exec m1 shoal key rotate --yes)"
     expect_soon 5 "m2 shows a certificate of the new authority" eval '[[ $(authority m2) != "$before" ]]'
-    expect_no_match "a further rotation" 'authority' "$(machine_exec m1 shoal key rotate)"
+    expect_no_match "a further rotation" 'was replaced' "$(machine_exec m1 shoal key rotate)"
     machine_exec m3 shoal node unban m5
     expect_equal "m5 does not have the key" 4 "$(members_not_dead m1)"
     machine_signal m5 agent KILL

@@ -249,7 +249,7 @@ static const struct {
      "is not a valid socket path"},
     {"/run/shoal/shoal.sock", "--server must be unix:PATH or HOST[:PORT]"},
     {"http://host", "--server must be unix:PATH or HOST[:PORT]"},
-    {"host", "requires the cluster token"},
+    {"host", "requires the cluster key"},
 };
 
 START_TEST(test_bad_addresses)
@@ -306,6 +306,11 @@ static struct net *agent_net(const struct seal_cluster *cluster, char address[st
     return net;
 }
 
+static void write_key_file(const char *path, const struct seal_cluster *cluster)
+{
+    ASSERT(net_key_file_write(path, cluster, &ERROR_INIT) == 0);
+}
+
 static void write_token(const char *path, const struct seal_cluster *cluster)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX];
@@ -321,15 +326,15 @@ START_TEST(test_tunnel)
     char address[64];
     seal_random_cluster(&cluster);
     seal_random_cluster(&other);
-    write_token(path_of("token", ""), &cluster);
+    write_key_file(path_of("token", ""), &cluster);
     struct net *net = agent_net(&cluster, address);
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .wanted_bytes = LARGE_BYTES};
     talk(&mine, address, path_of("token", ""));
     ck_assert_uint_eq(mine.heard_bytes, LARGE_BYTES);
     ck_assert(mine.right);
-    /* A token from another cluster. */
+    /* The key of another cluster. */
     ASSERT(unlink(path_of("token", "")) == 0);
-    write_token(path_of("token", ""), &other);
+    write_key_file(path_of("token", ""), &other);
     struct mine outsider = {.to_write_bytes = 10};
     talk(&outsider, address, path_of("token", ""));
     ck_assert_int_ne(outsider.error.code, ERROR_NONE);
@@ -348,7 +353,7 @@ START_TEST(test_tunnel)
 }
 END_TEST
 
-START_TEST(test_tunnel_token_file_must_be_private)
+START_TEST(test_a_tunnel_needs_a_private_key_file)
 {
     struct error error = ERROR_INIT;
     struct seal_cluster cluster;
@@ -360,6 +365,9 @@ START_TEST(test_tunnel_token_file_must_be_private)
     ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
     ck_assert_int_eq(error.code, ERROR_DENIED);
     ck_assert_ptr_nonnull(strstr(error.message, "chmod 600"));
+    ASSERT(chmod(server.token_file, 0600) == 0);
+    ck_assert_int_eq(transport_create(&loop, &server, &transport, &error), -1);
+    ck_assert_ptr_nonnull(strstr(error.message, "a join token, which gives no access"));
     ASSERT(unlink(server.token_file) == 0);
     seal_cluster_fini(&cluster);
 }
@@ -377,7 +385,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_bad_addresses, 0,
                         sizeof(bad_addresses) / sizeof(bad_addresses[0]));
     tcase_add_test(tcase, test_tunnel);
-    tcase_add_test(tcase, test_tunnel_token_file_must_be_private);
+    tcase_add_test(tcase, test_a_tunnel_needs_a_private_key_file);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -155,7 +155,7 @@ const struct cli_command command_leave = {
         "Its ingress proxy stops listening and has up to 30 s to finish in-flight requests.\n"
         "Its pods stop only after their replacements have started, as in a rolling update.\n"
         "The agent then notifies the other nodes, removes its interfaces, routes and rules, and\n"
-        "exits. Restarting the agent rejoins the cluster. With --server, that agent's node "
+        "exits. Restarting the agent rejoins the cluster. With --context, that agent's node "
         "leaves.\n"
         "Pods with a PodDisruptionBudget are evicted first. If the budget blocks an eviction\n"
         "until the timeout, the node stays; --force ignores budgets.",

@@ -160,7 +160,7 @@ const struct cli_command command_image_load = {
         "The images are replicated to three nodes, and any node can run them.",
     .examples = "shoal image load web.tar\n"
                 "docker save web:1 | shoal image load -\n"
-                "shoal image load web.tar --server host2 --token-file token",
+                "shoal image load web.tar --context shoal/host2",
     .options = images_options_namespace,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,
@@ -251,7 +251,7 @@ const struct cli_command command_image_list = {
     .summary = "List the images on a node or in a namespace",
     .description = "Prints one row for each name of each image.",
     .examples = "shoal image list\n"
-                "shoal image list --server host2 --token-file token",
+                "shoal image list --context shoal/host2",
     .options = list_options,
     .remote = true,
     .run = run_list,

@@ -308,7 +308,7 @@ const struct cli_command command_status = {
         "a limit that is 80% used. The report covers only what your role lets you read.",
     .examples = "shoal status\n"
                 "shoal status --check >report || mail -s shoal ops <report\n"
-                "shoal status --server host2 --token-file token   # as another node sees it",
+                "shoal status --context shoal/host2   # as another node sees it",
     .options = options,
     .remote = true,
     .run = run_status,

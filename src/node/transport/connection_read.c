@@ -42,10 +42,9 @@ static void opened(struct connection *connection)
         net->stats.streams_opened++;
     } else {
         connection_tune_socket(connection);
-        /* A CLI client may open only HTTP tunnels. A node that authenticated with a join token may
-         * not open a watch connection. */
+        /* A CLI client may open only HTTP tunnels. A join token serves only to request the keys. */
         if ((connection->peer.purpose != SEAL_PURPOSE_HTTP && connection->peer.is_client) ||
-            (connection->peer.purpose == SEAL_PURPOSE_WATCH && connection->peer.by_token)) {
+            (connection->peer.purpose != SEAL_PURPOSE_GOSSIP && connection->peer.by_token)) {
             connection_reject(connection, SEAL_BAD_FLAGS);
             return;
         }

@@ -213,10 +213,12 @@ void net_set_cluster(struct net *net, const struct seal_cluster *cluster)
     for (struct connection *connection = TAILQ_FIRST(&net->connections); connection != NULL;
          connection = next) {
         next = TAILQ_NEXT(connection, entry);
-        if (connection->state != CONNECTION_OPEN || connection->peer.purpose == SEAL_PURPOSE_HTTP ||
+        const bool is_tunnel = connection->peer.purpose == SEAL_PURPOSE_HTTP;
+        /* A node's tunnel carries one request, which may finish. A client's carries any number. */
+        if (connection->state != CONNECTION_OPEN || (is_tunnel && !connection->peer.is_client) ||
             seal_cluster_find_key(cluster, connection->peer.key_id) != NULL)
             continue;
-        if (connection == net->watch)
+        if (is_tunnel || connection == net->watch)
             connection_fail_soon(connection, ECONNRESET, "key rotation closed the connection to");
         else
             connection_end(connection, NULL, true);

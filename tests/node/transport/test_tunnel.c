@@ -172,6 +172,41 @@ static void write_text(struct end *end, const char *text)
     ck_assert_int_eq(net_tunnel_write(end->tunnel, text_bytes(text), &fixture_error), 0);
 }
 
+START_TEST(a_join_token_opens_no_tunnel)
+{
+    char text[SEAL_TOKEN_TEXT_BYTES_MAX];
+    open_client_and_server();
+    node_close(&client);
+    seal_token_format(&server.cluster, (uint64_t)time(NULL) + 3600, text);
+    ck_assert_int_eq(seal_token_parse(text, &client.cluster, &fixture_error), 0);
+    seal_random_identity(&client.identity);
+    /* A joiner does not call itself a client, so the API would take it for a node. */
+    const int result =
+        _i == 0 ? net_open_client(&fixture_loop, &client.cluster, &client.net, &fixture_error)
+                : net_open_joiner(&fixture_loop, &client.cluster, &client.identity,
+                                  &(struct net_callbacks){.context = NULL}, &client.net,
+                                  &fixture_error);
+    ck_assert_int_eq(result, 0);
+    open_near(0, &server.address);
+    run_until(near_end.closed_count == 1 || far_end.opened_count == 1);
+    ck_assert_uint_eq(far_end.opened_count, 0);
+    close_client_and_server();
+}
+END_TEST
+
+START_TEST(a_clients_tunnel_ends_with_its_key)
+{
+    struct seal_cluster rotated = fixture_cluster(1);
+    rotated.keys[0].id = 2;
+    open_client_and_server();
+    open_near(0, &server.address);
+    run_until(far_end.opened_count == 1);
+    net_set_cluster(server.net, &rotated);
+    run_until(near_end.closed_count == 1 && far_end.closed_count == 1);
+    close_client_and_server();
+}
+END_TEST
+
 START_TEST(sixty_four_mebibytes_echo_through_small_queues)
 {
     open_client_and_server();
@@ -477,6 +512,8 @@ int main(void)
     tcase_add_test(cases, a_batch_is_delivered_across_pauses);
     tcase_add_loop_test(cases, a_tunnel_may_end_during_a_batch, 0, 4);
     tcase_add_test(cases, a_forged_chunk_in_a_batch_is_rejected);
+    tcase_add_loop_test(cases, a_join_token_opens_no_tunnel, 0, 2);
+    tcase_add_test(cases, a_clients_tunnel_ends_with_its_key);
     tcase_add_test(cases, early_writes_are_queued);
     tcase_add_test(cases, close_returns_immediately_and_still_delivers);
     tcase_add_test(cases, a_tunnel_may_be_closed_from_inside_its_callback);
