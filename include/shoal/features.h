@@ -22,5 +22,7 @@
 #define CORE_FEATURE_JOB_POLICIES 13
 /* The resources hugepages-SIZE, and emptyDirs with huge pages. */
 #define CORE_FEATURE_HUGE_PAGES 13
+/* ES256 service account tokens, and several authority keys at once (docs/adr/0210). */
+#define CORE_FEATURE_SIGNING_KEYS 13
 
 #endif

@@ -37,6 +37,7 @@ static const struct dependents {
                            .pull_credentials = true,
                            .ingresses = INGRESS_SCOPE_NAMESPACE},
     [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
+    [MODEL_KIND_NAMESPACE] = {.pod_files = true}, /* One names the issuer of tokens. */
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
     [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
@@ -105,6 +106,8 @@ static void on_node(struct agent *agent, enum effect_table table)
     if (table == EFFECT_TABLE_MEMBER) {
         network_member_changed(agent);
         services_member_changed(agent);
+        if (api_port_update_trust(agent))
+            configs_refresh(agent);
     }
     floating_changed(agent);
 }
@@ -137,6 +140,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         acme_calls_start(agent, effect);
         return;
     case EFFECT_KEYS:
+        (void)api_port_update_trust(agent);
         api_port_reconcile(agent);
         configs_refresh(agent);
         ingress_proxy_keys_changed(agent);

@@ -27,7 +27,6 @@ struct credentials {
     bool known;                /* False if the table must be reloaded on the next lookup. */
     bool changed;              /* Requests in progress must be authorized again. */
     uint64_t changes_count;    /* Counts changes of credentials, accounts, roles and bindings. */
-    uint8_t sealing_key_id;    /* As of the core's last step. */
     bool is_rechecking;        /* Open requests are being checked after a change. */
     boot_ms_t recheck_boot_ms; /* The earliest time for the next such pass. */
 };
@@ -64,6 +63,7 @@ struct api {
     uint64_t policies_fingerprint;
     uint64_t request_seed; /* Differs between nodes, and counts writes. */
     struct credentials credentials;
+    struct issuer *issuer; /* See auth/issuer.h. NULL until needed. */
     struct change_log *change_log;
     uint8_t change_log_key[32]; /* Encrypts the Secrets in the log. Never leaves this process. */
     struct changes *changes;    /* Changes that are not in the log yet. */

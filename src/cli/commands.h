@@ -115,6 +115,7 @@
         COMMAND(access_revoke) \
         COMMAND(key_list) \
         COMMAND(key_rotate) \
+        COMMAND(key_retire) \
         COMMAND(key_revoke) \
         COMMAND(lease_list) \
         COMMAND(lease_show) \

@@ -446,12 +446,15 @@ bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t finge
 
 static void give_key(struct rig *rig)
 {
-    struct wire_ring_key key;
-    struct wire_key_ring ring = {.keys = &key, .keys_count = 1};
+    struct wire_ring_key key, authority;
+    struct wire_key_ring ring = {
+        .keys = &key, .keys_count = 1, .others = &authority, .others_count = 1};
     struct buf encoded = BUF_INIT;
     struct error error = ERROR_INIT;
     key_make(rig, &key);
-    key.phase = WIRE_KEY_PHASE_USED;
+    ASSERT(rig_key_secret(rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
+    key.phase = authority.phase = WIRE_KEY_PHASE_USED;
+    authority.changed = key.changed;
     wire_key_ring_encode(&ring, &encoded);
     ASSERT(core_restore(rig->core, EFFECT_TABLE_KEYS, (struct bytes){(const uint8_t *)"ring", 4},
                         (struct bytes){encoded.data, encoded.size_bytes}, &error) == 0);
@@ -883,7 +886,7 @@ static void transport_abort(void *context)
 
 void rig_connect(struct rig *rig, struct rig_connection *connection)
 {
-    rig_connect_as(rig, connection, RIG_TOKEN);
+    rig_connect_as(rig, connection, RIG_KEY_FILE);
 }
 
 void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_listener listener)
@@ -896,10 +899,7 @@ void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig
                                             .close = transport_close,
                                             .abort = transport_abort,
                                             .local = listener == RIG_LOCAL,
-                                            .needs_auth = listener == RIG_GUARDED,
-                                            .token_key_id = listener == RIG_TOKEN ? 1 : 0,
-                                            .token_expires_wall_s =
-                                                (RIG_WALL_0 + RIG_TOKEN_MS) / 1000};
+                                            .needs_auth = listener == RIG_GUARDED};
     connection->connection = api_connection_new(rig->api, &transport, listener == RIG_PEER);
 }
 

@@ -98,11 +98,8 @@ struct rig {
     void (*on_send)(const struct effect *effect);
 };
 
-/* The join token is derived from key 1, and expires this long after the rig starts. */
-#define RIG_TOKEN_MS UINT64_C(86400000)
-
-/* How a client connects: with a join token, as local root, over TLS, or as a peer. */
-enum rig_listener { RIG_TOKEN, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
+/* How a client connects: with the key file, as local root, over TLS, or as a peer. */
+enum rig_listener { RIG_KEY_FILE, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
 
 struct rig_connection {
     struct rig *rig;

@@ -433,17 +433,15 @@ END_TEST
 /* Creates the token that the node would mount into the most recently started pod. */
 static void take_pod_token(const char *name)
 {
-    struct wire_ring_key authority;
     struct buf text = BUF_INIT;
     char uid[MODEL_UID_TEXT_BYTES];
-    ck_assert(rig.host.keys.find(&rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
     const struct token_claims claims = {.namespace_name = "default",
                                         .account = "default",
                                         .account_uid = "",
                                         .pod_name = name,
                                         .pod_uid = model_uid_format(rig.pod_uid, uid),
                                         .expires_wall_s = rig.now.wall_ms / 1000 + 3607};
-    token_format(&authority, &claims, &text);
+    ck_assert(token_issue(rig.api, &claims, "", &text));
     (void)snprintf(token, sizeof(token), "%s", buf_text(&text));
     buf_fini(&text);
 }

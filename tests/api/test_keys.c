@@ -1,10 +1,14 @@
 /* Tests the key ring and node ban endpoints: the order of rotation steps, error reasons, and that
- * no response contains a key. */
+ * no response contains a key. Also tests the keys of service account tokens. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "client.h"
+#include "api/token.h"
+#include "base/json_foreach.h"
+#include "jwt/jwt.h"
+#include "model/encoding/json_field.h"
+#include "watcher.h"
 
 #define KEYS "/shoal/v1/keys"
 #define BANS "/shoal/v1/bans"
@@ -81,6 +85,204 @@ START_TEST(the_authority_is_not_renewed_without_a_reason)
 }
 END_TEST
 
+/* ---- Service account tokens */
+
+#define ACCOUNT_TOKEN "/api/v1/namespaces/default/serviceaccounts/default/token"
+#define TOKEN_BYTES   2048
+
+/* As version 0.2.0 signs it with the rig's authority key. */
+static const char symmetric_token[] =
+    "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJhdWQiOlsiaHR0cHM6Ly9rdWJlcm5ldGVzLmRlZmF1bHQuc3Z"
+    "jLmNsdXN0ZXIubG9jYWwiXSwiZXhwIjo0MDAwMDAwMDAwLCJpYXQiOjEsImlzcyI6Imh0dHBzOi8va3ViZXJuZXR"
+    "lcy5kZWZhdWx0LnN2Yy5jbHVzdGVyLmxvY2FsIiwia3ViZXJuZXRlcy5pbyI6eyJuYW1lc3BhY2UiOiJkZWZhdWx"
+    "0Iiwic2VydmljZWFjY291bnQiOnsibmFtZSI6ImRlZmF1bHQiLCJ1aWQiOiIifX0sIm5iZiI6MSwic3ViIjoic3l"
+    "zdGVtOnNlcnZpY2VhY2NvdW50OmRlZmF1bHQ6ZGVmYXVsdCJ9.iJPCOKif2WOxCM5LkGR7dNDuOkD5MzG7mZO9Y2"
+    "5dCoE";
+
+static void issue(const char *body, char ret_token[static TOKEN_BYTES])
+{
+    again("POST", ACCOUNT_TOKEN, body, 201);
+    (void)snprintf(ret_token, TOKEN_BYTES, "%s", at(&response, "status.token"));
+}
+
+static int status_with(const char *token)
+{
+    return ask_as(&rig, token, "", "GET", "/apis", NULL, &response);
+}
+
+/* Returns the token's issuer if an anonymous client can verify it, or else "". */
+static const char *verified_issuer(const char *token)
+{
+    static char issuer[256];
+    struct jwt_keys keys;
+    json_auto_t *claims = NULL;
+    ck_assert_int_eq(ask_as(&rig, NULL, "", "GET", "/openid/v1/jwks", NULL, &response), 200);
+    ck_assert_int_eq(jwt_keys_parse(response.json, &keys, &ERROR_INIT), 0);
+    (void)jwt_verify(&keys, token, &claims);
+    jwt_keys_fini(&keys);
+    (void)snprintf(issuer, sizeof(issuer), "%s", field_text(claims, "iss"));
+    return issuer;
+}
+
+static void name_issuer(const char *namespace_name, const char *url, int status)
+{
+    char path[64], body[256];
+    (void)snprintf(path, sizeof(path), "/api/v1/namespaces/%s", namespace_name);
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{\"annotations\":{\"shoal.dev/service-account-issuer\":\"%s\"}}}",
+                   url);
+    response_free(&response);
+    ask(&rig, "PATCH", path, "application/merge-patch+json", body, &response);
+    ck_assert_msg(response.status == status, "%s", response.text);
+    rig_turn(&rig, 10);
+}
+
+START_TEST(a_new_issuer_is_published_and_earlier_tokens_stay_valid)
+{
+    char before[TOKEN_BYTES], after[TOKEN_BYTES];
+    issue("{}", before);
+    ck_assert_str_eq(verified_issuer(before), TOKEN_ISSUER);
+    name_issuer("default", "https://id.example", 422);
+    name_issuer("kube-system", "http://id.example", 422);
+    name_issuer("kube-system", "https://id.example/?a", 422);
+    name_issuer("kube-system", "https:///a", 422);
+    name_issuer("kube-system", "https://id.example/a/", 200);
+    issue("{}", after);
+    ck_assert_str_eq(verified_issuer(after), "https://id.example/a/");
+    again("GET", "/.well-known/openid-configuration", NULL, 200);
+    ck_assert_str_eq(at(&response, "issuer"), "https://id.example/a/");
+    ck_assert_str_eq(at(&response, "jwks_uri"), "https://id.example/a/openid/v1/jwks");
+    ck_assert_int_eq(status_with(before), 200);
+    ck_assert_int_eq(status_with(after), 200);
+}
+END_TEST
+
+/* Installs and uses a new authority key. */
+static void begin_overlap(void)
+{
+    char body[64];
+    again("POST", KEYS, "{\"action\":\"install\"}", 200);
+    (void)snprintf(body, sizeof(body), "{\"action\":\"use\",\"id\":%d}",
+                   (int)field_number(response.json, "id", 0));
+    again("POST", KEYS, body, 200);
+    for (int i = 0; i < 3; i++) {
+        again("POST", KEYS, "{\"action\":\"overlap\"}", 200);
+        ck_assert(field_true(response.json, "renewed") == (i < 2));
+        assert_no_secret();
+    }
+}
+
+START_TEST(old_tokens_are_valid_until_their_key_is_retired)
+{
+    char old[TOKEN_BYTES], new[TOKEN_BYTES];
+    issue("{}", old);
+    begin_overlap();
+    issue("{}", new);
+    ck_assert_int_eq(status_with(old), 200);
+    ck_assert_int_eq(status_with(symmetric_token), 200);
+    ck_assert_int_eq(status_with(new), 200);
+    ck_assert_str_eq(verified_issuer(old), TOKEN_ISSUER);
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "RotationUnfinished"));
+    again("POST", KEYS, "{\"action\":\"retire\"}", 200);
+    ck_assert_int_eq(status_with(old), 401);
+    ck_assert_int_eq(status_with(symmetric_token), 401);
+    ck_assert_int_eq(status_with(new), 200);
+    ck_assert_str_eq(verified_issuer(old), "");
+    ck_assert_str_eq(verified_issuer(new), TOKEN_ISSUER);
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_null(strstr(response.text, "RotationUnfinished"));
+}
+END_TEST
+
+/* Otherwise every change of a ConfigMap would rewrite the token files of all pods. */
+START_TEST(a_token_is_reused_until_its_claims_or_its_key_change)
+{
+    struct token_claims claims = {.namespace_name = "default", .account = "a", .account_uid = ""};
+    buf_auto_t first = BUF_INIT, same = BUF_INIT, rotated = BUF_INIT, later = BUF_INIT;
+    ck_assert(token_issue(rig.api, &claims, "", &first));
+    ck_assert(token_issue(rig.api, &claims, buf_text(&first), &same));
+    ck_assert_str_eq(buf_text(&same), buf_text(&first));
+    begin_overlap();
+    ck_assert(token_issue(rig.api, &claims, buf_text(&first), &rotated));
+    ck_assert_str_ne(buf_text(&rotated), buf_text(&first));
+    claims.expires_wall_s++;
+    ck_assert(token_issue(rig.api, &claims, buf_text(&rotated), &later));
+    ck_assert_str_ne(buf_text(&later), buf_text(&rotated));
+}
+END_TEST
+
+static void expect_clients(const char *expected)
+{
+    buf_auto_t text = BUF_INIT;
+    again("GET", KEYS "/clients", NULL, 200);
+    JSON_ARRAY_FOREACH (item, field_at(response.json, "items"))
+        buf_printf(&text, "%s %s %.4s;", field_text(item, "kind"), field_text(item, "name"),
+                   field_text(item, "reason"));
+    ck_assert_str_eq(buf_text(&text), expected);
+    ck_assert(field_true(response.json, "complete"));
+}
+
+#define TOKEN_SECRET(name)                                                                         \
+    "{\"metadata\":{\"name\":\"" name "\",\"annotations\":{\"kubernetes.io/"                       \
+    "service-account.name\":\"default\"}},\"type\":\"kubernetes.io/service-account-token\"}"
+#define OF_POD "{\"spec\":{\"boundObjectRef\":{\"kind\":\"Pod\",\"name\":\"web\"}}}"
+
+START_TEST(the_clients_of_the_old_keys_are_listed)
+{
+    static const char secrets[] = "/api/v1/namespaces/default/secrets";
+    char token[TOKEN_BYTES];
+    again("POST", "/shoal/v1/access", "{\"name\":\"ann\",\"role\":\"view\"}", 200);
+    again("POST", secrets, TOKEN_SECRET("ci"), 201);
+    again("POST", PODS,
+          "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":"
+          "\"web:1\"}]}}",
+          201);
+    issue(OF_POD, token);
+    expect_clients("");
+    begin_overlap();
+    rig_turn(&rig, 1000);
+    again("POST", "/shoal/v1/access", "{\"name\":\"bob\",\"role\":\"view\"}", 200);
+    again("POST", secrets, TOKEN_SECRET("later"), 201);
+    expect_clients("Credential ann 1 of;Secret ci hold;");
+    ck_assert(status_with(token) == 200 && status_with(symmetric_token) == 200);
+    expect_clients("Credential ann 1 of;Secret ci hold;Pod web used;ServiceAccount default used;");
+    issue(OF_POD, token);
+    ck_assert_int_eq(status_with(token), 200);
+    expect_clients("Credential ann 1 of;Secret ci hold;Pod web is o;ServiceAccount default used;");
+    again("POST", KEYS, "{\"action\":\"retire\"}", 200);
+    expect_clients("");
+}
+END_TEST
+
+static bool other_authority(void *context, struct buf *text)
+{
+    (void)context;
+    buf_append_text(text, "TkVX");
+    return true;
+}
+
+START_TEST(a_watch_reports_new_authorities)
+{
+    struct rig_connection watch;
+    watcher_open(&rig, &watch, "/api/v1/namespaces/default/configmaps", "", "");
+    rig_turn(&rig, 10);
+    json_decref(watcher_take(&watch, NULL));
+    rig.host.node.authority = other_authority;
+    api_authority_changed(rig.api);
+    rig_turn(&rig, 10);
+    json_auto_t *events = watcher_take(&watch, NULL);
+    ck_assert_uint_eq(json_array_size(events), 1);
+    ck_assert_str_eq(field_text(json_array_get(events, 0), "type"), "MODIFIED");
+    ck_assert_str_eq(json_string_value(json_object_get(
+                         field_at(json_array_get(events, 0), "object.data"), "ca.crt")),
+                     "NEW");
+    rig_hang_up(&watch);
+}
+END_TEST
+
+/* ---- Other requests */
+
 static const char *const nonsense[] = {
     "",
     "{}",
@@ -121,6 +323,11 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, rotation_steps_are_enforced_in_order);
     tcase_add_test(tcase, the_authority_is_not_renewed_without_a_reason);
+    tcase_add_test(tcase, a_new_issuer_is_published_and_earlier_tokens_stay_valid);
+    tcase_add_test(tcase, old_tokens_are_valid_until_their_key_is_retired);
+    tcase_add_test(tcase, a_token_is_reused_until_its_claims_or_its_key_change);
+    tcase_add_test(tcase, the_clients_of_the_old_keys_are_listed);
+    tcase_add_test(tcase, a_watch_reports_new_authorities);
     tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
                         sizeof(nonsense) / sizeof(nonsense[0]));
     tcase_add_test(tcase, bans_require_a_known_node);

@@ -66,6 +66,8 @@ static const struct {
 } expectations[] = {
     {"GET /healthz", PUBLIC},
     {"GET /livez", PUBLIC},
+    {"GET /.well-known/openid-configuration", PUBLIC},
+    {"GET /openid/v1/jwks", PUBLIC},
     {"GET /readyz", PUBLIC},
     {"GET /readyz/traffic", PUBLIC},
     {"GET /version", PUBLIC},
@@ -128,6 +130,8 @@ static const struct {
     {"POST /shoal/v1/images/pull", OWNER},
     {"GET /shoal/v1/keys", CLUSTER},
     {"POST /shoal/v1/keys", OWNER},
+    {"GET /shoal/v1/keys/clients", OWNER},
+    {"GET /shoal/v1/keys/clients/here", OWNER "p"},
     {"GET /shoal/v1/leave", OWNER},
     {"POST /shoal/v1/leave", OWNER},
     {"GET /shoal/v1/logs", CLUSTER}, /* Without a namespace parameter. */

@@ -130,7 +130,7 @@ START_TEST(warnings_and_audit_records_do_not_deny)
                 "validationActions: [Warn, Audit]");
     post(CONFIGMAPS "?dryRun=All", 201, "{metadata: {name: a}}");
     expect_text(response.head, "Validation failed for ValidatingAdmissionPolicy 'p'");
-    expect_text(rig.logged, "audit {\"policy\":\"p\",\"binding\":\"b\",\"user\":\"join-token\"");
+    expect_text(rig.logged, "audit {\"policy\":\"p\",\"binding\":\"b\",\"user\":\"root\"");
 }
 END_TEST
 

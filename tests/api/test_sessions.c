@@ -160,28 +160,27 @@ START_TEST(a_link_starts_one_session_and_nothing_else)
 }
 END_TEST
 
-START_TEST(a_session_ends_with_its_join_token)
+/* Whoever has the old key could otherwise forge a session for any open slot. */
+START_TEST(a_session_ends_with_its_authority_key)
 {
+    static const char *const steps[] = {"install\"", "use\",\"id\":2", "overlap\"", "overlap\""};
     struct rig_connection watch;
-    char link[TOKEN_BYTES], joined[TOKEN_BYTES], header[TOKEN_BYTES + 32];
-    let_pass(RIG_TOKEN_MS - HOUR_MS);
-    log_in(credential, SESSION, session);
-    as_admin("POST", SESSION "?link=true", NULL, 200);
-    keep("token", link);
-    log_in(link, SESSION, joined);
-    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", joined);
+    char later[TOKEN_BYTES], header[TOKEN_BYTES + 32], body[64];
+    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", session);
     rig_connect_as(&rig, &watch, RIG_GUARDED);
     put_request(&watch, "GET", PODS "?watch=1", header, "");
-    as_admin("POST", "/shoal/v1/keys", "{\"action\":\"install\"}", 200);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        (void)snprintf(body, sizeof(body), "{\"action\":\"%s}", steps[i]);
+        as_admin("POST", "/shoal/v1/keys", body, 200);
+        ck_assert_int_eq(as(session, "GET", PODS), 200);
+    }
     ck_assert(!watch.aborted);
-    if (_i == 0)
-        as_admin("POST", "/shoal/v1/keys", "{\"action\":\"use\",\"id\":2}", 200);
-    else
-        let_pass(HOUR_MS);
-    ck_assert_int_eq(as(joined, "GET", PODS), 401);
+    log_in(credential, SESSION, later);
+    as_admin("POST", "/shoal/v1/keys", "{\"action\":\"retire\"}", 200);
+    ck_assert_int_eq(as(session, "GET", PODS), 401);
     ck_assert(watch.aborted);
     rig_hang_up(&watch);
-    ck_assert_int_eq(as(session, "GET", PODS), 200);
+    ck_assert_int_eq(as(later, "GET", PODS), 200);
 }
 END_TEST
 
@@ -300,7 +299,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_session_ends_with_its_service_account, 0, 2);
     tcase_add_test(tcase, a_session_cannot_be_extended_forged_or_sent_to_a_pod);
     tcase_add_test(tcase, a_link_starts_one_session_and_nothing_else);
-    tcase_add_loop_test(tcase, a_session_ends_with_its_join_token, 0, 2);
+    tcase_add_test(tcase, a_session_ends_with_its_authority_key);
     tcase_add_test(tcase, logins_replace_the_oldest_session_of_their_user);
     tcase_add_loop_test(tcase, logins_are_throttled, 0, 3);
     tcase_add_test(tcase, impersonation_does_not_outlive_the_session);

@@ -1,4 +1,4 @@
-/* Tests the order of the steps of `key rotate`, and what it reports if one fails. */
+/* Tests the order of the steps of `key rotate` and `key retire`, and what they report. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,6 +56,54 @@ START_TEST(an_interrupted_rotation_says_how_to_finish)
 }
 END_TEST
 
+START_TEST(a_rotation_does_not_claim_that_old_tokens_are_invalid)
+{
+    static const struct fake_exchange script[] = {
+        UNTIL_REMOVAL,       {STEP("remove"), OK},       {LIST, OK},
+        {STEP("renew"), OK}, {STEP("overlap"), RENEWED}, {STEP("overlap"), OK}};
+    struct fake_run run = FAKE_RUN(script, "key", "rotate");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "still accepted");
+    EXPECT_HAS(run.out, "Earlier join tokens are no longer valid");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define OVERLAP(keys)                                                                              \
+    {                                                                                              \
+        LIST, .status = 200,                                                                       \
+              .body = "{\"keys\":" keys ",\"authorities\":{\"count\":2,\"signingForMs\":119000}}"  \
+    }
+#define CLIENTS(text)                                                                              \
+    {                                                                                              \
+        .request = "GET /shoal/v1/keys/clients", .status = 200, .body = text                       \
+    }
+
+START_TEST(keys_that_may_be_needed_are_not_retired_unasked)
+{
+    static const struct fake_exchange listed[] = {
+        OVERLAP("[{}]"), CLIENTS("{\"complete\":true,\"items\":[{\"name\":\"ann\"}]}")};
+    static const struct fake_exchange unknown[] = {OVERLAP("[{}]"), CLIENTS("{\"items\":[]}")};
+    struct fake_run run =
+        _i == 0 ? FAKE_RUN(listed, "key", "retire") : FAKE_RUN(unknown, "key", "retire");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "Waiting 1 s");
+    EXPECT_HAS(run.out, _i == 0 ? "ann" : "incomplete");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_rotation_is_not_complete_while_an_old_cluster_key_remains)
+{
+    static const struct fake_exchange script[] = {
+        OVERLAP("[{},{}]"), CLIENTS("{\"complete\":true}"), {STEP("retire"), OK}, {LIST, OK}};
+    struct fake_run run = FAKE_RUN(script, "key", "retire", "--overlap", "0s");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "shoal key revoke");
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/keys");
@@ -63,6 +111,9 @@ int main(void)
     tcase_add_test(tcase, the_authority_is_replaced_last);
     tcase_add_test(tcase, an_offline_node_does_not_delay_the_new_authority);
     tcase_add_test(tcase, an_interrupted_rotation_says_how_to_finish);
+    tcase_add_test(tcase, a_rotation_does_not_claim_that_old_tokens_are_invalid);
+    tcase_add_loop_test(tcase, keys_that_may_be_needed_are_not_retired_unasked, 0, 2);
+    tcase_add_test(tcase, a_rotation_is_not_complete_while_an_old_cluster_key_remains);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -491,7 +491,6 @@ void node_open(struct rig *rig)
     podnet_address_of(0x0a000001, &node.agent.advertise);
     node.agent.local_address = node.agent.advertise;
     node.agent.service_range = MODEL_SERVICE_RANGE_DEFAULT;
-    copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);
     node.cache = table_cache_new();
     node.zone = dns_zone_new(1);

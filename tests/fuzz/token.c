@@ -1,44 +1,43 @@
 /* Fuzzes service account tokens. Checks that unsigned input is rejected, and that a token opens
  * only under its own key and yields its original claims.
  *
- * The input is used both as a token and as the names inside one. */
+ * The input is used both as a token and as a name inside one. */
 #include <string.h>
 
-#include "api/token.h"
+#include "api/token_keys.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
-static void make_and_open(const struct wire_ring_key *key, const struct wire_ring_key *other,
-                          const char *name)
+static struct token_keys *keys, *other;
+
+static void make_and_open(json_t *name, bool is_symmetric)
 {
-    struct buf token = BUF_INIT;
-    const struct token_claims claims = {.namespace_name = "default",
-                                        .account = name,
-                                        .account_uid = "",
-                                        .pod_name = name,
-                                        .pod_uid = "",
-                                        .issued_wall_s = 1,
-                                        .expires_wall_s = 2};
-    token_format(key, &claims, &token);
-    json_t *payload = token_open(key, buf_text(&token));
-    ASSERT(strcmp(field_text(json_object_get(payload, "kubernetes.io"), "pod.name"), name) == 0);
-    ASSERT(token_open(other, buf_text(&token)) == NULL);
-    json_decref(payload);
-    buf_fini(&token);
+    buf_auto_t token = BUF_INIT;
+    json_auto_t *claims = json_pack("{s:O}", "sub", name);
+    bool is_old = true;
+    if (is_symmetric)
+        token_sign_symmetric(keys, claims, &token);
+    else
+        token_sign(keys, claims, json_string_value(name), &token);
+    json_auto_t *payload = token_open(keys, buf_text(&token), &is_old);
+    ASSERT(json_equal(payload, claims) && !is_old);
+    ASSERT(token_open(other, buf_text(&token), &is_old) == NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
 {
-    const struct wire_ring_key key = {.secret = {1}}, other = {.secret = {2}};
+    bool is_old = false;
+    if (keys == NULL) {
+        keys = token_keys_new(&(struct authority_keys){.keys = {{.secret = {1}}}, .count = 1});
+        other = token_keys_new(&(struct authority_keys){.keys = {{.secret = {2}}}, .count = 1});
+    }
     char *text = mem_strndup((const char *)data, size_bytes);
-    ASSERT(token_open(&key, text) == NULL);
-    json_t *name = json_string(text); /* NULL if not UTF-8, which cannot happen for real names. */
-    if (name != NULL && strlen(text) <= 253)
-        make_and_open(&key, &other, text);
-    json_decref(name);
+    ASSERT(token_open(other, text, &is_old) == NULL);
+    json_auto_t *name = json_string(text); /* NULL if not UTF-8, which real names are. */
+    for (int i = 0; i < 2 && name != NULL && strlen(text) <= 253; i++)
+        make_and_open(name, i == 0);
     mem_free(text);
     return 0;
 }

@@ -6,18 +6,21 @@
 
 #include "agent_internal.h"
 #include "api/api.h"
+#include "api/token.h"
 #include "api_child.h"
+#include "base/base64.h"
 #include "base/big_endian.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "ingress/api_proxy.h"
-#include "keys/purpose_keys.h"
 #include "listeners_internal.h"
 #include "model/decode/address_pool.h"
 #include "model/kind.h"
 #include "network/floating_addresses.h"
 #include "network/node_address.h"
 #include "os/sockaddr.h"
+#include "shoal/authority_keys.h"
 #include "state/problems.h"
 #include "tls/authority.h"
 #include "transport/net.h"
@@ -44,7 +47,10 @@ struct api_port {
     /* One for all addresses, or else one for the local address and one for loopback. */
     struct listener listeners[API_PROXY_LISTENERS_COUNT];
     struct tls_authority *authority;
-    uint64_t authority_fingerprint, authority_wall_s;
+    uint64_t authority_id;  /* See `id_of_authority`. */
+    struct buf trusted_pem; /* The CAs that clients should trust. */
+    uint64_t trusted_ids[CORE_KEYS_MAX];
+    size_t trusted_count;
     uint64_t issued_wall_s; /* 0 if there is no certificate. */
     /* The node's advertised address at the time the certificate was issued. */
     struct address issued_to;
@@ -52,28 +58,79 @@ struct api_port {
     uint64_t addresses_hash; /* Of all its addresses. */
 };
 
-/* ---- The certificate */
+/* ---- The certificate authorities */
 
-/* Updates the certificate authority from the key ring. Returns false if the ring has no authority
+static uint64_t begin_of_authority(const struct wire_ring_key *key)
+{
+    return tls_authority_begin_s(key->created_wall_ms / 1000, agent_now().wall_ms / 1000);
+}
+
+/* Identifies a CA certificate, which changes if the clock is corrected. */
+static uint64_t id_of_authority(const struct wire_ring_key *key)
+{
+    return hash64_pair(key->fingerprint, begin_of_authority(key));
+}
+
+/* Updates the CA that issues this node's certificate. Returns false if the ring has no authority
  * key yet. */
 static bool update_authority(struct api_port *api_port)
 {
-    struct wire_ring_key key;
-    if (!keys_secret(api_port->agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
-        return false;
-    uint64_t begin_wall_s =
-        tls_authority_begin_s(key.created_wall_ms / 1000, agent_now().wall_ms / 1000);
-    if (api_port->authority == NULL || key.fingerprint != api_port->authority_fingerprint ||
-        begin_wall_s != api_port->authority_wall_s) {
+    struct authority_keys keys;
+    core_authority_keys(api_port->agent->core, &keys);
+    const struct wire_ring_key *key = &keys.keys[keys.issuer_index];
+    const bool exists = keys.count > 0;
+    if (exists && (api_port->authority == NULL || id_of_authority(key) != api_port->authority_id)) {
         tls_authority_free(api_port->authority);
-        api_port->authority = tls_authority_new(key.secret, begin_wall_s);
-        api_port->authority_wall_s = begin_wall_s;
-        api_port->authority_fingerprint = key.fingerprint;
+        api_port->authority = tls_authority_new(key->secret, begin_of_authority(key));
+        api_port->authority_id = id_of_authority(key);
         api_port->issued_wall_s = 0;
     }
-    explicit_bzero(&key, sizeof(key));
-    return true;
+    explicit_bzero(&keys, sizeof(keys));
+    return exists;
 }
+
+/* A new CA is trusted at once. A retired one stays while a live node may still present a
+ * certificate from it. */
+static bool is_trust_outdated(const struct api_port *api_port, const struct authority_keys *keys)
+{
+    size_t known_count = 0;
+    for (size_t i = 0; i < keys->count; i++)
+        for (size_t j = 0; j < api_port->trusted_count; j++)
+            known_count += api_port->trusted_ids[j] == id_of_authority(&keys->keys[i]);
+    return known_count < keys->count || (known_count < api_port->trusted_count &&
+                                         core_other_keys_are_settled(api_port->agent->core));
+}
+
+bool api_port_update_trust(struct agent *agent)
+{
+    struct api_port *api_port = agent->listeners->api_port;
+    struct authority_keys keys;
+    if (api_port == NULL)
+        return false;
+    core_authority_keys(agent->core, &keys);
+    const bool is_outdated = is_trust_outdated(api_port, &keys);
+    const bool is_change = is_outdated && api_port->trusted_count > 0;
+    if (is_outdated) {
+        buf_clear(&api_port->trusted_pem);
+        for (size_t i = 0; i < keys.count; i++) {
+            const struct wire_ring_key *key = &keys.keys[i];
+            struct tls_authority *authority =
+                tls_authority_new(key->secret, begin_of_authority(key));
+            tls_authority_pem(authority, &api_port->trusted_pem);
+            tls_authority_free(authority);
+            api_port->trusted_ids[i] = id_of_authority(key);
+        }
+        api_port->trusted_count = keys.count;
+    }
+    explicit_bzero(&keys, sizeof(keys));
+    if (is_change) {
+        api_authority_changed(agent->api);
+        agent_due(agent, WORK_API_DEADLINE);
+    }
+    return is_change;
+}
+
+/* ---- The certificate */
 
 static bool is_dns_name(const char *name)
 {
@@ -195,10 +252,10 @@ static bool reconcile_certificate(struct api_port *api_port)
 
 bool api_port_authority(void *context, struct buf *text)
 {
-    struct api_port *api_port = ((struct agent *)context)->listeners->api_port;
-    if (api_port == NULL || !update_authority(api_port))
+    const struct api_port *api_port = ((struct agent *)context)->listeners->api_port;
+    if (api_port == NULL || api_port->trusted_count == 0)
         return false;
-    tls_authority_text(api_port->authority, text);
+    base64_encode(bytes_of_buf(&api_port->trusted_pem), text);
     return true;
 }
 
@@ -270,6 +327,7 @@ static void reconcile_port(struct api_port *api_port)
 static void reconcile(uv_timer_t *timer)
 {
     struct api_port *api_port = timer->data;
+    (void)api_port_update_trust(api_port->agent); /* The clock may have been corrected. */
     if (api_port->agent->options->api_port != 0 && api_port->agent->serves_api &&
         reconcile_certificate(api_port))
         reconcile_port(api_port);
@@ -282,6 +340,7 @@ void api_port_open(struct agent *agent)
     api_port->proxy = api_child_new(agent);
     loop_timer_init(agent, &api_port->timer, api_port);
     agent->listeners->api_port = api_port;
+    (void)api_port_update_trust(agent);
 }
 
 void api_port_reconcile(struct agent *agent)
@@ -316,5 +375,6 @@ void api_port_free(struct agent *agent)
         return;
     api_child_free(agent->listeners->api_port->proxy);
     tls_authority_free(agent->listeners->api_port->authority);
+    buf_fini(&agent->listeners->api_port->trusted_pem);
     mem_free(agent->listeners->api_port);
 }

@@ -9,6 +9,9 @@ struct agent;
 void api_port_open(struct agent *agent);
 /* Reconciles the API listeners and certificate now, and periodically afterward. */
 void api_port_reconcile(struct agent *agent);
+/* Updates the CAs that `api_port_authority` returns. Call it when the keys or a member's record
+ * have changed. Returns true if the pods' files need a refresh. */
+bool api_port_update_trust(struct agent *agent);
 /* Reissues the certificate if the host's addresses differ from those that it names. */
 void api_port_host_changed(struct agent *agent);
 /* Implements `struct api_host_node`. `context` is the agent. */

@@ -355,8 +355,6 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
     remote->tunnel = tunnel;
     const struct api_transport transport = {
         .context = remote,
-        .token_key_id = peer->by_token ? peer->key_id : 0,
-        .token_expires_wall_s = peer->token_expires_wall_s,
         .write = remote_write,
         .queued_bytes = remote_queued_bytes,
         .pause = remote_pause,

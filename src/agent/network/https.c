@@ -10,9 +10,9 @@
 #include "base/memory.h"
 #include "http/stream.h"
 #include "jobs.h"
-#include "keys/purpose_keys.h"
 #include "outbound.h"
 #include "seal/digest.h"
+#include "shoal/authority_keys.h"
 #include "tls/authority.h"
 
 /* For each step of connecting. */
@@ -60,14 +60,28 @@ static struct tls_authority *derive_authority(const struct wire_ring_key *key)
 
 static bool front_proxy_authority(void *context, struct buf *pem)
 {
-    struct wire_ring_key key;
-    if (!keys_secret(context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
-        return false;
-    struct tls_authority *authority = derive_authority(&key);
-    explicit_bzero(&key, sizeof(key));
-    tls_authority_pem(authority, pem);
-    tls_authority_free(authority);
-    return true;
+    struct authority_keys keys;
+    core_authority_keys(((const struct agent *)context)->core, &keys);
+    const size_t count = keys.count;
+    for (size_t i = 0; i < count; i++) {
+        struct tls_authority *authority = derive_authority(&keys.keys[i]);
+        tls_authority_pem(authority, pem);
+        tls_authority_free(authority);
+    }
+    explicit_bzero(&keys, sizeof(keys));
+    return count > 0;
+}
+
+/* Finds the key that issues certificates. Returns false if there is none yet. */
+static bool find_issuing_key(const struct agent *agent, struct wire_ring_key *ret_key)
+{
+    struct authority_keys keys;
+    core_authority_keys(agent->core, &keys);
+    const bool exists = keys.count > 0;
+    if (exists)
+        *ret_key = keys.keys[keys.issuer_index];
+    explicit_bzero(&keys, sizeof(keys));
+    return exists;
 }
 
 /* ---- Connecting */
@@ -138,8 +152,7 @@ static int dial_init(struct dial *dial, const struct agent *agent,
     dial->ca_pem = mem_strdup(target->ca_pem);
     dial->skips_verification = target->skips_verification;
     dial->as_front_proxy = target->as_front_proxy;
-    if (target->as_front_proxy &&
-        !keys_secret(agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &dial->authority_key))
+    if (target->as_front_proxy && !find_issuing_key(agent, &dial->authority_key))
         return error_set(error, ERROR_UNAVAILABLE, "the cluster has no certificate authority yet");
     if (target->endpoint[0] != '\0' &&
         parse_authority(target->endpoint, &dial->endpoint, error) < 0)

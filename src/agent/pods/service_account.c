@@ -7,12 +7,13 @@
 #include "api/token.h"
 #include "base/ascii.h"
 #include "base/base64.h"
-#include "keys/purpose_keys.h"
+#include "base/json_text.h"
 #include "listeners/api_port.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
+#include "podspec/pod_table.h"
 
 #define VOLUME_NAME "kube-api-access"
 #define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */
@@ -188,11 +189,21 @@ static void put_authority(const struct agent *agent, json_t *configs)
     }
 }
 
+static void remember_token(struct agent_pod *pod, const char *name, const char *token)
+{
+    if (pod == NULL)
+        return;
+    if (pod->tokens == NULL)
+        pod->tokens = json_object();
+    (void)json_object_set_new(pod->tokens, name, json_string(token));
+}
+
 /* Adds a token to `configs`. Its issue time is rounded down, so that the file rarely changes. */
-static void put_token(const struct agent *agent, const struct model_pod *spec,
+static void put_token(struct agent *agent, const struct model_pod *spec,
                       const struct podspec_place *place, const char *name, json_t *configs)
 {
-    struct wire_ring_key authority;
+    struct agent_pod *pod = agent_pod_find(agent, place->uid);
+    const char *previous = json_text(json_object_get(pod != NULL ? pod->tokens : NULL, name));
     struct model_config_token wanted = model_config_token(name);
     char pod_uid[37], account_uid[37] = "";
     uint8_t uid[16];
@@ -215,16 +226,15 @@ static void put_token(const struct agent *agent, const struct model_pod *spec,
     if (account == NULL && strcmp(spec->service_account, "default") != 0) {
         buf_printf(&text, "serviceaccount \"%s\" not found", spec->service_account);
         model_config_put_broken(configs, name, buf_text(&text));
-    } else if (!keys_secret(agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
-        model_config_put_broken(configs, name, "the cluster has no token signing key yet");
+    } else if (!token_issue(agent->api, &claims, previous, &text)) {
+        model_config_put_broken(configs, name, TOKEN_NO_KEY);
     } else {
-        token_format(&authority, &claims, &text);
         model_config_put_text(configs, name, MODEL_CONFIG_TOKEN_KEY, buf_text(&text));
-        explicit_bzero(&authority, sizeof(authority));
+        remember_token(pod, name, buf_text(&text));
     }
 }
 
-bool service_account_read(const struct agent *agent, const struct model_pod *spec,
+bool service_account_read(struct agent *agent, const struct model_pod *spec,
                           const struct podspec_place *place, const char *name, json_t *configs)
 {
     bool is_token = string_has_prefix(name, MODEL_CONFIG_TOKENS);

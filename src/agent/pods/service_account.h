@@ -17,7 +17,7 @@ struct agent;
 void service_account_add(const struct agent *agent, struct podspec *podspec);
 /* Adds the token or CA certificate that `name` (model/pod/config_refs.h) refers to. Returns false
  * if `name` refers to a stored object. */
-bool service_account_read(const struct agent *agent, const struct model_pod *spec,
+bool service_account_read(struct agent *agent, const struct model_pod *spec,
                           const struct podspec_place *place, const char *name, json_t *configs);
 
 #endif

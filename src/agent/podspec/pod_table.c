@@ -73,6 +73,7 @@ void pods_remove(struct agent *agent, struct agent_pod *pod)
     buf_fini(&pod->body);
     mem_free(pod->key);
     mem_free(pod->files_result);
+    json_decref(pod->tokens);
     mem_free(pod);
 }
 

@@ -41,7 +41,8 @@ struct agent_pod {
     uint64_t retry_pause_ms;
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;
-    bool configs_stale;      /* The pod's config files may be out of date. */
+    json_t *tokens;     /* The tokens in its files, so that a refresh keeps them. May be NULL. */
+    bool configs_stale; /* The pod's config files may be out of date. */
     boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */
     bool is_saving_files;    /* The pod's output files are being saved as an image
                                 (pipelines/step_files.h). */

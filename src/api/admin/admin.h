@@ -34,6 +34,8 @@ void trace_handle(struct api_request *request);
 /* ---- keys.c */
 void keys_list(struct api_request *request);
 void keys_step(struct api_request *request);
+void key_clients_list(struct api_request *request);
+void key_clients_local(struct api_request *request);
 
 /* ---- bans.c */
 void bans_list(struct api_request *request);

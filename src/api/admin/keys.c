@@ -4,6 +4,7 @@
 #include "admin.h"
 #include "api/host/keys.h"
 #include "model/object/harm.h"
+#include "shoal/authority_keys.h"
 
 /* ---- Reading */
 
@@ -59,6 +60,20 @@ static bool add_holder(void *context, const struct core_member *member)
     return true;
 }
 
+/* Returns the number of CAs, and for how long the newest signing key has been in use. */
+static json_t *present_authorities(struct api *api)
+{
+    struct authority_keys authorities;
+    core_authority_keys(api->host.core, &authorities);
+    const wall_ms_t now_wall_ms = api_now(api).wall_ms;
+    const wall_ms_t used_wall_ms = authorities.count > 0 ? authorities.keys[0].changed >> 16 : 0;
+    json_t *json =
+        json_pack("{s:I, s:I}", "count", (json_int_t)authorities.count, "signingForMs",
+                  (json_int_t)(used_wall_ms < now_wall_ms ? now_wall_ms - used_wall_ms : 0));
+    explicit_bzero(&authorities, sizeof(authorities));
+    return json;
+}
+
 static json_t *present_ring(struct api *api)
 {
     struct core *core = api->host.core;
@@ -75,8 +90,9 @@ static json_t *present_ring(struct api *api)
                                           : "installed",
                       "created", present_time(view.keys[i].created_wall_ms), "confirmed",
                       view.confirmed[i], "missing", view.missing[i], "sealing", view.sealing[i]));
-    return json_pack("{s:s, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "unreachable",
-                     view.unreachable, "settled", (int)view.settled);
+    return json_pack("{s:s, s:o, s:o, s:o, s:b}", "kind", "KeyRing", "keys", keys, "authorities",
+                     present_authorities(api), "unreachable", view.unreachable, "settled",
+                     view.settled && core_other_keys_are_settled(core));
 }
 
 void keys_list(struct api_request *request)
@@ -108,20 +124,6 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     respond_json(request, 200, ring);
 }
 
-static bool verb_of(const char *action, enum core_verb *ret_verb)
-{
-    static const struct {
-        const char *action;
-        enum core_verb verb;
-    } table[] = {{"install", CORE_KEY_INSTALL}, {"use", CORE_KEY_USE}, {"remove", CORE_KEY_REMOVE}};
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-        if (strcmp(action, table[i].action) == 0) {
-            *ret_verb = table[i].verb;
-            return true;
-        }
-    return false;
-}
-
 static void submit(struct api_request *request, const struct core_request *core_request,
                    uint8_t key_id, bool renewed)
 {
@@ -142,16 +144,17 @@ static bool note_ban(void *context, const struct core_object *object)
 }
 
 /* Returns true if a node has been banned since the CA was created. That node could impersonate the
- * API server, so a rotation replaces the CA. */
+ * API server and any account, so a rotation replaces the CA without an overlap. */
 static bool authority_is_exposed(struct api *api)
 {
-    struct wire_ring_key key;
+    struct authority_keys authorities;
     wall_ms_t banned_wall_ms = 0;
     core_each_object(api->host.core, CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
-    bool is_exposed =
-        api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) &&
-        key.created_wall_ms <= banned_wall_ms;
-    explicit_bzero(&key, sizeof(key));
+    core_authority_keys(api->host.core, &authorities);
+    const bool is_exposed =
+        authorities.count > 0 &&
+        authorities.keys[authorities.issuer_index].created_wall_ms <= banned_wall_ms;
+    explicit_bzero(&authorities, sizeof(authorities));
     return is_exposed;
 }
 
@@ -167,8 +170,9 @@ static bool confirm_lockout(struct api_request *request)
     return respond_allows_harm(request);
 }
 
-static void renew_authority(struct api_request *request)
+static void renew_authority(struct api_request *request, const struct core_request *given)
 {
+    (void)given;
     struct api *api = request->api;
     struct wire_ring_key key;
     if (!authority_is_exposed(api)) {
@@ -183,10 +187,37 @@ static void renew_authority(struct api_request *request)
     explicit_bzero(&key, sizeof(key));
 }
 
+/* Takes one step toward the overlap. "renewed" is false in the response once it has begun. */
+static void overlap_authorities(struct api_request *request, const struct core_request *given)
+{
+    struct api *api = request->api;
+    const struct authority_step step = core_authority_step(api->host.core);
+    struct wire_ring_key key = {.fingerprint = step.fingerprint};
+    const struct core_request core_request = {
+        .verb = step.action == AUTHORITY_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_USE,
+        .ring_key = &key};
+    (void)given;
+    if (step.action == AUTHORITY_INSTALL)
+        api->host.keys->generate(api->host.context, &key);
+    key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
+    if (step.action == AUTHORITY_DONE)
+        keys_list(request);
+    else
+        submit(request, &core_request, 0, true);
+    explicit_bzero(&key, sizeof(key));
+}
+
+static void retire_authorities(struct api_request *request, const struct core_request *given)
+{
+    const struct wire_ring_key key = {.purpose = WIRE_KEY_PURPOSE_AUTHORITY};
+    submit(request, &(struct core_request){.verb = given->verb, .ring_key = &key}, 0, false);
+}
+
 /* ---- The data key */
 
-static void reseal(struct api_request *request)
+static void reseal(struct api_request *request, const struct core_request *given)
 {
+    (void)given;
     struct wire_ring_key key;
     struct core_request core_request = {.ring_key = &key, .force = true};
     enum reseal_step step = reseal_next(request->api, &key);
@@ -201,52 +232,62 @@ static void reseal(struct api_request *request)
     }
 }
 
+/* ---- The cluster key */
+
+static void install_cluster_key(struct api_request *request, const struct core_request *given)
+{
+    struct wire_ring_key key;
+    request->api->host.keys->generate(request->api->host.context, &key);
+    submit(request, &(struct core_request){.verb = given->verb, .ring_key = &key}, key.id, false);
+    explicit_bzero(&key, sizeof(key));
+}
+
+static void change_cluster_key(struct api_request *request, const struct core_request *given)
+{
+    submit(request, given, given->key_id, false);
+}
+
 /* ---- Handlers */
+
+static const struct key_action {
+    const char *name;
+    void (*run)(struct api_request *request, const struct core_request *given);
+    enum core_verb verb;
+    bool may_lock_out;
+} key_actions[] = {
+    {"install", install_cluster_key, CORE_KEY_INSTALL, true},
+    {"use", change_cluster_key, CORE_KEY_USE, false},
+    {"remove", change_cluster_key, CORE_KEY_REMOVE, false},
+    {"reseal", reseal, CORE_KEY_INSTALL, false},
+    {"renew", renew_authority, CORE_KEY_INSTALL, true},
+    {"overlap", overlap_authorities, CORE_KEY_INSTALL, false},
+    {"retire", retire_authorities, CORE_KEY_REMOVE, false},
+};
 
 void keys_step(struct api_request *request)
 {
-    struct api *api = request->api;
-    struct core_request core_request = {.key_id = 0};
-    struct wire_ring_key fresh;
-    const char *action = "";
+    const struct key_action *action = NULL;
+    const char *name = "", *dry_run = request_query(request, "dryRun");
     json_int_t id = 0;
     int force = 0;
     json_auto_t *json = body_json(request, &ERROR_INIT);
-    bool good = json != NULL && json_unpack(json, "{s:s, s?:I, s?:b}", "action", &action, "id", &id,
-                                            "force", &force) == 0;
-    bool renews = good && strcmp(action, "renew") == 0;
-    bool reseals = good && strcmp(action, "reseal") == 0;
-    good = renews || reseals ||
-           (good && verb_of(action, &core_request.verb) && id >= 0 && id <= UINT8_MAX);
-    const char *dry_run = request_query(request, "dryRun");
-    bool installs = good && !renews && !reseals && core_request.verb == CORE_KEY_INSTALL;
-    if ((renews || installs) && !confirm_lockout(request))
-        return;
-    if (good && dry_run != NULL && dry_run[0] != '\0') {
-        keys_list(request);
-        return;
-    }
-    if (renews) {
-        renew_authority(request);
-        return;
-    }
-    if (reseals) {
-        reseal(request);
-        return;
-    }
-    if (!good) {
+    const bool is_valid =
+        json != NULL &&
+        json_unpack(json, "{s:s, s?:I, s?:b}", "action", &name, "id", &id, "force", &force) == 0 &&
+        id >= 0 && id <= UINT8_MAX;
+    for (size_t i = 0; is_valid && i < sizeof(key_actions) / sizeof(key_actions[0]); i++)
+        if (strcmp(name, key_actions[i].name) == 0)
+            action = &key_actions[i];
+    if (action == NULL)
         respond_failure(request, 400, "BadRequest", NULL,
-                        "expected {\"action\": \"install\", \"use\", \"remove\", \"renew\" or "
-                        "\"reseal\", \"id\": 1 to 255, \"force\": true or false}");
+                        "expected {\"action\": \"install\", \"use\", \"remove\", \"reseal\", "
+                        "\"renew\", \"overlap\" or \"retire\", \"id\": 1 to 255, \"force\": true "
+                        "or false}");
+    else if (action->may_lock_out && !confirm_lockout(request))
         return;
-    }
-    if (installs) {
-        api->host.keys->generate(api->host.context, &fresh);
-        core_request.ring_key = &fresh;
-        id = fresh.id;
-    }
-    core_request.key_id = (uint8_t)id;
-    core_request.force = force != 0;
-    submit(request, &core_request, core_request.key_id, false);
-    explicit_bzero(&fresh, sizeof(fresh));
+    else if (dry_run != NULL && dry_run[0] != '\0')
+        keys_list(request);
+    else
+        action->run(request, &(struct core_request){
+                                 .verb = action->verb, .key_id = (uint8_t)id, .force = force != 0});
 }

@@ -1,14 +1,14 @@
 /* Authenticates requests. Each node verifies tokens locally: credentials are replicated objects
  * (ACCESS_PREFIX) with token hashes, and service account tokens are signed (api/token.h). Root on
- * this node and holders of a join token are cluster administrators ("owners"). A tunnel from a peer
- * carries one request, which names its user or is anonymous. */
+ * this node and holders of the cluster key are cluster administrators ("owners"). A tunnel from a
+ * peer carries one request, which names its user or is anonymous. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "api/host/keys.h"
 #include "api/token.h"
+#include "api/token_keys.h"
 #include "authorize.h"
 #include "base/ascii.h"
 #include "base/base64.h"
@@ -17,6 +17,7 @@
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "issuer.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -137,28 +138,12 @@ void credentials_on_change(struct api *api, struct bytes key)
             api->credentials.changed = true;
 }
 
-static bool note_sealing_key(void *context, const struct core_key *key)
-{
-    if (key->seals)
-        *(uint8_t *)context = key->id;
-    return !key->seals;
-}
-
-uint8_t credentials_sealing_key(const struct api *api)
-{
-    uint8_t key_id = 0;
-    core_each_key(api->host.core, note_sealing_key, &key_id);
-    return key_id;
-}
-
 void credentials_on_step(struct api *api)
 {
-    uint8_t key_id = credentials_sealing_key(api);
     if (!core_is_in_safe_mode(api->host.core))
         rbac_index_refresh(api); /* So that no request has to catch up with many changes. */
-    if (key_id != api->credentials.sealing_key_id && api->credentials.sealing_key_id != 0)
+    if (issuer_follow_keys(api))
         api->credentials.changed = true;
-    api->credentials.sealing_key_id = key_id;
 }
 
 /* ---- Service accounts */
@@ -212,16 +197,16 @@ static uint64_t bound_hash_of(const json_t *about)
 
 json_t *access_token_claims(struct api *api, const char *token)
 {
-    struct wire_ring_key authority;
+    struct token_keys *keys = issuer_keys(api);
+    bool is_old = false;
     json_int_t now_wall_s = (json_int_t)(api_now(api).wall_ms / 1000);
-    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
-        return NULL;
-    json_t *claims = token_open(&authority, token);
-    explicit_bzero(&authority, sizeof(authority));
+    json_t *claims = keys != NULL ? token_open(keys, token, &is_old) : NULL;
     const json_t *about = json_object_get(claims, "kubernetes.io");
     if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, about) &&
-        has_pod(api, about) && secret_holds_token(api, claims))
+        has_pod(api, about) && secret_holds_token(api, claims)) {
+        issuer_note_client(api, claims, is_old);
         return claims;
+    }
     json_decref(claims);
     return NULL;
 }
@@ -427,7 +412,7 @@ void access_authenticate(struct api_request *request)
     else if (request->client.from_peer)
         authenticate_peer(request);
     else
-        set_owner(user, request->client.local ? "root" : "join-token");
+        set_owner(user, "root");
     access_promote(request->api, user);
     if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
         impersonate(request);

@@ -83,9 +83,7 @@ bool access_review_allows(struct api *api, const json_t *spec);
 /* ---- authenticate.c */
 /* Signals that the object or pod with this key has changed. */
 void credentials_on_change(struct api *api, struct bytes key);
-/* Returns the ID of the cluster key whose join tokens are valid, or 0 if there is none. */
-uint8_t credentials_sealing_key(const struct api *api);
-/* Notices a key rotation, which ends the sessions of join tokens. */
+/* Notices a key rotation, which ends the tokens and sessions of retired keys. */
 void credentials_on_step(struct api *api);
 void credential_table_fini(struct credentials *credentials);
 /* Returns when the credential of a request in progress must be checked again. */

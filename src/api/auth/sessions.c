@@ -1,5 +1,5 @@
 /* A session token is "session~SLOT~CIPHERTEXT". The ciphertext holds the original token. Its key is
- * derived from the cluster's CA seed and the salt in the slot, so overwriting the slot ends the
+ * derived from an authority key and the salt in the slot, so overwriting the slot ends the
  * session. Slots are reused and never deleted, so that logins leave no tombstones. */
 #include "sessions.h"
 
@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/host/keys.h"
 #include "api/token.h"
 #include "authorize.h"
 #include "base/ascii.h"
@@ -18,6 +17,7 @@
 #include "rbac.h"
 #include "request/pending.h"
 #include "seal/at_rest.h"
+#include "shoal/authority_keys.h"
 
 #define SESSION_MS (12 * UINT64_C(3600000)) /* A working day. */
 #define LINK_MS    (5 * UINT64_C(60000))
@@ -35,31 +35,25 @@
 
 static wall_ms_t end_of(const json_t *slot)
 {
-    int64_t ends_wall_ms = field_number(slot, "ends", 0);
-    int64_t token_ends_wall_ms = field_number(slot, "token.ends", ends_wall_ms);
-    return (wall_ms_t)(token_ends_wall_ms < ends_wall_ms ? token_ends_wall_ms : ends_wall_ms);
+    /* Version 0.2.0 let a join token start a session, and noted it in the slot. */
+    return json_object_get(slot, "token") == NULL ? (wall_ms_t)field_number(slot, "ends", 0) : 0;
 }
 
-/* Returns true if a key rotation has revoked the session's join token. */
-static bool is_revoked(const struct api *api, const json_t *slot)
-{
-    int64_t key_id = field_number(slot, "token.key", 0);
-    return key_id != 0 && key_id != credentials_sealing_key(api);
-}
-
-/* Returns false if the node has no cluster keys yet. */
-static bool derive_secret(struct api *api, const json_t *slot,
+/* Uses the authority key with this index. Returns false if there is none. */
+static bool derive_secret(struct api *api, const json_t *slot, size_t key_index,
                           uint8_t ret_secret[static SEAL_TEXT_KEY_BYTES])
 {
-    struct wire_ring_key authority;
+    struct authority_keys authorities;
     uint8_t sessions[SEAL_TEXT_KEY_BYTES];
-    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
-        return false;
-    seal_text_derive(authority.secret, "shoal sessions", sessions);
-    seal_text_derive(sessions, field_text(slot, "salt"), ret_secret);
-    explicit_bzero(&authority, sizeof(authority));
+    core_authority_keys(api->host.core, &authorities);
+    const bool exists = key_index < authorities.count;
+    if (exists) {
+        seal_text_derive(authorities.keys[key_index].secret, "shoal sessions", sessions);
+        seal_text_derive(sessions, field_text(slot, "salt"), ret_secret);
+    }
+    explicit_bzero(&authorities, sizeof(authorities));
     explicit_bzero(sessions, sizeof(sessions));
-    return true;
+    return exists;
 }
 
 /* ---- Reading a token */
@@ -67,7 +61,7 @@ static bool derive_secret(struct api *api, const json_t *slot,
 struct session {
     char key[KEY_BYTES];
     json_t *slot;
-    struct buf original; /* Empty for root and for the holder of a join token. */
+    struct buf original; /* Empty for root. */
 };
 
 static void session_fini(struct session *session)
@@ -93,14 +87,14 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     if (!core_object(api->host.core, ret_session->key, &object))
         return false;
     ret_session->slot = model_stored_parse(object.body.data, object.body.size_bytes);
-    if (end_of(ret_session->slot) <= api_now(api).wall_ms || is_revoked(api, ret_session->slot) ||
-        !base64_is_valid(end + 1) || !derive_secret(api, ret_session->slot, secret))
+    if (end_of(ret_session->slot) <= api_now(api).wall_ms || !base64_is_valid(end + 1))
         return false;
     buf_auto_t sealed = BUF_INIT;
     base64_decode(end + 1, &sealed);
-    bool opened =
-        seal_text_open(secret, ret_session->key, (struct bytes){sealed.data, sealed.size_bytes},
-                       &ret_session->original);
+    bool opened = false;
+    for (size_t i = 0; !opened && derive_secret(api, ret_session->slot, i, secret); i++)
+        opened =
+            seal_text_open(secret, ret_session->key, bytes_of_buf(&sealed), &ret_session->original);
     explicit_bzero(secret, sizeof(secret));
     return opened;
 }
@@ -220,21 +214,8 @@ static void store(struct api_request *request, const char *key, const json_t *sl
     free(text);
 }
 
-/* Returns a description of the connection's join token, or NULL if it used none. */
-static json_t *join_token_of(const struct api_client *client)
-{
-    if (client->token_key_id == 0)
-        return NULL;
-    uint64_t ends_wall_s = client->token_expires_wall_s;
-    return json_pack("{s:I, s:i}", "ends",
-                     ends_wall_s < INT64_MAX / 1000 ? (json_int_t)ends_wall_s * 1000 : INT64_MAX,
-                     "key", (int)client->token_key_id);
-}
-
-/* Fills the slot `key` with a new session for the token `original`. Takes ownership of
- * `join_token`, which may be NULL. */
-static void start(struct api_request *request, const char *key, const char *original,
-                  json_t *join_token, bool is_link)
+/* Fills the slot `key` with a new session for the token `original`. */
+static void start(struct api_request *request, const char *key, const char *original, bool is_link)
 {
     struct api *api = request->api;
     uint8_t salt[SALT_BYTES], secret[SEAL_TEXT_KEY_BYTES];
@@ -242,12 +223,11 @@ static void start(struct api_request *request, const char *key, const char *orig
     buf_auto_t sealed = BUF_INIT, token = BUF_INIT;
     api->host.random(api->host.context, salt, sizeof(salt));
     hex_encode(salt, sizeof(salt), salt_text);
-    json_auto_t *slot =
-        json_pack("{s:I, s:b, s:s, s:I, s:s, s:o*}", "ends",
-                  (json_int_t)(api_now(api).wall_ms + (is_link ? LINK_MS : SESSION_MS)), "link",
-                  (int)is_link, "salt", salt_text, "started", (json_int_t)api_now(api).wall_ms,
-                  "user", request->user.name, "token", join_token);
-    if (derive_secret(api, slot, secret)) {
+    json_auto_t *slot = json_pack(
+        "{s:I, s:b, s:s, s:I, s:s}", "ends",
+        (json_int_t)(api_now(api).wall_ms + (is_link ? LINK_MS : SESSION_MS)), "link", (int)is_link,
+        "salt", salt_text, "started", (json_int_t)api_now(api).wall_ms, "user", request->user.name);
+    if (derive_secret(api, slot, 0, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
         base64_encode((struct bytes){sealed.data, sealed.size_bytes}, &token);
@@ -280,13 +260,12 @@ void session_create(struct api_request *request)
         respond_failure(request, 400, "BadRequest", NULL,
                         "a session cannot be started on behalf of another user");
     else if (has_session && field_true(session.slot, "link") && !is_link)
-        start(request, session.key, buf_text(&session.original),
-              json_incref(json_object_get(session.slot, "token")), false);
+        start(request, session.key, buf_text(&session.original), false);
     else if (string_has_prefix(token, SESSION_TOKEN_PREFIX))
         respond_failure(request, 400, "BadRequest", NULL,
                         "a session cannot be extended; log in again with your token");
     else if (choose_slot(request, session.key))
-        start(request, session.key, token, join_token_of(&request->client), is_link);
+        start(request, session.key, token, is_link);
     session_fini(&session);
 }
 

@@ -8,8 +8,7 @@
 
 #define SESSION_PATH "/shoal/v1/session"
 /* Key prefix of session slots, followed by "NAMESPACE.NUMBER". Their body is {"ends": wall ms,
- * "link": bool, "salt": hex, "started": wall ms, "user": name}. A logout keeps the last two. The
- * session of a join token also has "token": {"ends": wall ms, "key": ID of its cluster key}. */
+ * "link": bool, "salt": hex, "started": wall ms, "user": name}. A logout keeps the last two. */
 #define SESSION_PREFIX       "sessions.shoal.dev//"
 #define SESSION_TOKEN_PREFIX "session~"
 

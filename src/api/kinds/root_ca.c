@@ -4,10 +4,13 @@
 
 #include "aggregation/aggregation.h"
 #include "api/host/node.h"
+#include "api/token.h"
 #include "base/base64.h"
+#include "changes/changes.h"
 #include "implicit.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/object/namespace.h"
 
 #define ROOT_CA "kube-root-ca.crt"
 
@@ -23,6 +26,31 @@ static void restore_data(struct api *api, json_t *object)
 
 const struct implicit implicit_root_ca = {
     .name = ROOT_CA, .fill = restore_data, .next = &implicit_extension_authentication};
+
+static void note_config_map(struct api *api, const char *namespace_name, const char *name)
+{
+    const struct resource_path path = {&model_kind_configmap, namespace_name, name, NULL};
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (implicit_key_of(&path, key))
+        change_note(api, key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+}
+
+static bool note_root_ca(void *api, const struct core_object *namespace)
+{
+    note_config_map(api, strrchr(namespace->key, '/') + 1, ROOT_CA);
+    return true;
+}
+
+void api_authority_changed(struct api *api)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    note_config_map(api, implicit_extension_authentication.namespace_name,
+                    implicit_extension_authentication.name);
+    for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
+        note_config_map(api, namespaces_builtin[i], ROOT_CA);
+    core_each_object(api->host.core, model_key_prefix(&model_kind_namespace, NULL, prefix),
+                     note_root_ca, api);
+}
 
 static bool is_root_ca(const json_t *object)
 {

@@ -1,4 +1,4 @@
-/* Credentials and tokens that are about to expire. */
+/* Credentials and tokens that are about to expire, and keys that should have. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
+#include "shoal/authority_keys.h"
 
 #define DAY_MS UINT64_C(86400000)
 /* How long before and after its expiration a credential is reported. It covers a week's absence. */
@@ -88,4 +89,27 @@ void diagnose_credentials(struct problem_scan *scan)
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     memcpy(after, scan->after, sizeof(after));
     core_each_object_after(scan->api->host.core, ACCESS_PREFIX, after, visit_credential, scan);
+}
+
+/* It takes a while to reach the users of all kubeconfig files, so the first day is normal. */
+void diagnose_rotation(struct problem_scan *scan)
+{
+    static const struct problem_type recent = {"RotationUnfinished", PROBLEM_SEVERITY_NOTE, 0,
+                                               HINT_ROTATION_UNFINISHED};
+    static const struct problem_type overdue = {"RotationUnfinished", PROBLEM_SEVERITY_WARNING,
+                                                HOLD_LONG_S, HINT_ROTATION_UNFINISHED};
+    struct authority_keys authorities;
+    core_authority_keys(scan->api->host.core, &authorities);
+    if (authorities.count > 1) {
+        /* The key that followed the oldest one began the overlap. */
+        const size_t index = authorities.issuer_index > 0 ? authorities.issuer_index - 1 : 1;
+        const bool is_recent =
+            scan_now_wall_ms(scan) < authorities.keys[index].created_wall_ms + DAY_MS;
+        scan_add(scan, &(struct finding){
+                           .type = is_recent ? &recent : &overdue,
+                           .name = "keys",
+                           .label = "key rotation",
+                           .message = "the old CA and token signing key are still accepted"});
+    }
+    explicit_bzero(&authorities, sizeof(authorities));
 }

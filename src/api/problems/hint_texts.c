@@ -42,6 +42,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "{other}` prints. Otherwise run `shoal access revoke {other}`.",
     [HINT_TOKEN_EXPIRING] = "Get a new kubeconfig. An administrator can print one with `shoal "
                             "kubeconfig --access {other}`.",
+    [HINT_ROTATION_UNFINISHED] = "Update the clients that `shoal key retire --dry-run` lists. Then "
+                                 "run `shoal key retire`.",
 
     /* Pods that are on a node */
     [HINT_POD_UNKNOWN] = "Read the pod's events with `shoal describe pod/{pod} -n {namespace}`.",

@@ -43,8 +43,6 @@ struct resource_url {
 struct api_client {
     bool local, needs_auth;
     bool from_peer; /* Another agent, whose requests are never forwarded a second time. */
-    uint8_t token_key_id;
-    uint64_t token_expires_wall_s;
     size_t (*queued_bytes)(void *context); /* NULL for a request within this process. */
     void *context;
 };

@@ -17,14 +17,11 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
     struct api_connection *connection = MEM_NEW(struct api_connection);
     connection->api = api;
     connection->transport = *transport;
-    connection->client =
-        (struct api_client){.local = transport->local,
-                            .needs_auth = transport->needs_auth,
-                            .from_peer = from_peer,
-                            .token_key_id = transport->token_key_id,
-                            .token_expires_wall_s = transport->token_expires_wall_s,
-                            .queued_bytes = transport->queued_bytes,
-                            .context = transport->context};
+    connection->client = (struct api_client){.local = transport->local,
+                                             .needs_auth = transport->needs_auth,
+                                             .from_peer = from_peer,
+                                             .queued_bytes = transport->queued_bytes,
+                                             .context = transport->context};
     LIST_INSERT_HEAD(&api->connections, connection, link);
     api->connections_count++;
     buf_init(&connection->input, PIPELINE_BYTES_MAX);

@@ -9,6 +9,7 @@
 #include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
+#include "auth/issuer.h"
 #include "auth/sessions.h"
 #include "bootstrap.h"
 #include "custom/custom.h"
@@ -49,6 +50,9 @@ static const struct route routes[] = {
     {HTTP1_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/readyz/traffic", traffic_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/version", version_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/.well-known/openid-configuration", issuer_configuration_handle, NULL,
+     RULE_PUBLIC},
+    {HTTP1_GET, "/openid/v1/jwks", issuer_keys_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/dashboard", dashboard_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/dashboard/{name}", dashboard_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/metrics", metrics_handle, NULL, RULE_NODE_METRICS},
@@ -115,6 +119,8 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/keys/clients", key_clients_list, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/keys/clients/here", key_clients_local, NULL, RULE_OWNER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/logs", logs_history_handle, NULL, RULE_AUTHENTICATED},

@@ -6,6 +6,7 @@
 #include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
+#include "auth/issuer.h"
 #include "auth/rbac_index.h"
 #include "autoscaling/metric_polls.h"
 #include "autoscaling/rescaler.h"
@@ -75,6 +76,7 @@ void api_free(struct api *api)
     alerter_free(api->alerter);
     calls_free(api); /* After the owners of calls. */
     credential_table_fini(&api->credentials);
+    issuer_free(api->issuer);
     changes_free(api->changes);
     change_log_free(api->change_log);
     json_decref(api->node_names);

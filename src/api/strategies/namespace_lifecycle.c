@@ -1,5 +1,9 @@
 #include "namespace_lifecycle.h"
 
+#include <string.h>
+
+#include "auth/issuer.h"
+#include "base/json_text.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
@@ -25,12 +29,29 @@ static json_t *initial_finalizers(const json_t *json)
     return NULL;
 }
 
+/* Responds with 422 and returns false if the Namespace names an issuer that would be ignored. */
+static bool check_issuer(struct api_request *request, const json_t *json)
+{
+    const json_t *url = json_object_get(field_at(json, "metadata.annotations"), ISSUER_ANNOTATION);
+    const char *problem = NULL;
+    if (url != NULL && strcmp(field_text(json, "metadata.name"), ISSUER_NAMESPACE) != 0)
+        problem = "applies only to the namespace " ISSUER_NAMESPACE;
+    else if (url != NULL && !issuer_url_is_valid(json_text(url)))
+        problem = "must be an https URL of at most 255 characters, without a query or a fragment";
+    if (problem != NULL)
+        respond_failure(request, 422, "Invalid", NULL,
+                        "metadata.annotations[" ISSUER_ANNOTATION "]: %s", problem);
+    return problem == NULL;
+}
+
 bool namespace_choose(struct api_request *request, const struct resource_path *path, json_t *json)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     const char *name = field_text(json, "metadata.name");
     if (path->subresource != NULL)
         return true;
+    if (!check_issuer(request, json))
+        return false;
     json_auto_t *stored = object_stored(request->api, key_of(name, text));
     model_namespace_set_finalizers(json, stored != NULL
                                              ? json_incref(field_at(stored, "spec.finalizers"))

@@ -3,7 +3,6 @@
  * the user who chose the account could have had (docs/adr/0142). */
 #include <string.h>
 
-#include "api/host/keys.h"
 #include "api/host/node.h"
 #include "api/tenants.h"
 #include "api/token.h"
@@ -42,25 +41,20 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const struct api_host *host = &request->api->host;
-    struct wire_ring_key key;
     buf_auto_t token = BUF_INIT, authority = BUF_INIT;
     uint64_t now_wall_s = request->arrived_wall_ms / 1000;
-    if (!host->node->authority(host->context, &authority) ||
-        !host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
-        respond_failure(request, 503, "ServiceUnavailable", NULL,
-                        "the cluster has no token signing key yet; try again in a few seconds");
-        return false;
-    }
-    token_format(&key,
-                 &(struct token_claims){.namespace_name = namespace_name,
+    const struct token_claims claims = {.namespace_name = namespace_name,
                                         .account = account_of(secret),
                                         .account_uid = field_text(account, "metadata.uid"),
                                         .secret_name = field_text(secret, "metadata.name"),
                                         .confined = confined,
                                         .issued_wall_s = now_wall_s,
-                                        .expires_wall_s = now_wall_s + TTL_S},
-                 &token);
-    explicit_bzero(&key, sizeof(key));
+                                        .expires_wall_s = now_wall_s + TTL_S};
+    if (!host->node->authority(host->context, &authority) ||
+        !token_issue(request->api, &claims, "", &token)) {
+        respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");
+        return false;
+    }
     put(data, "token", buf_text(&token));
     put(data, "namespace", namespace_name);
     (void)json_object_set_new(data, "ca.crt", json_string(buf_text(&authority)));

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "admission/admit.h"
-#include "api/host/keys.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "base/json_foreach.h"
@@ -84,7 +83,6 @@ static void issue_token(struct api_request *request, const struct resource_path 
                         json_t *account, json_t *document)
 {
     const struct api_host *host = &request->api->host;
-    struct wire_ring_key authority;
     buf_auto_t token = BUF_INIT;
     json_t *spec = json_object_get(document, "spec");
     json_t *audiences = json_object_get(spec, "audiences");
@@ -94,11 +92,6 @@ static void issue_token(struct api_request *request, const struct resource_path 
         !escalation_allows_account(request, path->namespace_name, path->name) ||
         !bind_pod(request, path, spec))
         return;
-    if (!host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
-        respond_failure(request, 503, "ServiceUnavailable", NULL,
-                        "the cluster has no token signing key yet; try again in a few seconds");
-        return;
-    }
     const struct token_claims claims = {
         .namespace_name = path->namespace_name,
         .account = path->name,
@@ -110,8 +103,10 @@ static void issue_token(struct api_request *request, const struct resource_path 
         .issued_wall_s = now_wall_ms / 1000,
         .expires_wall_s = now_wall_ms / 1000 + (uint64_t)ttl_s,
     };
-    token_format(&authority, &claims, &token);
-    explicit_bzero(&authority, sizeof(authority));
+    if (!token_issue(request->api, &claims, "", &token)) {
+        respond_error(request, ERROR_UNAVAILABLE, TOKEN_NO_KEY "; try again in a few seconds");
+        return;
+    }
     access_log(request, "token", path->name);
     json_t *response = present_request(&claims, spec, buf_text(&token));
     respond_json(request, 201, managed_response(request, spec, response));

@@ -1,11 +1,12 @@
-/* shoal key list, rotate and revoke: manage the cluster's key ring. Key material is never shown. */
+/* shoal key rotate, retire and revoke: manage the cluster's key ring. Key material is never shown.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json_foreach.h"
-#include "base/json_text.h"
 #include "client/client.h"
+#include "confirm.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "output/output.h"
@@ -15,6 +16,9 @@
 #define POLL_MS   200
 /* Default timeout; enough to broadcast, repair missed updates and detect a failed node. */
 #define TIMEOUT_TEXT "60s"
+/* Kubernetes' client libraries read their token again once a minute. */
+#define OVERLAP_TEXT   "2m"
+#define OVERLAP_MS_MAX (24 * UINT64_C(3600000))
 
 /* ---- Requests */
 
@@ -32,6 +36,7 @@ struct rotation {
     uint64_t timeout_ms, until_ms;
     struct error *error;
     bool is_unfinished; /* A new key is installed, and steps remain. */
+    bool has_overlap;   /* The old CA and signing key are valid beside new ones. */
 };
 
 static bool wait_to_retry(struct rotation *rotation)
@@ -43,19 +48,19 @@ static bool wait_to_retry(struct rotation *rotation)
 }
 
 /* Retries a step while the nodes are not ready for it. Any other response is final. */
-static int retry_step(struct rotation *rotation, const char *action, int64_t id, bool force)
+static int retry_step(struct rotation *rotation, const char *action, int64_t id, bool force,
+                      json_t **ret_ring)
 {
     for (;;) {
         *rotation->error = ERROR_INIT;
-        if (step(rotation->client, action, id, force, NULL, rotation->error) == 0)
+        if (step(rotation->client, action, id, force, ret_ring, rotation->error) == 0)
             break;
         if (rotation->error->code != ERROR_UNAVAILABLE)
             return -1;
         output_progress(rotation->cli, "waiting: %s", rotation->error->message);
         if (!wait_to_retry(rotation)) {
             output_progress_end(rotation->cli);
-            return error_prefix(rotation->error,
-                                "timed out; run `shoal key rotate` again to resume");
+            return error_prefix(rotation->error, "timed out; run the command again to resume");
         }
     }
     output_progress_end(rotation->cli);
@@ -123,7 +128,7 @@ static int remove_others(struct rotation *rotation, int64_t forced)
         if (strcmp(field_text(key, "state"), "opening") != 0)
             continue;
         struct error *error = rotation->error;
-        if (retry_step(rotation, "remove", id, id == forced) == 0) {
+        if (retry_step(rotation, "remove", id, id == forced, NULL) == 0) {
             print(rotation->cli, "key ", id, " is removed");
         } else {
             result = error_prefix(error, "cannot remove key %lld, so it is still accepted",
@@ -134,35 +139,34 @@ static int remove_others(struct rotation *rotation, int64_t forced)
     return result;
 }
 
-/* Replaces the certificate authority, but only if a node that had its key was banned. */
-static int renew(struct rotation *rotation)
+/* Repeats an action that takes one step at a time, until the agent has nothing left to do. */
+static int repeat_step(struct rotation *rotation, const char *action, const char *what)
 {
-    json_t *response = NULL;
-    if (step(rotation->client, "renew", 0, false, &response, rotation->error) < 0)
-        return -1;
-    if (field_true(response, "renewed"))
-        cli_print(rotation->cli, "the certificate authority was replaced because a banned node had "
-                                 "its key: run `shoal kubeconfig` on a node, and `shoal kubeconfig "
-                                 "merge --replace` on each workstation");
-    json_decref(response);
-    return 0;
+    for (;;) {
+        json_auto_t *response = NULL;
+        if (retry_step(rotation, action, 0, false, &response) < 0)
+            return -1;
+        if (!field_true(response, "renewed"))
+            return 0;
+        if (!wait_to_retry(rotation))
+            return error_set(rotation->error, ERROR_TIMEOUT,
+                             "timed out %s; run `shoal key rotate` again to resume", what);
+    }
 }
 
-/* Re-encrypts the stored Secrets under a new key. */
-static int reseal(struct rotation *rotation)
+/* Replaces the CA and the signing key: at once if a banned node has them, and otherwise with an
+ * overlap. */
+static int renew(struct rotation *rotation)
 {
-    bool again = true;
-    while (again) {
-        json_t *response = NULL;
-        if (step(rotation->client, "reseal", 0, false, &response, rotation->error) < 0)
-            return -1;
-        again = field_true(response, "renewed");
-        json_decref(response);
-        if (again && !wait_to_retry(rotation))
-            return error_set(rotation->error, ERROR_TIMEOUT,
-                             "not all Secrets were re-encrypted in time; run `shoal key rotate` "
-                             "again to resume");
-    }
+    json_auto_t *response = NULL;
+    if (step(rotation->client, "renew", 0, false, &response, rotation->error) < 0)
+        return -1;
+    rotation->has_overlap = !field_true(response, "renewed");
+    if (rotation->has_overlap)
+        return repeat_step(rotation, "overlap", "distributing the new CA");
+    cli_print(rotation->cli, "the certificate authority was replaced because a banned node had "
+                             "its key: run `shoal kubeconfig` on a node, and `shoal kubeconfig "
+                             "merge --replace` on each workstation");
     return 0;
 }
 
@@ -170,14 +174,22 @@ static int reseal(struct rotation *rotation)
  * again after that. A key that must be kept for an offline node does not prevent it. */
 static int finish_rotation(struct rotation *rotation, int64_t forced)
 {
-    if (reseal(rotation) < 0)
+    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") < 0)
         return -1;
     int result = remove_others(rotation, forced);
     if (result < 0 && rotation->error->code != ERROR_CONFLICT)
         return -1;
+    const struct error kept = *rotation->error;
     if ((result == 0 && wait_settled(rotation) < 0) || renew(rotation) < 0)
         return -1;
+    if (rotation->has_overlap)
+        cli_print(
+            rotation->cli,
+            "a new key signs service account tokens, and pods get a new CA beside the old one\n"
+            "The old CA and signing key are still accepted. To complete the rotation, update "
+            "the\nclients that `shoal key retire --dry-run` lists, and run `shoal key retire`.");
     rotation->is_unfinished = false;
+    *rotation->error = kept;
     return result;
 }
 
@@ -192,7 +204,7 @@ static int rotate(struct rotation *rotation, int64_t forced)
     /* Do not count the time that the user took to confirm. */
     rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
     if (result == 0)
-        result = retry_step(rotation, "use", id, false);
+        result = retry_step(rotation, "use", id, false, NULL);
     if (result < 0)
         return -1;
     print(rotation->cli, "key ", id, " is on all live nodes and is now the sealing key");
@@ -206,7 +218,7 @@ static int fail(const struct rotation *rotation)
     if (rotation->is_unfinished)
         (void)fputs("The rotation is not finished, so the old keys may still be accepted. Run "
                     "`shoal key rotate`\n"
-                    "again. If your join token or kubeconfig file no longer works, run it as root "
+                    "again. If your key file or kubeconfig file no longer works, run it as root "
                     "on a node.\n",
                     rotation->cli->io.err);
     return code;
@@ -234,14 +246,20 @@ static int run_rotate(struct cli *cli, const struct cli_arguments *arguments)
     if (begin(cli, arguments, &rotation, &error) < 0 || rotate(&rotation, 0) < 0)
         return fail(&rotation);
     output_progress_end(cli);
-    cli_print(cli, "all live nodes have confirmed; earlier tokens are no longer valid");
+    cli_print(cli, rotation.has_overlap ? "Earlier join tokens are no longer valid."
+                                        : "Earlier join tokens and service account tokens are no "
+                                          "longer valid.");
     return CLI_OK;
 }
 
+#define OPTION_KEY_TIMEOUT                                                                         \
+    {                                                                                              \
+        .name = "timeout", .value = "DURATION",                                                    \
+        .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"                           \
+    }
+
 static const struct cli_option rotate_options[] = {
-    {.name = "timeout",
-     .value = "DURATION",
-     .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"},
+    OPTION_KEY_TIMEOUT,
     CLI_OPTION_YES,
     {.name = NULL},
 };
@@ -249,18 +267,130 @@ static const struct cli_option rotate_options[] = {
 const struct cli_command command_key_rotate = {
     .name = "key rotate",
     .synopsis = "",
-    .summary = "Rotate the cluster key without downtime",
+    .summary = "Replace the cluster's keys without downtime",
     .description =
-        "Installs a new key, waits until all live nodes have it on disk, switches to it, waits "
-        "until\n"
-        "all nodes have switched, and removes the old key. A key that an offline node still needs "
-        "is\n"
-        "kept, and that node receives the new key when it returns. Tokens created before the\n"
-        "rotation become invalid. After a ban, it also replaces the certificate authority, which\n"
-        "invalidates all kubeconfig files. It asks for confirmation first.",
+        "Replaces the cluster key on all live nodes, and re-encrypts the Secrets. A key that an\n"
+        "offline node still needs is kept, and that node receives the new key when it returns.\n"
+        "Earlier join tokens become invalid. Then adds a new certificate authority (CA) and token\n"
+        "signing key. The old ones stay valid until you run `shoal key retire`. After a ban, it\n"
+        "replaces them at once instead, which invalidates all kubeconfig files. It asks for\n"
+        "confirmation first.",
     .options = rotate_options,
     .remote = true,
     .run = run_rotate,
+};
+
+/* ---- Retire */
+
+/* Gives the clients that reload their token and CA the time to do so. */
+static void await_overlap(struct rotation *rotation, const json_t *ring, uint64_t overlap_ms)
+{
+    const uint64_t passed_ms = (uint64_t)field_number(ring, "authorities.signingForMs", 0);
+    if (passed_ms >= overlap_ms)
+        return;
+    (void)fprintf(rotation->cli->io.err, "Waiting %llu s for pods to reload their tokens.\n",
+                  (unsigned long long)(overlap_ms - passed_ms + 999) / 1000);
+    client_sleep(rotation->client, (uint32_t)(overlap_ms - passed_ms));
+}
+
+/* `ret_is_safe` is true if no client is known to depend on the old keys. */
+static int show_key_clients(struct rotation *rotation, bool *ret_is_safe)
+{
+    json_auto_t *list = NULL;
+    table_auto_t table = TABLE_INIT;
+    if (client_get(rotation->client, KEYS_PATH "/clients", &list, rotation->error) < 0)
+        return -1;
+    TABLE_COLUMNS(&table, "KIND", "NAMESPACE", "NAME", "REASON");
+    JSON_ARRAY_FOREACH (item, field_at(list, "items")) {
+        const char *namespace_name = field_text(item, "namespace");
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "kind"));
+        table_cell(&table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "-");
+        table_cell(&table, TONE_BOLD, "%s", field_text(item, "name"));
+        table_cell(&table, TONE_NONE, "%s", field_text(item, "reason"));
+    }
+    const bool is_empty = json_array_size(field_at(list, "items")) == 0;
+    cli_print(rotation->cli, is_empty
+                                 ? "No client is known to need the old CA or signing key."
+                                 : "These clients may fail without the old CA and signing key:");
+    if (!is_empty)
+        table_print(&table, rotation->cli, true);
+    if (!field_true(list, "complete"))
+        cli_print(rotation->cli,
+                  "The list is incomplete: a node did not respond, or has seen too many clients.");
+    *ret_is_safe = is_empty && field_true(list, "complete");
+    return 0;
+}
+
+static int retire(struct rotation *rotation, const struct cli_arguments *arguments)
+{
+    const char *overlap = cli_value(arguments, "overlap");
+    const bool is_dry_run = cli_flag(arguments, "dry-run", false);
+    json_auto_t *ring = NULL;
+    uint64_t overlap_ms = 0;
+    bool is_safe = false;
+    if (duration_parse(overlap != NULL ? overlap : OVERLAP_TEXT, &overlap_ms, rotation->error) < 0)
+        return error_prefix(rotation->error, "--overlap");
+    if (overlap_ms > OVERLAP_MS_MAX)
+        return error_set(rotation->error, ERROR_INVALID, "--overlap must be at most 24h");
+    if (client_get(rotation->client, KEYS_PATH, &ring, rotation->error) < 0)
+        return -1;
+    if (field_number(ring, "authorities.count", 0) < 2) {
+        cli_print(rotation->cli, "The cluster has no old CA or signing key.");
+        return 0;
+    }
+    await_overlap(rotation, ring, is_dry_run ? 0 : overlap_ms);
+    if (show_key_clients(rotation, &is_safe) < 0)
+        return -1;
+    if (is_dry_run)
+        return 0;
+    if (!is_safe && cli_confirm(rotation->cli, arguments, rotation->error) < 0)
+        return -1;
+    rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
+    if (retry_step(rotation, "retire", 0, false, NULL) < 0)
+        return -1;
+    if (wait_settled(rotation) < 0)
+        return error_prefix(rotation->error, "the old CA is retired, but not confirmed");
+    cli_print(rotation->cli, "No live node accepts the old CA or its tokens any longer.");
+    if (json_array_size(field_at(ring, "keys")) > 1)
+        return error_set(rotation->error, ERROR_CONFLICT,
+                         "an old cluster key is still accepted; see `shoal key list`, and remove "
+                         "it with `shoal key revoke ID`");
+    return 0;
+}
+
+static int run_retire(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct rotation rotation;
+    if (begin(cli, arguments, &rotation, &error) < 0 || retire(&rotation, arguments) < 0)
+        return fail(&rotation);
+    return CLI_OK;
+}
+
+static const struct cli_option retire_options[] = {
+    {.name = "overlap",
+     .value = "DURATION",
+     .help = "Least time since the rotation began (default: " OVERLAP_TEXT ")"},
+    {.name = "dry-run", .help = "Only list the clients that may need the old keys"},
+    OPTION_KEY_TIMEOUT,
+    CLI_OPTION_YES,
+    {.name = NULL},
+};
+
+const struct cli_command command_key_retire = {
+    .name = "key retire",
+    .synopsis = "",
+    .summary = "Complete a rotation by removing the old CA and signing key",
+    .description =
+        "Waits until pods have had the time to reload their tokens, and lists the clients that "
+        "may\n"
+        "still need the old keys. If there are any, asks for confirmation. Afterward, the tokens\n"
+        "and kubeconfig files from before `shoal key rotate` no longer work.",
+    .examples = "shoal key retire --dry-run\n"
+                "shoal key retire --overlap 0s --yes   # the old keys have leaked",
+    .options = retire_options,
+    .remote = true,
+    .run = run_retire,
 };
 
 /* ---- Revoke */
@@ -281,7 +411,7 @@ static int revoke_key(struct rotation *rotation, int64_t id)
                          "key %lld not found; see `shoal key list`", (long long)id);
     if (seals)
         return rotate(rotation, id);
-    if (retry_step(rotation, "remove", id, true) < 0)
+    if (retry_step(rotation, "remove", id, true, NULL) < 0)
         return -1;
     print(rotation->cli, "key ", id, " is removed");
     return wait_settled(rotation);
@@ -318,62 +448,4 @@ const struct cli_command command_key_revoke = {
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_revoke,
-};
-
-/* ---- List */
-
-static void add_names(struct table *table, enum tone tone, const json_t *names)
-{
-    buf_auto_t text = BUF_INIT;
-    size_t count = json_array_size(names);
-    for (size_t i = 0; i < count && i < 5; i++)
-        buf_printf(&text, "%s%s", i > 0 ? "," : "", json_text(json_array_get(names, i)));
-    if (count > 5)
-        buf_printf(&text, ",+%zu", count - 5);
-    table_cell(table, tone, "%s", count > 0 ? buf_text(&text) : "-");
-}
-
-static void show_list(struct cli *cli, const json_t *ring)
-{
-    table_auto_t table = TABLE_INIT;
-    TABLE_COLUMNS(&table, "ID", "STATE", "AGE", "CONFIRMED", "SEALING", "MISSING");
-    JSON_ARRAY_FOREACH (key, field_at(ring, "keys")) {
-        char age[TIMESTAMP_TEXT_BYTES_MAX];
-        size_t confirmed = json_array_size(field_at(key, "confirmed"));
-        size_t missing = json_array_size(field_at(key, "missing"));
-        bool seals = strcmp(field_text(key, "state"), "sealing") == 0;
-        table_cell(&table, TONE_BOLD, "%lld", (long long)field_number(key, "id", 0));
-        table_cell(&table, seals ? TONE_GOOD : TONE_NONE, "%s", field_text(key, "state"));
-        table_cell(&table, TONE_NONE, "%s",
-                   timestamp_format_age(field_text(key, "created"), cli->io.now_wall_ms(), age));
-        table_cell(&table, missing > 0 ? TONE_WARN : TONE_NONE, "%zu/%zu", confirmed,
-                   confirmed + missing);
-        table_cell(&table, TONE_NONE, "%zu", json_array_size(field_at(key, "sealing")));
-        add_names(&table, TONE_WARN, field_at(key, "missing"));
-    }
-    table_print(&table, cli, true);
-}
-
-static const struct cli_option list_options[] = {
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
-    {.name = NULL},
-};
-
-static int run_list(struct cli *cli, const struct cli_arguments *arguments)
-{
-    return output_response(cli, arguments, KEYS_PATH, show_list);
-}
-
-const struct cli_command command_key_list = {
-    .name = "key list",
-    .synopsis = "",
-    .summary = "List cluster keys and the nodes that have confirmed them",
-    .description = "A key is installed (distributed but not yet used), sealing (encrypts outgoing "
-                   "messages) or\n"
-                   "opening (only decrypts messages from nodes that still use it). A node confirms "
-                   "a key once\n"
-                   "it has the key on disk.",
-    .options = list_options,
-    .remote = true,
-    .run = run_list,
 };

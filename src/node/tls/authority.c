@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 
@@ -253,13 +252,6 @@ static void put_certificate(X509 *certificate, struct buf *pem)
 void tls_authority_pem(const struct tls_authority *authority, struct buf *pem)
 {
     put_certificate(authority->certificate, pem);
-}
-
-void tls_authority_text(const struct tls_authority *authority, struct buf *text)
-{
-    buf_auto_t pem = BUF_INIT;
-    tls_authority_pem(authority, &pem);
-    base64_encode((struct bytes){pem.data, pem.size_bytes}, text);
 }
 
 /* ---- Node certificates */

@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "core/step/keys/ring.h"
 #include "key_cluster.h"
+#include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
 
 /* Enough time for a few gossip rounds and one key ring check. */
@@ -308,6 +309,111 @@ START_TEST(test_concurrent_keys_are_both_kept_and_all_choose_the_same)
 }
 END_TEST
 
+/* ---- authority keys */
+
+static enum error_code change_authority(struct key_cluster *cluster, size_t peer,
+                                        enum core_verb verb, uint64_t fingerprint, bool force)
+{
+    struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_AUTHORITY);
+    return key_cluster_request(
+        cluster, peer, (struct core_request){.verb = verb, .ring_key = &key, .force = force});
+}
+
+static bool trusts(const struct authority_keys *keys, uint64_t fingerprint)
+{
+    for (size_t i = 0; i < keys->count; i++)
+        if (keys->keys[i].fingerprint == fingerprint)
+            return true;
+    return false;
+}
+
+/* Runs the cluster. At every moment, every node must accept what any other signs. */
+static void run_trusting(struct key_cluster *cluster, uint64_t duration_ms)
+{
+    struct authority_keys keys[KEY_PEERS_MAX];
+    for (uint64_t ms = 0; ms <= duration_ms; ms += 5, key_cluster_run(cluster, 5)) {
+        for (size_t i = 0; i < cluster->count; i++)
+            core_authority_keys(cluster->peers[i].core, &keys[i]);
+        for (size_t i = 0; i < cluster->count * cluster->count; i++)
+            if (!trusts(&keys[i % cluster->count], keys[i / cluster->count].keys[0].fingerprint))
+                ck_abort_msg("a node signs with a key that node %zu rejects", i % cluster->count);
+    }
+}
+
+static void assert_authorities(const struct key_cluster *cluster, size_t count, uint64_t signer,
+                               uint64_t issuer)
+{
+    for (size_t i = 0; i < cluster->count; i++) {
+        struct authority_keys keys;
+        core_authority_keys(cluster->peers[i].core, &keys);
+        ck_assert_uint_eq(keys.count, count);
+        ck_assert_uint_eq(keys.keys[0].fingerprint, signer);
+        ck_assert_uint_eq(keys.keys[keys.issuer_index].fingerprint, issuer);
+    }
+}
+
+/* Each step is requested while a random node is cut off. Fails without find_unsettled(), and
+ * without the phase in ring_others_digest(). */
+START_TEST(test_every_node_trusts_every_signer_throughout_a_rotation)
+{
+    static const enum core_verb verbs[] = {CORE_KEY_INSTALL, CORE_KEY_USE, CORE_KEY_REMOVE};
+    struct key_cluster *cluster = key_cluster_new(4, (uint64_t)_i);
+    struct prng prng;
+    prng_seed(&prng, (uint64_t)_i);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_INSTALL, 70, true), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    for (size_t step = 0; step < 3; step++) {
+        struct key_peer *cut = &cluster->peers[1 + prng_below(&prng, 3)];
+        cut->side = 1;
+        ck_assert_int_eq(change_authority(cluster, 0, verbs[step], 71, false), ERROR_NONE);
+        run_trusting(cluster, prng_below(&prng, 500));
+        if (step < 2)
+            ck_assert_int_eq(change_authority(cluster, 0, verbs[step + 1], 71, false),
+                             ERROR_UNAVAILABLE);
+        ck_assert(!core_other_keys_are_settled(cluster->peers[0].core));
+        cut->side = 0;
+        run_trusting(cluster, SOON_MS);
+        assert_authorities(cluster, step < 2 ? 2 : 1, step > 0 ? 71 : 70, step < 2 ? 70 : 71);
+    }
+    key_cluster_free(cluster);
+}
+END_TEST
+
+static void rotate_cluster_key(struct key_cluster *cluster, uint8_t id)
+{
+    ck_assert_int_eq(key_cluster_install(cluster, 0, id), ERROR_NONE);
+    key_cluster_run(cluster, 10);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, id), ERROR_NONE);
+}
+
+/* Such a key may be on the copy of a disk that the rotation was for. */
+START_TEST(test_a_key_from_before_the_last_rotation_is_not_kept)
+{
+    struct key_cluster *cluster = key_cluster_new(1, 1);
+    const struct core *core = cluster->peers[0].core;
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_INSTALL, 70, true), ERROR_NONE);
+    rotate_cluster_key(cluster, 2);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_INSTALL, 71, false), ERROR_NONE);
+    ck_assert_int_eq(core_authority_step(core).action, AUTHORITY_USE);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_REMOVE, 0, false), ERROR_CONFLICT);
+    rotate_cluster_key(cluster, 3);
+    ck_assert_int_eq(core_authority_step(core).action, AUTHORITY_INSTALL);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_USE, 71, false), ERROR_CONFLICT);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_REMOVE, 0, false), ERROR_CONFLICT);
+    for (uint64_t key = 72; key < 70 + CORE_KEYS_MAX; key++) {
+        ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_INSTALL, key, false), ERROR_NONE);
+        ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_USE, key, false), ERROR_NONE);
+    }
+    assert_authorities(cluster, CORE_KEYS_MAX, 77, 70);
+    ck_assert_int_eq(change_authority(cluster, 0, CORE_KEY_INSTALL, 80, false), ERROR_LIMIT);
+    ck_assert_int_eq(
+        change_authority(cluster, 0, _i == 0 ? CORE_KEY_REMOVE : CORE_KEY_INSTALL, 80, _i == 1),
+        ERROR_NONE);
+    assert_authorities(cluster, 1, _i == 0 ? 77 : 80, _i == 0 ? 77 : 80);
+    key_cluster_free(cluster);
+}
+END_TEST
+
 /* ---- the ring data type */
 
 static struct ring random_ring(struct prng *prng)
@@ -423,6 +529,8 @@ int main(void)
     tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
     tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
     tcase_add_test(tcase, test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one);
+    tcase_add_loop_test(tcase, test_every_node_trusts_every_signer_throughout_a_rotation, 1, 5);
+    tcase_add_loop_test(tcase, test_a_key_from_before_the_last_rotation_is_not_kept, 0, 2);
     tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
     tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
     tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);

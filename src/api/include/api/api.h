@@ -96,9 +96,6 @@ struct api_transport {
     void *context;
     bool local;      /* The client is root on this node. */
     bool needs_auth; /* Anyone can connect, so each request must present a credential. */
-    /* The client's join token: the cluster key that it is derived from, or 0, and its expiry. */
-    uint8_t token_key_id;
-    uint64_t token_expires_wall_s;
     void (*write)(void *context,
                   struct bytes data); /* Copies or queues the data; must not reenter the API. */
     size_t (*queued_bytes)(void *context);

@@ -1,18 +1,20 @@
-/* Service account tokens: JSON Web Tokens (RFC 7519) with the claims that Kubernetes uses, signed
- * with HMAC-SHA-256 under a key derived from the CA seed. Every node can issue and verify them.
- * Rotating the CA invalidates all tokens. */
+/* Service account tokens: JSON Web Tokens (RFC 7519) with the claims that Kubernetes uses.
+ * api/token_keys.h describes their keys. */
 #ifndef SHOAL_API_TOKEN_H
 #define SHOAL_API_TOKEN_H
 
 #include <jansson.h>
 
 #include "base/buf.h"
-#include "wire/wire.h"
 
+struct api;
+
+/* The API's audience, and the issuer unless another one is configured. */
 #define TOKEN_ISSUER   "https://kubernetes.default.svc.cluster.local"
 #define TOKEN_MIN_S    600
 #define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
 #define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */
+#define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 
 struct token_claims {
     const char *namespace_name, *account;
@@ -24,11 +26,11 @@ struct token_claims {
     uint64_t issued_wall_s, expires_wall_s;
 };
 
-/* Appends the token. Equal claims produce equal tokens. */
-void token_format(const struct wire_ring_key *authority, const struct token_claims *claims,
-                  struct buf *text);
-/* Verifies the signature and returns the payload as a new reference, or NULL if `authority` did not
- * sign the token. Does not check expiration. */
-json_t *token_open(const struct wire_ring_key *authority, const char *text);
+/* Appends a token, which is `previous` if that is what would be issued now, apart from a random
+ * signature. `previous` may be "". Returns false if the cluster has no key yet. */
+bool token_issue(struct api *api, const struct token_claims *claims, const char *previous,
+                 struct buf *text);
+/* Tells watches that `api_host_node.authority` returns other certificates now. */
+void api_authority_changed(struct api *api);
 
 #endif

@@ -91,7 +91,7 @@ size_t ring_of_purpose(const struct ring *ring, enum wire_key_purpose purpose,
     for (size_t i = 0; i < ring->count; i++) {
         const struct wire_ring_key *key = &ring->keys[i];
         size_t at = count;
-        if (key->purpose != purpose || key->phase != WIRE_KEY_PHASE_USED)
+        if (key->purpose != purpose || key->phase == WIRE_KEY_PHASE_REMOVED)
             continue;
         while (at > 0 && counts_before(key, ret_keys[at - 1]))
             at--;
@@ -109,8 +109,11 @@ uint64_t ring_others_digest(const struct ring *ring)
     uint64_t digest = 1;
     for (size_t i = 0; i < ring->count; i++) {
         const struct wire_ring_key *key = &ring->keys[i];
-        if (!is_own(key) && key->phase != WIRE_KEY_PHASE_REMOVED)
-            digest = hash64_pair(hash64_pair(digest, key->fingerprint), (uint64_t)key->purpose);
+        if (is_own(key) || key->phase == WIRE_KEY_PHASE_REMOVED)
+            continue;
+        digest = hash64_pair(hash64_pair(digest, key->fingerprint), (uint64_t)key->purpose);
+        if (key->phase == WIRE_KEY_PHASE_INSTALLED)
+            digest = hash64_pair(digest, 0);
     }
     return digest != 0 ? digest : 1;
 }

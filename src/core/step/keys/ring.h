@@ -33,11 +33,11 @@ size_t ring_live(const struct ring *ring, const struct wire_ring_key *ret_live[R
 /* Look up a live key by ID, or any key by fingerprint. Both return NULL if there is none. */
 const struct wire_ring_key *ring_find_live(const struct ring *ring, uint8_t id);
 const struct wire_ring_key *ring_find(const struct ring *ring, uint64_t fingerprint);
-/* Lists up to `limit` keys with this purpose that are in the "used" phase, the active one first.
+/* Lists up to `limit` keys with this purpose that are not removed, in the order of `ring_live`.
  * Returns their number. */
 size_t ring_of_purpose(const struct ring *ring, enum wire_key_purpose purpose,
                        const struct wire_ring_key **ret_keys, size_t limit);
-/* Returns a nonzero hash of all non-cluster keys that are not removed. */
+/* Returns a nonzero hash of all non-cluster keys that are not removed, and of their phases. */
 uint64_t ring_others_digest(const struct ring *ring);
 
 enum ring_verdict {

@@ -3,7 +3,9 @@
 
 #include "base/assert.h"
 #include "core_internal.h"
+#include "shoal/authority_keys.h"
 #include "shoal/data_key.h"
+#include "shoal/features.h"
 
 /* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
@@ -108,6 +110,95 @@ static int check_install(struct core *core, const struct wire_ring_key *key, str
 
 /* ---- Keys with a purpose other than sealing packets */
 
+/* Finds the live members whose other keys differ from those in `ring`. */
+static struct obstacle find_unsettled(const struct core *core, const struct ring *ring)
+{
+    const uint64_t digest = ring_others_digest(ring);
+    struct obstacle obstacle = {.count = 0};
+    for (size_t i = 0; i < member_count(core->members); i++) {
+        struct member_view view;
+        member_at(core->members, i, &view);
+        if ((view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT) &&
+            !core_is_banned(core, view.node) && view.record->other_keys != digest)
+            obstruct(&obstacle, view.record);
+    }
+    return obstacle;
+}
+
+bool core_other_keys_are_settled(const struct core *core)
+{
+    return find_unsettled(core, &core->keys.ring).count == 0;
+}
+
+void core_authority_keys(const struct core *core, struct authority_keys *ret_keys)
+{
+    const struct wire_ring_key *keys[CORE_KEYS_MAX];
+    ret_keys->count =
+        ring_of_purpose(&core->keys.durable, WIRE_KEY_PURPOSE_AUTHORITY, keys, CORE_KEYS_MAX);
+    ret_keys->issuer_index = 0;
+    for (size_t i = 0; i < ret_keys->count; i++) {
+        ret_keys->keys[i] = *keys[i];
+        if (keys[i]->phase == WIRE_KEY_PHASE_USED)
+            ret_keys->issuer_index = i;
+    }
+}
+
+struct authority_step core_authority_step(const struct core *core)
+{
+    const struct wire_ring_key *live[RING_LIVE_MAX], *keys[CORE_KEYS_MAX], *newest = NULL;
+    const size_t count =
+        ring_of_purpose(&core->keys.ring, WIRE_KEY_PURPOSE_AUTHORITY, keys, CORE_KEYS_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (newest == NULL || keys[i]->changed > newest->changed)
+            newest = keys[i];
+    if (newest == NULL || ring_live(&core->keys.ring, live) == 0 ||
+        newest->changed < live[0]->changed)
+        return (struct authority_step){.action = AUTHORITY_INSTALL};
+    return (struct authority_step){
+        newest->phase == WIRE_KEY_PHASE_USED ? AUTHORITY_DONE : AUTHORITY_USE, newest->fingerprint};
+}
+
+/* The steps of a rotation with an overlap. `ret_key` is the key that is installed, used or kept. */
+static int step_of_authority(struct core *core, const struct core_request *request,
+                             struct wire_ring_key *ret_key, struct error *error)
+{
+    const struct wire_ring_key *keys[CORE_KEYS_MAX];
+    const size_t count =
+        ring_of_purpose(&core->keys.ring, WIRE_KEY_PURPOSE_AUTHORITY, keys, CORE_KEYS_MAX);
+    const struct authority_step next = core_authority_step(core);
+    if (request->verb == CORE_KEY_INSTALL) {
+        *ret_key = *request->ring_key;
+        if (!core_all_support(core, CORE_FEATURE_SIGNING_KEYS))
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "cannot rotate the CA and the token signing key until all nodes are "
+                             "upgraded");
+        return count < CORE_KEYS_MAX
+                   ? 0
+                   : error_set(error, ERROR_LIMIT,
+                               "the cluster already has %d CAs; run `shoal key retire` first",
+                               CORE_KEYS_MAX);
+    }
+    /* A full ring must be able to retire keys, although the last rotation could add none. */
+    const bool is_due =
+        request->verb == CORE_KEY_USE
+            ? next.fingerprint == request->ring_key->fingerprint && next.fingerprint != 0
+            : next.action == AUTHORITY_DONE || count == CORE_KEYS_MAX;
+    if (!is_due)
+        return error_set(error, ERROR_CONFLICT,
+                         "the last rotation was interrupted; run `shoal key rotate` again");
+    const struct obstacle obstacle = find_unsettled(core, &core->keys.ring);
+    if (obstacle.count > 0)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%zu live members have not confirmed the new CA yet: %s%s", obstacle.count,
+                         obstacle.names, obstacle.count > 3 ? ", ..." : "");
+    *ret_key = *keys[0];
+    for (size_t i = 0; i < count && request->verb == CORE_KEY_USE; i++)
+        if (keys[i]->fingerprint == next.fingerprint)
+            *ret_key = *keys[i];
+    ret_key->phase = WIRE_KEY_PHASE_USED;
+    return 0;
+}
+
 static int step_of_other(struct core *core, const struct core_request *request,
                          struct wire_ring_key *ret_key, struct error *error)
 {
@@ -115,6 +206,12 @@ static int step_of_other(struct core *core, const struct core_request *request,
     size_t count =
         ring_of_purpose(&core->keys.ring, request->ring_key->purpose, used, CORE_KEYS_MAX);
     *ret_key = *request->ring_key;
+    if (ret_key->purpose == WIRE_KEY_PURPOSE_AUTHORITY) {
+        const bool installs = request->verb == CORE_KEY_INSTALL;
+        if (!installs || (!request->force && ret_key->phase == WIRE_KEY_PHASE_INSTALLED))
+            return step_of_authority(core, request, ret_key, error);
+        count = request->force ? 0 : count; /* The new key replaces them. */
+    }
     if (request->verb == CORE_KEY_INSTALL) {
         ret_key->phase = WIRE_KEY_PHASE_USED;
         if (count > 0 && !request->force)
@@ -174,12 +271,16 @@ static size_t retire_others(const struct ring *ring, const struct wire_ring_key 
                             struct wire_ring_key ret_keys[CORE_KEYS_MAX])
 {
     const struct wire_ring_key *used[CORE_KEYS_MAX];
-    size_t count = ring_of_purpose(ring, key->purpose, used, CORE_KEYS_MAX);
-    for (size_t i = 0; i < count; i++) {
-        ret_keys[i] = *used[i];
-        ret_keys[i].phase = WIRE_KEY_PHASE_REMOVED;
-        ret_keys[i].changed = key->changed;
-        memset(ret_keys[i].secret, 0, sizeof(ret_keys[i].secret));
+    const size_t used_count = ring_of_purpose(ring, key->purpose, used, CORE_KEYS_MAX);
+    size_t count = 0;
+    for (size_t i = 0; i < used_count; i++) {
+        if (used[i]->fingerprint == key->fingerprint)
+            continue;
+        struct wire_ring_key *tombstone = &ret_keys[count++];
+        *tombstone = *used[i];
+        tombstone->phase = WIRE_KEY_PHASE_REMOVED;
+        tombstone->changed = key->changed;
+        memset(tombstone->secret, 0, sizeof(tombstone->secret));
     }
     return count;
 }
@@ -199,7 +300,10 @@ int keys_change(struct core *core, const struct core_request *request, struct er
                          "cannot change the key ring: a node has forged a key timestamp, and no "
                          "later timestamp is possible");
     changed[0] = key;
-    if (request->verb == CORE_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
+    const bool is_authority = key.purpose == WIRE_KEY_PURPOSE_AUTHORITY;
+    if (is_authority && request->verb == CORE_KEY_REMOVE) /* The key that stays does not change. */
+        count = retire_others(&core->keys.ring, &key, changed);
+    else if (is_authority && request->verb == CORE_KEY_INSTALL && request->force)
         count += retire_others(&core->keys.ring, &key, changed + 1);
     enum ring_verdict verdict = ring_join(&core->keys.ring, changed, count);
     if (verdict == RING_REJECTED)

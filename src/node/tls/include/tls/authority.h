@@ -13,8 +13,7 @@
 #include "base/error.h"
 
 #define TLS_SEED_BYTES 32
-/* Lifetime of the CA. It is never renewed, because all clients would need an update. Only a key
- * rotation after a ban replaces it. */
+/* Lifetime of the CA. Only a key rotation replaces it, because all clients need an update. */
 #define TLS_AUTHORITY_YEARS 20
 /* Lifetime of a node certificate. The agent renews it long before it expires. */
 #define TLS_CERTIFICATE_DAYS 365
@@ -30,8 +29,6 @@ struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES
 void tls_authority_free(struct tls_authority *authority); /* Accepts NULL. */
 /* Appends the CA certificate as PEM. */
 void tls_authority_pem(const struct tls_authority *authority, struct buf *pem);
-/* Appends the CA certificate as base64-encoded PEM, the kubeconfig format. */
-void tls_authority_text(const struct tls_authority *authority, struct buf *text);
 
 struct tls_names {
     const char *const *names; /* DNS names; the first is the subject. */
