@@ -37,6 +37,7 @@
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/https.h"
+#include "network/metadata_access.h"
 #include "network/node_address.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
@@ -250,6 +251,7 @@ static int open_workloads(struct agent *agent, struct error *error)
         return 0;
     }
     floating_open(agent); /* First, because the addresses of a killed agent expire soon. */
+    metadata_access_open(agent);
     if (containers_open(agent, error) < 0)
         return -1;
     ingress_proxy_open(agent);

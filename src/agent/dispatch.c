@@ -13,6 +13,7 @@
 #include "listeners/api_port.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
+#include "network/metadata_access.h"
 #include "network/network_watch.h"
 #include "network/services.h"
 #include "pipelines/mlflow.h"
@@ -95,6 +96,7 @@ static void on_object(struct agent *agent, struct bytes key)
         return;
     core_enter(agent->core, text);
     loaded_changed(agent, key);
+    metadata_access_changed(agent, text);
     backups_changed(agent, text);
     update_dependents(agent, text);
     core_leave(agent->core);

@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "builds/builds.h"
 #include "images/blob_server.h"
 #include "images/images_internal.h"
@@ -15,8 +16,6 @@
 #include "images/pulls.h"
 #include "jobs.h"
 
-/* Concurrent loads of one namespace on one node. Each may hold an archive of 32 GiB. */
-#define NAMESPACE_UPLOADS_MAX 2
 /* The client is paused while this much of its archive waits to be extracted. */
 #define QUEUED_BYTES_MAX ((size_t)1 << 20)
 
@@ -52,14 +51,14 @@ static void upload_free(struct upload *upload)
 
 static int admit(struct agent *agent, const char *namespace_name, struct error *error)
 {
-    size_t count = 0;
+    struct share_usage share = {0};
     const struct upload *upload = NULL;
     LIST_FOREACH (upload, &agent->images->uploads, entry)
-        count += strcmp(upload->namespace_name, namespace_name) == 0;
-    if (count >= NAMESPACE_UPLOADS_MAX)
+        share_count(&share, strcmp(upload->namespace_name, namespace_name) == 0);
+    if (!share_allows(SHARED_UPLOADS, share, 1))
         return error_set(error, ERROR_LIMIT,
                          "namespace %s is already loading %d archives on node %s; try again later",
-                         namespace_name, NAMESPACE_UPLOADS_MAX, agent->name);
+                         namespace_name, (int)share.own, agent->name);
     return 0;
 }
 
@@ -239,6 +238,16 @@ static void host_image_each(void *context, void (*each)(void *user, const struct
     image_list_fini(&list);
 }
 
+static int host_image_pull(void *context, const char *namespace_name, const char *image,
+                           void (*on_progress)(void *user, const struct api_pull *state),
+                           void *user, void **ret_pull, struct error *error)
+{
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    return pull_client_join(context, namespace_name,
+                            namespace_images_resolve_any(context, namespace_name, image, stored),
+                            on_progress, user, ret_pull, error);
+}
+
 const struct api_host_images host_images = {
     .builds = &host_builds,
     .load_begin = host_image_begin,
@@ -248,10 +257,11 @@ const struct api_host_images host_images = {
     .each = host_image_each,
     .each_in_namespace = namespace_images_each,
     .remove_in_namespace = namespace_images_remove,
-    .pull = pull_client_join,
+    .pull = host_image_pull,
     .pull_leave = pull_client_leave,
     .measure_prefetch = prefetch_measure,
     .remove = prune_or_remove,
+    .blob_is_proven = blobs_is_proven,
     .blob_open = blobs_open_one,
     .blob_read = blobs_read_one,
     .blob_close = blobs_close_one,

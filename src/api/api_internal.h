@@ -47,6 +47,7 @@ struct api {
     struct events *events;
     struct backend_caches *caches;
     struct calls *calls;
+    struct rate_limiter *rates; /* Of the requests of users and tenants. */
     struct recorder *recorder;
     struct alerter *alerter;
     struct definitions *definitions;

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/big_endian.h"
+
 struct network {
     uint8_t ip[16];
     unsigned int bits;
@@ -48,4 +50,18 @@ enum address_scope address_scope_of(const struct address *address)
 bool address_is_allowed(const struct address *address, unsigned int scopes)
 {
     return ((unsigned int)address_scope_of(address) & ~scopes) == 0;
+}
+
+bool address_scope_ipv4_network(enum address_scope scope, size_t index, uint32_t *ret_network,
+                                uint8_t *ret_prefix_bits)
+{
+    static const struct network ipv4 = {IPV4(0, 0, 0, 0), 96, ADDRESS_SCOPE_GLOBAL};
+    for (size_t i = 0; i < sizeof(networks) / sizeof(networks[0]); i++) {
+        if (networks[i].scope != scope || !is_inside(&ipv4, networks[i].ip) || index-- > 0)
+            continue;
+        *ret_network = (uint32_t)load_be(networks[i].ip + 12, 4);
+        *ret_prefix_bits = (uint8_t)(networks[i].bits - ipv4.bits);
+        return true;
+    }
+    return false;
 }

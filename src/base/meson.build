@@ -17,6 +17,8 @@ base_lib = static_library('base', files(
     'pod_rules.c',
     'prng.c',
     'ranges.c',
+    'rate_limiter.c',
+    'share.c',
     'trail.c',
     'utf8.c',
   ),

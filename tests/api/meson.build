@@ -21,7 +21,7 @@ test('api/event_pacing',
   executable('test_api_event_pacing', 'test_event_pacing.c', dependencies: api_test_dep,
     link_args: '-Wl,--wrap=core_each_member,--wrap=exchange_run',
     include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
-foreach name : ['memory', 'tenants']
+foreach name : ['memory', 'shares', 'tenants']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       include_directories: include_directories('../../src/api'),

@@ -18,6 +18,7 @@ static struct rig rig;
 static struct fake_response reply;
 static char seen[1024], outcome[1200];
 static size_t done_count;
+static uint64_t tenant;
 
 static void serve(const struct fake_request *request, struct fake_response *response)
 {
@@ -46,7 +47,8 @@ static struct call *start(const char *config)
                                          .suffix = "?timeout=1s",
                                          .body = bytes_of_string("{}"),
                                          .timeout_ms = 1000,
-                                         .response_bytes_max = 8};
+                                         .response_bytes_max = 8,
+                                         .tenant = tenant};
     size_t before_count = done_count;
     struct call *call = call_start(rig.api, &request, on_done, NULL);
     ck_assert_uint_eq(done_count, before_count);
@@ -171,6 +173,19 @@ START_TEST(a_server_that_hangs_does_not_delay_others)
 }
 END_TEST
 
+START_TEST(tenants_leave_connections_to_a_server_for_each_other)
+{
+    reply = (struct fake_response){.raw = NULL};
+    for (tenant = 1; tenant <= 4; tenant++)
+        for (int i = 0; i < CALLS_ACTIVE_PER_SERVER_MAX; i++)
+            (void)start(URL);
+    rig_turn(&rig, 2);
+    reply.raw = OK;
+    expect(URL, "200 ok");
+    tenant = 0;
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("calls");
@@ -182,6 +197,7 @@ int main(void)
     tcase_add_test(tcase, a_connection_is_reused_only_with_the_same_trust);
     tcase_add_test(tcase, a_service_resolves_to_a_ready_endpoint);
     tcase_add_test(tcase, a_server_that_hangs_does_not_delay_others);
+    tcase_add_test(tcase, tenants_leave_connections_to_a_server_for_each_other);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -187,28 +187,28 @@ END_TEST
 START_TEST(tenants_cannot_hold_all_connections)
 {
     static const char *const namespaces[] = {"default", "default", "shop", "blog"};
-    static const int statuses[] = {200, 429, 200, 429}; /* Status of each user's first request. */
+    /* Each tenant gets half of what the others have left. */
+    static const size_t counts[] = {384, 0, 192, 96};
     static struct rig_connection held[4][384];
     char tokens[4][65], name[] = "user0", request[256];
     for (size_t i = 0; i < 4; i++, name[4]++) {
         give(name, "view", namespaces[i], tokens[i]);
-        ck_assert_int_eq(as(tokens[i], "GET", "/api", NULL), statuses[i]);
         (void)snprintf(request, sizeof(request),
                        "POST " REVIEWS
                        " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: 9\r\n\r\n",
                        tokens[i]);
-        for (size_t j = 0; j < 384 && statuses[i] == 200; j++) {
+        for (size_t j = 0; j < counts[i]; j++) {
             rig_connect_as(&rig, &held[i][j], RIG_GUARDED);
             rig_put(&held[i][j], request, strlen(request));
             ck_assert_uint_eq(held[i][j].output.size_bytes, 0);
         }
+        ck_assert_int_eq(as(tokens[i], "GET", "/api", NULL), 429);
     }
     give("boss", "admin", "", tokens[0]);
     ck_assert_int_eq(as(tokens[0], "GET", "/api", NULL), 200);
-    for (size_t j = 0; j < 384; j++) {
-        rig_hang_up(&held[0][j]);
-        rig_hang_up(&held[2][j]);
-    }
+    for (size_t i = 0; i < 4; i++)
+        for (size_t j = 0; j < counts[i]; j++)
+            rig_hang_up(&held[i][j]);
     ck_assert_int_eq(as(tokens[1], "GET", "/api", NULL), 200);
 }
 END_TEST

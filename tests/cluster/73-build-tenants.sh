@@ -49,7 +49,8 @@ case_a_tenant_builds_an_image_that_only_its_namespace_uses() {
     chmod 0 "$context/ignored" # Reading it would fail the build.
     echo ignored >"$context/.dockerignore"
     _build red $'COPY . /files/\nRUN nslookup kubernetes.default.svc.cluster.local' -t shoal.example/busybox:1
-    expect_equal "the image in its namespace" hello "$(_tenant red run shoal.example/busybox:1 cat /files/greeting)"
+    expect_equal "the image in its namespace" hello "$(_tenant red run localhost/shoal.example/busybox:1 cat /files/greeting)"
+    expect_fail 1 _tenant red run shoal.example/busybox:1 cat /files/greeting
     expect_fail 1 machine_exec m2 shoal run shoal.example/busybox:1 cat /files/greeting
     expect_fail 1 _tenant red image pull "sha256:$(printf '0%.0s' {1..64})"
     expect_match "the list" '^shoal.example/busybox:1 ' "$(_tenant red image list --no-headers)"
@@ -134,7 +135,7 @@ _attack_another_namespace() {
     expect_fail 1 _tenant blue image rm shoal.example/busybox:1
     expect_fail 1 _tenant blue image list -n red
     _tenant blue image load - <"$SHOAL_CACHE/images/busybox-1.tar"
-    _tenant blue run shoal.example/busybox:1 true
+    _tenant blue run localhost/shoal.example/busybox:1 true
     _tenant blue image rm shoal.example/busybox:1
     machine_exec m1 shoal run shoal.example/busybox:1 true
     _tenant red run web cat /value
@@ -270,8 +271,8 @@ case_the_images_of_a_namespace_are_guarded_and_restored() {
     _build red 'RUN echo mine >/value' -t shoal.example/busybox:1
     digest=$(_tenant red image list -o json | jq -r '.items[0].manifest')
 
-    _privileged by-tag shoal.example/busybox:1
-    _privileged by-digest "shoal.example/busybox:1@$digest"
+    _privileged by-tag localhost/shoal.example/busybox:1
+    _privileged by-digest "localhost/shoal.example/busybox:1@$digest"
     expect_soon 60 "a privileged pod rejects a tenant's tag" eval '[[ $(_state_of by-tag) == *"by digest"* ]]'
     expect_soon 60 "a privileged pod accepts a digest" eval '[[ $(_state_of by-digest) == *running* ]]'
     machine_exec m1 shoal delete pod -n red by-tag by-digest
@@ -286,7 +287,7 @@ case_the_images_of_a_namespace_are_guarded_and_restored() {
     machine_exec m1 shoal apply -n red -f - <<YAML
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 0, selector: {matchLabels: {app: web}},
   template: {metadata: {labels: {app: web}},
-    spec: {containers: [{name: main, image: "shoal.example/busybox:1@$digest", command: [sleep, "1000"]}]}}}}
+    spec: {containers: [{name: main, image: "localhost/shoal.example/busybox:1@$digest", command: [sleep, "1000"]}]}}}}
 YAML
     expect_soon 60 "the object is removed" machine_exec m1 shoal image rm "$object"
     expect_soon 120 "the object is recovered" eval '[[ $(_image_objects) == *"$object"* ]]'
@@ -301,7 +302,7 @@ YAML
         expect_soon 150 "$name deletes its copy" eval '[[ $(machine_exec "$name" shoal image list) != *namespaces.* ]]'
     done
     machine_exec m2 shoal restore --backup latest -n red
-    expect_equal "the restored tag" mine "$(machine_exec m1 shoal run -n red shoal.example/busybox:1 cat /value)"
+    expect_equal "the restored tag" mine "$(machine_exec m1 shoal run -n red localhost/shoal.example/busybox:1 cat /value)"
     machine_exec m1 shoal scale -n red deployment/web --replicas 1
     machine_exec m1 shoal rollout status -n red deployment/web
 }
@@ -329,14 +330,14 @@ case_a_tenants_tag_never_gets_an_administrators_permissions() {
     machine_exec m1 shoal image build -n red --network host "$context"
 
     machine_exec m1 shoal apply -n red -f - <<<'{apiVersion: v1, kind: ServiceAccount, metadata: {name: robot}}'
-    _as_robot adopted shoal.example/busybox:1
+    _as_robot adopted localhost/shoal.example/busybox:1
     expect_soon 60 "an ordinary account runs the tag" eval '[[ $(_pods_of adopted) == *running* ]]'
     for name in $(cluster_names); do machine_signal "$name" agent KILL; done
     for name in $(cluster_names); do cluster_agent_spawn "$name"; done
     for name in $(cluster_names); do cluster_await_agent "$name"; done
     cluster_await_members m1 5
-    _as_robot by-tag shoal.example/busybox:1
-    _as_robot by-digest "shoal.example/busybox:1@$digest"
+    _as_robot by-tag localhost/shoal.example/busybox:1
+    _as_robot by-digest "localhost/shoal.example/busybox:1@$digest"
     expect_soon 60 "all pods run" eval '[[ $(_pods_of adopted) == *running* && $(_pods_of by-tag) == *running* &&
         $(_pods_of by-digest) == *running* ]]'
     output=$(_pods_of by-digest metadata.uid)

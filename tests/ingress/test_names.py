@@ -12,7 +12,7 @@ import time
 import unittest
 import unittest.mock
 
-from rig import BEGIN, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, name, text
+from rig import BEGIN, DNS_CLIENT, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, name, text
 
 EXE = sys.argv.pop(1)
 
@@ -147,11 +147,11 @@ class Forwarding(unittest.TestCase):
         udp.bind((ip, port))
         return udp
 
-    def start(self, files_max=None):
+    def start(self, files_max=None, clients=()):
         self.edge = edge = Edge(EXE, files_max)
         self.addCleanup(edge.close)
         resolver = f"nameserver {self.server.getsockname()[0]}\noptions timeout:30\n".encode()
-        edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), frame(RESOLVER, b"", resolver), frame(END))
+        edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), frame(RESOLVER, b"", resolver), *clients, frame(END))
         self.address = edge.sockets[1].getsockname()
 
     def send(self, client, *queries):
@@ -202,6 +202,14 @@ class Forwarding(unittest.TestCase):
             for _ in range(9):
                 self.send(client, *[question("a.example")] * 64)
         self.assertEqual(self.send(self.bind("127.0.0.1"), question("b.example")), [])
+
+    def test_the_pods_of_a_namespace_use_one_share(self):
+        self.start(clients=[frame(DNS_CLIENT, bytes([127, 0, 0, pod]), text("") + text("shop")) for pod in range(2, 42)])
+        for pod in range(2, 42):
+            client = self.bind(f"127.0.0.{pod}")
+            codes = [code for _ in range(2) for code in self.send(client, *[question("a.example")] * 64)]
+        self.assertEqual(codes, [2] * 128)
+        self.assertEqual(self.send(self.bind("127.0.0.1"), *[question("b.example")] * 64), [])
 
 
 if __name__ == "__main__":

@@ -106,13 +106,13 @@ static void look_up(void *owner, void *context)
         return;
     }
     lookup->request =
-        (struct fetch_request){.image = namespace_images_resolve(agent, build->namespace_name,
-                                                                 lookup->name, "", lookup->stored),
+        (struct fetch_request){.image = namespace_images_resolve_any(agent, build->namespace_name,
+                                                                     lookup->name, lookup->stored),
                                .secrets = secrets};
     if (image_reference_parse(lookup->request.image, &reference, &lookup->error) < 0)
         return;
     (void)loaded_find(agent, &reference, &lookup->request.loaded);
-    if (namespace_images_find(agent, build->namespace_name, lookup->name, secrets, &image,
+    if (namespace_images_find(agent, build->namespace_name, lookup->request.image, secrets, &image,
                               &lookup->error) < 0)
         return;
     if (build->excludes_tenants && image_scope_check_privileged(image, build->namespace_name,

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "build_deadlines.h"
 #include "builds_internal.h"
 #include "images/pull_secrets.h"
@@ -21,11 +22,7 @@
 #include "podspec/pod_table.h"
 #include "runtime/runtime.h"
 
-/* Concurrent builders on one node. Further builds wait. A build for the whole cluster does not wait
- * for those of namespaces. */
-#define BUILDERS_MAX           8
-#define NAMESPACE_BUILDERS_MAX 2
-#define READ_BYTES             ((size_t)16 << 10)
+#define READ_BYTES ((size_t)16 << 10)
 
 /* ---- Ending */
 
@@ -141,19 +138,17 @@ static void stop(struct agent_build *build, const char *reason)
 
 /* ---- Starting */
 
+/* Builds for the whole cluster are counted separately, and do not wait for those of namespaces. */
 static bool may_start(const struct agent_build *build)
 {
-    size_t count = 0, own_count = 0;
+    struct share_usage share = {0};
     const struct agent_build *other = NULL;
-    TAILQ_FOREACH (other, &build->agent->builds->list, entry) {
-        if (other->state != BUILD_RUNNING ||
-            (other->namespace_name == NULL) != (build->namespace_name == NULL))
-            continue;
-        count++;
-        own_count += build->namespace_name != NULL &&
-                     strcmp(other->namespace_name, build->namespace_name) == 0;
-    }
-    return count < BUILDERS_MAX && own_count < NAMESPACE_BUILDERS_MAX;
+    TAILQ_FOREACH (other, &build->agent->builds->list, entry)
+        if (other->state == BUILD_RUNNING &&
+            (other->namespace_name == NULL) == (build->namespace_name == NULL))
+            share_count(&share, build->namespace_name != NULL &&
+                                    strcmp(other->namespace_name, build->namespace_name) == 0);
+    return share_allows(SHARED_BUILDERS, share, 1);
 }
 
 static void start(struct agent_build *build)

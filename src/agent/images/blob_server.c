@@ -14,6 +14,7 @@
 #include "agent_internal.h"
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "blob_proofs.h"
 #include "image/stream.h"
 #include "images_internal.h"
 #include "jobs.h"
@@ -80,6 +81,25 @@ struct blobs {
 
 /* ---- Fetching from the registry */
 
+/* Also records the proof that the peers will ask for. */
+static void fetch_from(struct fetch *fetch, const struct image_source *registry)
+{
+    const struct agent *agent = fetch->blobs->agent;
+    struct peers_progress sender = {.node = 0};
+    struct peers *peers = peers_new(&(struct peers_options){.jobs = agent->jobs,
+                                                            .image = fetch->image,
+                                                            .secrets = fetch->secrets,
+                                                            .registry = registry,
+                                                            .pinned_digest = "",
+                                                            .proofs = agent->images->proofs,
+                                                            .is_coordinator = true,
+                                                            .cancelled = &fetch->progress.cancelled,
+                                                            .progress = &sender});
+    (void)image_store_fetch(agent->image_store, fetch->image, fetch->digest, fetch->size_bytes,
+                            peers_source(peers), &fetch->progress, &fetch->error);
+    peers_free(peers);
+}
+
 static void run(void *context)
 {
     struct fetch *fetch = context;
@@ -93,8 +113,7 @@ static void run(void *context)
     };
     struct registry *registry = NULL;
     if (registry_new(&options, fetch->image, &registry, &fetch->error) == 0)
-        (void)image_store_fetch(agent->image_store, fetch->image, fetch->digest, fetch->size_bytes,
-                                registry_source(registry), &fetch->progress, &fetch->error);
+        fetch_from(fetch, registry_source(registry));
     registry_free(registry);
     json_decref(options.logins);
     /* Not reported here; the requesting node checks for missing Secrets itself. */
@@ -220,11 +239,14 @@ static int find_digest_in(struct agent *agent, const struct api_blob_request *re
                           char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     struct image *image = NULL;
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
     buf_auto_t secrets = BUF_INIT;
     const char *name = request->image != NULL ? request->image : request->digest;
     pull_secrets_list_default(agent, request->namespace_name, &secrets);
-    int result = namespace_images_find(agent, request->namespace_name, name, buf_text(&secrets),
-                                       &image, error);
+    int result = namespace_images_find(
+        agent, request->namespace_name,
+        namespace_images_resolve_any(agent, request->namespace_name, name, stored),
+        buf_text(&secrets), &image, error);
     if (result < 0)
         return -1;
     if (request->image != NULL && !lists_blob(agent, image->manifest_digest, request->digest))
@@ -233,6 +255,13 @@ static int find_digest_in(struct agent *agent, const struct api_blob_request *re
                    request->image != NULL ? request->digest : image->manifest_digest);
     image_free(image);
     return result;
+}
+
+bool blobs_is_proven(void *context, const char *digest, const char *secrets)
+{
+    const struct agent *agent = context;
+    return agent->images->proofs != NULL &&
+           blob_proofs_have(agent->images->proofs, secrets, digest, NULL);
 }
 
 int blobs_open_one(void *context, const struct api_blob_request *given, void (*on_more)(void *user),

@@ -12,6 +12,7 @@ void blobs_open(struct agent *agent);
 void blobs_close(struct agent *agent);
 
 /* For `struct api_host_images`; `context` is the agent. */
+bool blobs_is_proven(void *context, const char *digest, const char *secrets);
 int blobs_open_one(void *context, const struct api_blob_request *request,
                    void (*on_more)(void *user), void *user, void **ret_blob, struct error *error);
 int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes_max,

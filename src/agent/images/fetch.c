@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "image_scope.h"
+#include "images_internal.h"
 #include "model/pod/build_pod.h"
 #include "pause_image.h"
 #include "pull_secrets.h"
@@ -64,14 +65,19 @@ static int pull_and_grant(struct agent *agent, const char *text, struct image_pr
     /* With a pinned digest, the manifest may come from a peer. Such a pull shows that the namespace
      * has access, but not that the image is public. */
     bool pinned = from->pinned_digest[0] != '\0';
-    from->authorizes = !pinned && !(has && reference.digest[0] != '\0' &&
-                                    image_scope_is_granted(data_dir, &before, from->secrets));
+    from->authorizes =
+        !pinned && !(has && reference.digest[0] != '\0' &&
+                     image_scope_is_usable(data_dir, &before, &reference, from->secrets));
     const struct image_load_options options = {
         .prefetch = prefetch, .before_add = make_private, .context = agent};
     if (pull(agent, text, &options, from, progress, error) < 0)
         return -1;
-    if (!image_store_has(agent->image_store, &reference, &known) ||
-        (was_public && strcmp(before.id, known.id) == 0) ||
+    if (!image_store_has(agent->image_store, &reference, &known))
+        return 0;
+    if ((pinned || from->authorizes) &&
+        image_scope_add_origin(data_dir, &known, reference.name, error) < 0)
+        return -1;
+    if ((was_public && strcmp(before.id, known.id) == 0) ||
         (!from->authorizes && from->secrets[0] == '\0'))
         return 0;
     return image_scope_grant(data_dir, &known, from->secrets, error);
@@ -119,6 +125,7 @@ int fetch_image(struct agent *agent, const struct fetch_request *request,
                                  .image = request->image,
                                  .secrets = request->secrets,
                                  .pinned_digest = "",
+                                 .proofs = agent->images->proofs,
                                  .cancelled = &progress->cancelled,
                                  .progress = peer_progress};
     const char *loaded = request->loaded.digest;

@@ -10,12 +10,17 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "base/bytes.h"
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "image/stream.h"
 #include "model/pipeline/pipeline.h"
+#include "os/file.h"
 
-#define DIRECTORY "private-images"
+#define GRANTS_DIRECTORY  "private-images"
+#define ORIGINS_DIRECTORY "image-origins"
+/* A longer list of repositories starts over, after which each has to serve the image again. */
+#define ORIGINS_BYTES_MAX (16 << 10)
 
 static bool is_files(const char *name)
 {
@@ -89,40 +94,63 @@ int image_scope_check_privileged(const struct image *image, const char *namespac
         namespace_name, name);
 }
 
-static void format_path(const char *data_dir, const char *id, char path[static PATH_MAX])
+/* ---- Lists: a file for each image, with one entry per line */
+
+struct scope_list {
+    char directory[PATH_MAX - IMAGE_DIGEST_BYTES_MAX], path[PATH_MAX];
+};
+
+static struct scope_list list_of(const char *data_dir, const char *directory, const char *id)
 {
-    (void)snprintf(path, PATH_MAX, "%s/" DIRECTORY "/%s", data_dir, id);
+    struct scope_list list;
+    (void)snprintf(list.directory, sizeof(list.directory), "%s/%s", data_dir, directory);
+    (void)snprintf(list.path, sizeof(list.path), "%s/%s", list.directory, id);
+    return list;
 }
 
-/* Looks in the file at `path` for the namespace that `secrets` belong to. Returns 1 if it is
- * listed, 0 if not, and -1 if the file does not exist. */
-static int find_namespace(const char *path, const char *secrets)
+static struct bytes namespace_of_secrets(const char *secrets)
 {
-    char line[MODEL_NAMESPACE_CHARS_MAX + 2];
-    size_t length = strcspn(secrets, "/");
+    return (struct bytes){(const uint8_t *)secrets, strcspn(secrets, "/")};
+}
+
+/* Returns 1 if the entry is listed, 0 if not or if it is empty, and -1 if the file does not exist.
+ */
+static int find_entry(const struct scope_list *list, struct bytes entry)
+{
+    char line[IMAGE_NAME_BYTES_MAX + 1];
     bool found = false;
-    FILE *file = fopen(path, "re");
+    FILE *file = fopen(list->path, "re");
     if (file == NULL)
         return errno == ENOENT ? -1 : 0;
-    while (!found && length > 0 && fgets(line, sizeof(line), file) != NULL)
-        found = strncmp(line, secrets, length) == 0 && line[length] == '\n';
+    while (!found && entry.size_bytes > 0 && fgets(line, sizeof(line), file) != NULL)
+        found = strncmp(line, (const char *)entry.data, entry.size_bytes) == 0 &&
+                line[entry.size_bytes] == '\n';
     (void)fclose(file);
     return found;
 }
 
-bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
-                            const char *secrets)
+/* Uses a single O_APPEND write, so that concurrent pulls do not interleave their lines. An empty
+ * entry only creates the file. */
+static int add_entry(const struct scope_list *list, struct bytes entry, struct error *error)
 {
-    char path[PATH_MAX];
-    format_path(data_dir, image->id, path);
-    return image->is_pulled ? find_namespace(path, secrets) != 0 : !image->is_namespaced;
+    int found = find_entry(list, entry);
+    if (found == 1 || (found == 0 && entry.size_bytes == 0))
+        return 0;
+    if (mkdir(list->directory, 0700) < 0 && errno != EEXIST)
+        return error_set_errno(error, errno, "%s", list->directory);
+    fd_auto_t directory_fd = open(list->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory_fd < 0)
+        return error_set_errno(error, errno, "%s", list->directory);
+    fd_auto_t fd = open(list->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd < 0 || dprintf(fd, "%.*s\n", (int)entry.size_bytes, (const char *)entry.data) <= 0 ||
+        fsync(fd) < 0 || fsync(directory_fd) < 0)
+        return error_set_errno(error, errno, "%s", list->path);
+    return 0;
 }
 
-static void drop_stale(const char *data_dir, struct image_store *store)
+static void drop_stale(const struct scope_list *list, struct image_store *store)
 {
-    char path[PATH_MAX];
-    format_path(data_dir, "", path);
-    DIR *directory = opendir(path);
+    DIR *directory = opendir(list->directory);
     if (directory == NULL)
         return;
     for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
@@ -137,51 +165,59 @@ static void drop_stale(const char *data_dir, struct image_store *store)
     (void)closedir(directory);
 }
 
-/* Uses a single O_APPEND write, so that concurrent pulls do not interleave their lines. */
-static int add_namespace(DIR *directory, const char *id, const char *secrets)
+/* ---- Grants and origins */
+
+bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
+                            const char *secrets)
 {
-    int fd = openat(dirfd(directory), id, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return -1;
-    bool written = dprintf(fd, "%.*s\n", (int)strcspn(secrets, "/"), secrets) > 0 &&
-                   fsync(fd) == 0 && fsync(dirfd(directory)) == 0;
-    int code = errno;
-    (void)close(fd);
-    errno = code;
-    return written ? 0 : -1;
+    const struct scope_list grants = list_of(data_dir, GRANTS_DIRECTORY, image->id);
+    return image->is_pulled ? find_entry(&grants, namespace_of_secrets(secrets)) != 0
+                            : !image->is_namespaced;
 }
 
-/* Adds the namespace of `secrets` to the image's file. Without secrets, the line is empty. */
-static int record(const char *data_dir, const char *id, const char *secrets, struct error *error)
+bool image_scope_is_usable(const char *data_dir, const struct image_known *image,
+                           const struct image_reference *reference, const char *secrets)
 {
-    char path[PATH_MAX], parent[PATH_MAX];
-    format_path(data_dir, id, path);
-    format_path(data_dir, "", parent);
-    int found = find_namespace(path, secrets);
-    if (found == 1 || (found == 0 && secrets[0] == '\0'))
-        return 0;
-    DIR *directory = mkdir(parent, 0700) == 0 || errno == EEXIST ? opendir(parent) : NULL;
-    if (directory == NULL)
-        return error_set_errno(error, errno, "%s", parent);
-    int result =
-        add_namespace(directory, id, secrets) < 0 ? error_set_errno(error, errno, "%s", path) : 0;
-    (void)closedir(directory);
-    return result;
+    if (!image_scope_is_granted(data_dir, image, secrets))
+        return false;
+    if (!image->is_pulled || reference->name[0] == '\0' || reference->digest[0] == '\0')
+        return true;
+    const struct scope_list origins = list_of(data_dir, ORIGINS_DIRECTORY, image->id);
+    const int found = find_entry(&origins, bytes_of_string(reference->name));
+    return found == 1 || (found < 0 && !image->is_namespaced); /* 0.2.0 recorded no origins. */
 }
 
 int image_scope_prepare(const char *data_dir, struct image_store *store, const char *id,
                         struct error *error)
 {
-    drop_stale(data_dir, store);
-    return record(data_dir, id, "", error);
+    const struct scope_list lists[] = {list_of(data_dir, GRANTS_DIRECTORY, id),
+                                       list_of(data_dir, ORIGINS_DIRECTORY, id)};
+    for (size_t i = 0; i < 2; i++) {
+        drop_stale(&lists[i], store);
+        if (add_entry(&lists[i], bytes_of_string(""), error) < 0)
+            return -1;
+    }
+    return 0;
 }
 
 int image_scope_grant(const char *data_dir, const struct image_known *image, const char *secrets,
                       struct error *error)
 {
-    char path[PATH_MAX];
+    const struct scope_list grants = list_of(data_dir, GRANTS_DIRECTORY, image->id);
     if (secrets[0] != '\0')
-        return record(data_dir, image->id, secrets, error);
-    format_path(data_dir, image->id, path);
-    return unlink(path) < 0 && errno != ENOENT ? error_set_errno(error, errno, "%s", path) : 0;
+        return add_entry(&grants, namespace_of_secrets(secrets), error);
+    return unlink(grants.path) < 0 && errno != ENOENT
+               ? error_set_errno(error, errno, "%s", grants.path)
+               : 0;
+}
+
+int image_scope_add_origin(const char *data_dir, const struct image_known *image,
+                           const char *repository, struct error *error)
+{
+    const struct scope_list origins = list_of(data_dir, ORIGINS_DIRECTORY, image->id);
+    struct stat status;
+    if (stat(origins.path, &status) == 0 && status.st_size > ORIGINS_BYTES_MAX &&
+        truncate(origins.path, 0) < 0)
+        return error_set_errno(error, errno, "%s", origins.path);
+    return add_entry(&origins, bytes_of_string(repository), error);
 }

@@ -11,7 +11,8 @@
  * - All other images are public: those loaded by an administrator or pulled without secrets.
  *
  * The file private-images/ID in the data directory lists the namespaces of a private image, one per
- * line. `secrets` is a list as in pull_secrets.h, "NAMESPACE/NAME,...", or "". */
+ * line, and image-origins/ID lists the repositories that have served an image. `secrets` is a list
+ * as in pull_secrets.h, "NAMESPACE/NAME,...", or "". */
 #ifndef SHOAL_AGENT_IMAGES_IMAGE_SCOPE_H
 #define SHOAL_AGENT_IMAGES_IMAGE_SCOPE_H
 
@@ -30,6 +31,10 @@ int image_scope_check_privileged(const struct image *image, const char *namespac
  * registry. Reads one small file. */
 bool image_scope_is_granted(const char *data_dir, const struct image_known *image,
                             const char *secrets);
+/* Does the same for the image that `reference` has found. The store ignores the name in
+ * NAME@DIGEST, so that repository must also have served the image. */
+bool image_scope_is_usable(const char *data_dir, const struct image_known *image,
+                           const struct image_reference *reference, const char *secrets);
 /* Makes an image private before it enters the store, so that no crash or race can leave it public.
  * Also removes the records of deleted images. Call it from the store's `before_add`. */
 int image_scope_prepare(const char *data_dir, struct image_store *store, const char *id,
@@ -38,5 +43,8 @@ int image_scope_prepare(const char *data_dir, struct image_store *store, const c
  * Thread-safe. */
 int image_scope_grant(const char *data_dir, const struct image_known *image, const char *secrets,
                       struct error *error);
+/* Records that the repository has served the image. Thread-safe. */
+int image_scope_add_origin(const char *data_dir, const struct image_known *image,
+                           const char *repository, struct error *error);
 
 #endif

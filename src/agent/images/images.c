@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "blob_proofs.h"
 #include "blob_server.h"
 #include "images_internal.h"
 #include "prefetch.h"
@@ -20,7 +21,10 @@ int images_open_store(struct agent *agent, struct error *error)
 {
     char path[4096];
     (void)snprintf(path, sizeof(path), "%s/images", agent->options->data_dir);
-    return image_store_open(path, &agent->image_store, error);
+    if (image_store_open(path, &agent->image_store, error) < 0)
+        return -1;
+    agent->images->proofs = blob_proofs_new(agent->options->data_dir, agent->image_store);
+    return 0;
 }
 
 void images_open(struct agent *agent)
@@ -39,6 +43,7 @@ void images_close(struct agent *agent)
 
 void images_free(struct agent *agent)
 {
+    blob_proofs_free(agent->images->proofs);
     image_store_close(agent->image_store);
     image_strings_fini(&agent->images->gc_names);
     json_decref(agent->images->gc_unclaimed);

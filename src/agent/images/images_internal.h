@@ -12,9 +12,11 @@ LIST_HEAD(uploads_list, upload);
 struct images {
     struct pulls *pulls;
     struct blobs *blobs;
+    struct blob_proofs *proofs;
     struct prefetch *prefetch;
     boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
     bool lacks_space; /* A pull has failed for lack of space since the last automatic prune. */
+    uint64_t missing_bytes; /* The least that would let one of those pulls succeed, or 0. */
     bool is_pruning_copies;
     struct uploads_list uploads; /* The loads that are in progress (image_api.c). */
     json_t *fetch_pods;   /* The keys of the pods that download sources (sources/fetch_pod.c). */

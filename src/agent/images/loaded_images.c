@@ -66,6 +66,7 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
             .size_bytes = (uint64_t)json_integer_value(json_object_get(root, "sizeBytes")),
             .created_wall_ms = object->created_wall_ms,
             .has_owner = field_at(root, "metadata.ownerReferences") != NULL,
+            .is_local_only = field_true(root, "localOnly"),
             .is_tag = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX) &&
                       strchr(name + strlen(IMAGE_NAMESPACE_PREFIX), '/') != NULL,
         };
@@ -245,6 +246,8 @@ static void write_object(struct announcement *announcement, const struct loaded_
         image->digest, "node", node, "architecture", ARCHITECTURE);
     if (image->size_bytes > 0)
         (void)json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
+    if (string_has_prefix(image->name, IMAGE_NAMESPACE_PREFIX))
+        (void)json_object_set_new(json, "localOnly", json_true());
     MEM_AUTO char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct core_request request = {

@@ -7,6 +7,7 @@
 #include "base/memory_auto.h"
 #include "image_scope.h"
 #include "model/pod/build_pod.h"
+#include "model/pod/local_image.h"
 
 /* ---- Tags */
 
@@ -45,33 +46,71 @@ static bool find_tag(struct agent *agent, const char *namespace_name,
            loaded_find(agent, ret_tag, ret_image);
 }
 
-static bool has_object(struct agent *agent, const char *name)
+/* "localhost/NAME" also stands for the tag NAME. */
+static bool find_local_tag(struct agent *agent, const char *namespace_name,
+                           const struct image_reference *given, struct loaded_image *ret_image)
+{
+    struct image_reference tag, inner;
+    char text[IMAGE_REFERENCE_BYTES_MAX];
+    if (find_tag(agent, namespace_name, given, &tag, ret_image))
+        return true;
+    if (!string_has_prefix(given->name, MODEL_LOCAL_IMAGE_PREFIX))
+        return false;
+    (void)snprintf(text, sizeof(text), "%s:%s", given->name + strlen(MODEL_LOCAL_IMAGE_PREFIX),
+                   given->tag);
+    if (image_reference_parse(text, &inner, &ERROR_INIT) == 0 &&
+        find_tag(agent, namespace_name, &inner, &tag, ret_image))
+        return true;
+    replace_in_host(text, '_', ':');
+    return image_reference_parse(text, &inner, &ERROR_INIT) == 0 &&
+           find_tag(agent, namespace_name, &inner, &tag, ret_image);
+}
+
+static bool find_object(struct agent *agent, const char *name, struct loaded_image *ret_image)
 {
     struct image_reference reference;
-    struct loaded_image image;
-    struct error ignored = ERROR_INIT;
-    return image_reference_parse(name, &reference, &ignored) == 0 &&
-           loaded_find(agent, &reference, &image);
+    return image_reference_parse(name, &reference, &ERROR_INIT) == 0 &&
+           loaded_find(agent, &reference, ret_image);
 }
 
 /* ---- Finding */
+
+/* Finds the object of the namespace's tag or image that `name` refers to. */
+static bool find_named(struct agent *agent, const char *namespace_name, const char *name,
+                       const char *pinned_digest, struct loaded_image *ret_image)
+{
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    struct image_reference given;
+    if (namespace_name == NULL || strcmp(name, MODEL_BUILD_IMAGE) == 0 ||
+        image_reference_parse(name, &given, &ERROR_INIT) < 0)
+        return false;
+    const char *digest = pinned_digest[0] != '\0' ? pinned_digest : given.digest;
+    return digest[0] != '\0'
+               ? find_object(agent, image_namespace_name(namespace_name, digest, stored), ret_image)
+               : find_local_tag(agent, namespace_name, &given, ret_image);
+}
 
 const char *namespace_images_resolve(struct agent *agent, const char *namespace_name,
                                      const char *name, const char *pinned_digest,
                                      char buffer[static IMAGE_REFERENCE_BYTES_MAX])
 {
-    struct image_reference given, tag;
-    struct loaded_image tagged;
-    struct error ignored = ERROR_INIT;
-    if (namespace_name == NULL || strcmp(name, MODEL_BUILD_IMAGE) == 0 ||
-        image_reference_parse(name, &given, &ignored) < 0)
+    struct loaded_image found;
+    if (!find_named(agent, namespace_name, name, pinned_digest, &found))
         return name;
-    const char *digest = pinned_digest[0] != '\0' ? pinned_digest : given.digest;
-    if (digest[0] != '\0')
-        return has_object(agent, image_namespace_name(namespace_name, digest, buffer)) ? buffer
-                                                                                       : name;
-    return find_tag(agent, namespace_name, &given, &tag, &tagged)
-               ? image_namespace_name(namespace_name, tagged.digest, buffer)
+    /* Another pod has already been allowed to run a pinned digest under this name. */
+    const bool poses = found.is_local_only && pinned_digest[0] == '\0' &&
+                       !model_image_is_local(name) &&
+                       !string_has_prefix(name, IMAGE_NAMESPACE_PREFIX);
+    return poses ? name : image_namespace_name(namespace_name, found.digest, buffer);
+}
+
+const char *namespace_images_resolve_any(struct agent *agent, const char *namespace_name,
+                                         const char *name,
+                                         char buffer[static IMAGE_REFERENCE_BYTES_MAX])
+{
+    struct loaded_image found;
+    return find_named(agent, namespace_name, name, "", &found)
+               ? image_namespace_name(namespace_name, found.digest, buffer)
                : name;
 }
 
@@ -91,7 +130,7 @@ int namespace_images_find(struct agent *agent, const char *namespace_name, const
     if (usable && loaded_find(agent, &reference, &loaded))
         usable = strcmp(known.manifest_digest, loaded.digest) == 0;
     else if (usable && namespace_name != NULL)
-        usable = image_scope_is_granted(agent->options->data_dir, &known, secrets);
+        usable = image_scope_is_usable(agent->options->data_dir, &known, &reference, secrets);
     if (!usable)
         return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on node %s", name,
                          agent->name);
@@ -123,9 +162,10 @@ static int check_limits(struct agent *agent, const char *namespace_name,
                         const struct loaded_image *images, size_t count, struct error *error)
 {
     struct usage_count usage = {.images_count = 0};
+    struct loaded_image existing;
     loaded_each_in(agent, namespace_name, count_object, &usage);
     for (size_t i = 0; i < count; i++)
-        if (!has_object(agent, images[i].name))
+        if (!find_object(agent, images[i].name, &existing))
             count_object(&usage, &images[i]);
     if (usage.images_count <= NAMESPACE_IMAGES_COUNT_MAX &&
         usage.tags_count <= NAMESPACE_IMAGES_TAGS_MAX &&

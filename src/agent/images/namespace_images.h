@@ -17,10 +17,14 @@
 
 /* Returns the name of the image that a pod of the namespace means by `name`: the stored name of one
  * of the namespace's images, in `buffer`, or else `name` itself. A `pinned_digest` other than ""
- * overrides the tag. `namespace_name` may be NULL. */
+ * overrides the tag. `namespace_name` may be NULL. See also model/pod/local_image.h. */
 const char *namespace_images_resolve(struct agent *agent, const char *namespace_name,
                                      const char *name, const char *pinned_digest,
                                      char buffer[static IMAGE_REFERENCE_BYTES_MAX]);
+/* Does the same for builds and for the `image` commands, where a name need not be local. */
+const char *namespace_images_resolve_any(struct agent *agent, const char *namespace_name,
+                                         const char *name,
+                                         char buffer[static IMAGE_REFERENCE_BYTES_MAX]);
 /* Finds a stored image that the namespace may use without contacting a registry. A NULL namespace
  * stands for a cluster administrator. Fails with ERROR_NOT_FOUND if the image must be fetched
  * first, and with ERROR_DENIED if it belongs to another namespace. */

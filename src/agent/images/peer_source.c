@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "blob_proofs.h"
 #include "cluster/peer_request.h"
 #include "image/digest.h"
 #include "ranking.h"
@@ -38,7 +39,8 @@ struct peers {
     char running[IMAGE_DIGEST_BYTES_MAX];
     uint64_t failed[FAILED_MAX];
     size_t failed_count;
-    bool distrusted; /* A peer sent bad data, so only the registry is used. */
+    bool distrusted;              /* A peer sent bad data, so only the registry is used. */
+    struct image_strings relayed; /* The blobs of which a peer has sent any part. */
 };
 
 /* ---- Choosing peers, on the event loop */
@@ -137,17 +139,26 @@ static int copy_body(struct http_exchange *exchange, struct transfer *transfer, 
     return 0;
 }
 
-bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
-                    const atomic_bool *cancelled)
+/* Asks whether the node has the blob or, if `proven_to` is not NULL, a proof for it. */
+static bool ask_about_blob(struct jobs *jobs, uint64_t node, const char *digest,
+                           const char *proven_to, const atomic_bool *cancelled)
 {
     struct http_exchange *exchange = NULL;
     struct error ignored = ERROR_INIT;
     peer_target_auto_t target = PEER_TARGET("/shoal/v1/blobs");
     peer_target_segment(&target, digest);
+    if (proven_to != NULL)
+        peer_target_query(&target, "provenTo", proven_to);
     bool has = peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
     if (has)
         http_end(exchange);
     return has;
+}
+
+bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
+                    const atomic_bool *cancelled)
+{
+    return ask_about_blob(jobs, node, digest, NULL, cancelled);
 }
 
 static int fetch_from_peer(struct peers *peers, uint64_t node, const struct peer_target *target,
@@ -206,7 +217,7 @@ static void choose_peers(struct peers *peers, struct query *query,
     pthread_mutex_unlock(&peers->lock);
     query->options = &peers->options;
     query->running = running;
-    if (!distrusted)
+    if (!distrusted && !peers->options.is_coordinator)
         jobs_call(peers->options.jobs, choose_peers_on_loop, query);
 }
 
@@ -303,8 +314,13 @@ static int blob(void *context, const struct image_reference *reference, const ch
     struct peers *peers = context;
     const struct image_source *registry = peers->options.registry;
     int result = from_peers(peers, digest, size_bytes, offset_bytes, sink, error);
-    if (result <= 0)
+    if (result <= 0) {
+        pthread_mutex_lock(&peers->lock);
+        if (!image_strings_contain(&peers->relayed, digest))
+            image_strings_add(&peers->relayed, digest);
+        pthread_mutex_unlock(&peers->lock);
         return result;
+    }
     if (registry == NULL)
         return not_found(peers, error);
     atomic_store(&peers->options.progress->node, 0);
@@ -363,6 +379,53 @@ static bool distrust(void *context, const char *digest)
     return first;
 }
 
+/* ---- Proofs */
+
+static bool may_reuse_layer(void *context, const char *digest, const char *diff_id)
+{
+    const struct peers_options *options = &((struct peers *)context)->options;
+    return !options->authorizes ||
+           blob_proofs_have(options->proofs, options->secrets, digest, diff_id);
+}
+
+static bool has_peer_with_proof(struct peers *peers, const char *digest)
+{
+    const struct peers_options *options = &peers->options;
+    struct query query = {.digest = digest};
+    char running[IMAGE_DIGEST_BYTES_MAX];
+    buf_auto_t scope = BUF_INIT;
+    buf_printf(&scope, "%.*s/", (int)strcspn(options->secrets, "/"), options->secrets);
+    choose_peers(peers, &query, running);
+    for (size_t i = 0; i < query.count; i++)
+        if (!has_failed(peers, query.nodes[i]) &&
+            ask_about_blob(options->jobs, query.nodes[i], digest, buf_text(&scope),
+                           options->cancelled))
+            return true;
+    return false;
+}
+
+static int authorize_blob(void *context, const struct image_reference *reference,
+                          const struct image_verified_blob *verified, struct error *error)
+{
+    struct peers *peers = context;
+    const struct peers_options *options = &peers->options;
+    pthread_mutex_lock(&peers->lock);
+    const bool is_from_registry =
+        verified->is_received && !image_strings_contain(&peers->relayed, verified->digest);
+    pthread_mutex_unlock(&peers->lock);
+    if (!is_from_registry && !options->authorizes)
+        return 0;
+    if (!is_from_registry &&
+        !blob_proofs_have(options->proofs, options->secrets, verified->digest, NULL) &&
+        !has_peer_with_proof(peers, verified->digest) &&
+        blob_proofs_download(options->registry, reference, verified, error) < 0)
+        return -1;
+    blob_proofs_add(options->proofs, options->secrets, verified);
+    return 0;
+}
+
+/* ---- Lifecycle */
+
 struct peers *peers_new(const struct peers_options *options)
 {
     struct peers *peers = MEM_NEW(struct peers);
@@ -372,8 +435,11 @@ struct peers *peers_new(const struct peers_options *options)
                                           .manifest = manifest,
                                           .blob = blob,
                                           .report_corrupt = distrust,
-                                          .authorizes = options->authorizes,
-                                          .origin = options->registry};
+                                          .authorizes = options->authorizes};
+    if (options->registry != NULL) {
+        peers->source.may_reuse = may_reuse_layer;
+        peers->source.authorize = authorize_blob;
+    }
     ASSERT(pthread_mutex_init(&peers->lock, NULL) == 0);
     return peers;
 }
@@ -381,6 +447,7 @@ struct peers *peers_new(const struct peers_options *options)
 void peers_free(struct peers *peers)
 {
     (void)pthread_mutex_destroy(&peers->lock);
+    image_strings_fini(&peers->relayed);
     mem_free(peers);
 }
 

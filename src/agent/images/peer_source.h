@@ -25,6 +25,9 @@ struct peers_options {
     const char *pinned_digest; /* Manifest digest that other pods of this workload version run. */
     const struct loaded_image *loaded; /* Set for a manually loaded image. */
     bool authorizes;                   /* See `struct image_source`. */
+    /* Required with `registry`. If it `authorizes`, every blob needs a proof. */
+    struct blob_proofs *proofs;
+    bool is_coordinator; /* This node fetches for a peer, so it uses only the registry. */
     const atomic_bool *cancelled;
     struct peers_progress *progress;
 };

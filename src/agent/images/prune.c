@@ -23,6 +23,7 @@ struct prune {
     char *name;                  /* The image to remove, or NULL for all unused images. */
     struct image_strings wanted; /* Canonical names and digests to keep. */
     uint64_t before_wall_s;
+    uint64_t useful_bytes_min; /* Nothing is removed if that cannot free this much. */
     struct image_strings removed;
     uint64_t freed_bytes;
     struct error error;
@@ -106,8 +107,10 @@ static void run(void *context)
     struct image_store *store = prune->agent->image_store;
     image_strings_sort(&prune->wanted);
     if (prune->name == NULL) {
-        (void)image_store_prune(store, &prune->wanted, prune->before_wall_s, &prune->removed,
-                                &prune->freed_bytes, &prune->error);
+        if (image_store_prunable_bytes(store, &prune->wanted, prune->before_wall_s) >=
+            prune->useful_bytes_min)
+            (void)image_store_prune(store, &prune->wanted, prune->before_wall_s, &prune->removed,
+                                    &prune->freed_bytes, &prune->error);
         return;
     }
     if (image_store_remove(store, prune->name, &prune->error) == 0) {
@@ -265,10 +268,15 @@ void prune_if_full(struct agent *agent)
     struct space disk;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (now_boot_ms < agent->images->prune_boot_ms ||
-        space_of_path(agent->options->data_dir, &disk) != 0 ||
-        (space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0) && !agent->images->lacks_space))
+        space_of_path(agent->options->data_dir, &disk) != 0)
         return;
+    const bool is_full = !space_keeps_bytes(&disk, PRUNE_FREE_PERCENT, 0);
+    if (!is_full && !agent->images->lacks_space)
+        return;
+    struct prune *prune = prune_new(agent, on_pruned, agent);
+    /* A source that can never fit must not cost every namespace its cached images. */
+    prune->useful_bytes_min = is_full ? 0 : agent->images->missing_bytes;
     agent->images->lacks_space = false;
     agent->images->prune_boot_ms = now_boot_ms + PAUSE_MS;
-    prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);
+    prune_all(prune, agent_now().wall_ms / 1000 - NEW_S);
 }

@@ -55,7 +55,7 @@ int pull_client_join(void *context, const char *namespace_name, const char *imag
     buf_auto_t secrets = BUF_INIT;
     pull_secrets_list_default(agent, namespace_name, &secrets);
     request.secrets = buf_text(&secrets);
-    waiting->pull = pulls_hold(agent, &request);
+    waiting->pull = pulls_hold(agent, namespace_name != NULL ? namespace_name : "", &request);
     waiting->on_progress = on_progress;
     waiting->user = user;
     loop_timer_init(agent, &waiting->timer, waiting);

@@ -7,10 +7,14 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "base/memory_auto.h"
 #include "base/minmax.h"
+#include "base/share.h"
 #include "base/utf8.h"
 #include "fetch.h"
+#include "image/namespace.h"
 #include "image/source.h"
 #include "images_internal.h"
 #include "jobs.h"
@@ -18,10 +22,8 @@
 #include "podspec/pod_table.h"
 #include "pool/pool.h"
 #include "pulls.h"
+#include "sources/receive.h"
 
-/* Maximum concurrent pulls; the rest are queued. Each uses three connections. The sources of each
- * namespace count separately, because they can take hours, and their pods need an image. */
-#define RUNNING_MAX 3
 /* Interval between progress reports. Each report is gossiped to every node. */
 #define TICK_MS 2000
 /* Kubernetes' backoff after a failed pull. */
@@ -40,7 +42,12 @@ enum pull_state {
 
 struct pull {
     TAILQ_ENTRY(pull) entry; /* In request order. */
+    LIST_ENTRY(pull) in_running;
     struct pulls *pulls;
+    /* The namespaces that have asked for the image, with "" for the cluster. The pull starts as
+     * soon as the share of any of them allows it, and then counts toward that one: `tenant`. */
+    struct image_strings namespaces;
+    uint64_t tenant;
     char *image, *secrets, *source;
     struct fetch_request request; /* Points to those strings. */
     struct buf subject;           /* Names the image or the source in messages. */
@@ -62,7 +69,7 @@ TAILQ_HEAD(pulls_list, pull);
 struct pulls {
     struct agent *agent;
     struct pulls_list list;
-    size_t running_count;
+    LIST_HEAD(, pull) running;
     uv_timer_t tick, review;
     size_t handles_count;
     bool cleaning, dirty; /* `dirty` means that another cleanup must follow the current one. */
@@ -79,7 +86,7 @@ static void run(void *context)
 
 static void on_ended(void *context);
 
-static void start(struct pull *pull)
+static void start(struct pull *pull, uint64_t tenant)
 {
     pull->error = ERROR_INIT;
     atomic_store(&pull->progress.cancelled, false);
@@ -88,47 +95,43 @@ static void start(struct pull *pull)
     if (!jobs_start(pull->pulls->agent->jobs, run, on_ended, pull))
         return; /* The pull stays queued and is retried on the next tick. */
     pull->state = PULL_RUNNING;
-    pull->pulls->running_count++;
+    pull->tenant = tenant;
+    LIST_INSERT_HEAD(&pull->pulls->running, pull, in_running);
 }
 
-/* The name of a source's image starts with its namespace and that namespace's UID. */
-static bool shares_limit(const struct pull *a, const struct pull *b)
-{
-    if (a->source == NULL || b->source == NULL)
-        return a->source == b->source;
-    return strncmp(a->image, b->image, (size_t)(strrchr(a->image, '.') - a->image)) == 0;
-}
-
-static bool may_start(const struct pull *pull)
+static bool may_start(const struct pull *pull, uint64_t tenant)
 {
     const struct pull *other = NULL;
-    size_t count = 0;
-    TAILQ_FOREACH (other, &pull->pulls->list, entry)
-        if (other->state == PULL_RUNNING && shares_limit(pull, other) && ++count == RUNNING_MAX)
-            return false;
-    return true;
+    struct share_usage share = {0};
+    LIST_FOREACH (other, &pull->pulls->running, in_running)
+        if ((other->source == NULL) == (pull->source == NULL))
+            share_count(&share, other->tenant == tenant);
+    return share_allows(pull->source != NULL ? SHARED_SOURCE_DOWNLOADS : SHARED_PULLS, share, 1);
 }
 
 static void start_queued(struct pulls *pulls)
 {
     struct pull *pull = NULL;
     TAILQ_FOREACH (pull, &pulls->list, entry)
-        if (pull->state == PULL_QUEUED && may_start(pull))
-            start(pull);
+        for (size_t i = 0; i < pull->namespaces.count && pull->state == PULL_QUEUED; i++) {
+            const uint64_t tenant = share_tenant(bytes_of_string(pull->namespaces.items[i]));
+            if (may_start(pull, tenant))
+                start(pull, tenant);
+        }
 }
 
 bool pulls_is_running(const struct agent *agent, const char *image)
 {
     const struct pull *pull = NULL;
-    TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
-        if (pull->state == PULL_RUNNING && strcmp(pull->image, image) == 0)
+    LIST_FOREACH (pull, &agent->images->pulls->running, in_running)
+        if (strcmp(pull->image, image) == 0)
             return true;
     return false;
 }
 
 bool pulls_are_running(const struct agent *agent)
 {
-    return agent->images->pulls->running_count > 0;
+    return !LIST_EMPTY(&agent->images->pulls->running);
 }
 
 /* ---- Leftovers */
@@ -176,6 +179,7 @@ static void forget(struct pull *pull)
     mem_free(pull->secrets);
     mem_free(pull->source);
     buf_fini(&pull->subject);
+    image_strings_fini(&pull->namespaces);
     mem_free(pull);
     if (left_something && !pulls->agent->closing)
         clean(pulls);
@@ -197,13 +201,9 @@ static void name_subject(struct pull *pull)
         buf_printf(&pull->subject, "image \"%s\"", pull->image);
 }
 
-static struct pull *find_or_create(struct pulls *pulls, const struct fetch_request *request)
+static struct pull *pull_new(struct pulls *pulls, const struct fetch_request *request)
 {
-    struct pull *pull = NULL;
-    TAILQ_FOREACH (pull, &pulls->list, entry)
-        if (fetch_request_equal(&pull->request, request))
-            return pull;
-    pull = MEM_NEW(struct pull);
+    struct pull *pull = MEM_NEW(struct pull);
     pull->pulls = pulls;
     pull->request = *request;
     pull->request.image = pull->image = mem_strdup(request->image);
@@ -217,9 +217,23 @@ static struct pull *find_or_create(struct pulls *pulls, const struct fetch_reque
     return pull;
 }
 
-struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request)
+static struct pull *find_or_create(struct pulls *pulls, const char *namespace_name,
+                                   const struct fetch_request *request)
 {
-    struct pull *pull = find_or_create(agent->images->pulls, request);
+    struct pull *pull = TAILQ_FIRST(&pulls->list);
+    while (pull != NULL && !fetch_request_equal(&pull->request, request))
+        pull = TAILQ_NEXT(pull, entry);
+    if (pull == NULL)
+        pull = pull_new(pulls, request);
+    if (!image_strings_contain(&pull->namespaces, namespace_name))
+        image_strings_add(&pull->namespaces, namespace_name);
+    return pull;
+}
+
+struct pull *pulls_hold(struct agent *agent, const char *namespace_name,
+                        const struct fetch_request *request)
+{
+    struct pull *pull = find_or_create(agent->images->pulls, namespace_name, request);
     pull->pods_count++;
     start_queued(agent->images->pulls);
     return pull;
@@ -231,7 +245,8 @@ static struct pull *pull_of_pod(struct agent *agent, struct agent_pod *pod,
     for (size_t i = 0; i < pod->pulls_count; i++)
         if (fetch_request_equal(&pod->pulls[i]->request, request))
             return pod->pulls[i];
-    struct pull *pull = find_or_create(agent->images->pulls, request);
+    MEM_AUTO char *namespace_name = mem_strndup(pod->key, strcspn(pod->key, "/"));
+    struct pull *pull = find_or_create(agent->images->pulls, namespace_name, request);
     pull->pods_count++;
     pod->pulls = mem_realloc(pod->pulls, pod->pulls_count + 1, sizeof(pod->pulls[0]));
     return pod->pulls[pod->pulls_count++] = pull;
@@ -245,6 +260,19 @@ static bool is_stored(const struct agent *agent, const char *image)
            image_store_has(agent->image_store, &reference, &known);
 }
 
+/* A source needs its space at once, so it can fail long before the disk counts as full. */
+static void note_shortage(const struct pull *pull)
+{
+    struct images *images = pull->pulls->agent->images;
+    const uint64_t missing_bytes =
+        pull->source != NULL
+            ? source_missing_bytes(pull->pulls->agent, atomic_load(&pull->progress.total_bytes))
+            : 0;
+    images->missing_bytes =
+        images->lacks_space ? min_u64(images->missing_bytes, missing_bytes) : missing_bytes;
+    images->lacks_space = true;
+}
+
 static void fail(struct pull *pull)
 {
     uint64_t pause_ms = pull->request.loaded.digest[0] != '\0' ? PAUSE_PEERS_MS : PAUSE_FIRST_MS;
@@ -255,9 +283,8 @@ static void fail(struct pull *pull)
     pull->failed_boot_ms = agent_now().boot_ms;
     pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
     agent_warn("%s: %s", buf_text(&pull->subject), pull->error.message);
-    /* A source needs its space at once, so it can fail long before the disk counts as full. */
     if (pull->error.code == ERROR_NO_SPACE)
-        pull->pulls->agent->images->lacks_space = true;
+        note_shortage(pull);
 }
 
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request)
@@ -334,8 +361,10 @@ void pulls_keep_begin(struct agent *agent)
 void pulls_keep(struct agent *agent, const struct loaded_image *image)
 {
     struct fetch_request request = {.loaded = *image, .secrets = ""};
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
     request.image = request.loaded.name;
-    struct pull *pull = find_or_create(agent->images->pulls, &request);
+    (void)image_namespace_of(request.image, namespace_name);
+    struct pull *pull = find_or_create(agent->images->pulls, namespace_name, &request);
     pull->still_kept = true;
     pull->pods_count += !pull->kept;
     pull->kept = true;
@@ -444,7 +473,7 @@ void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
 
 static void finish(struct pull *pull)
 {
-    pull->pulls->running_count--;
+    LIST_REMOVE(pull, in_running);
     /* The replicated image is now stored, so stop counting it as a waiter. */
     if (pull->succeeded && pull->kept) {
         pull->kept = false;
@@ -514,7 +543,7 @@ void pulls_close(struct agent *agent)
     pulls_keep_end(agent);
     TAILQ_FOREACH (pull, &pulls->list, entry)
         ASSERT(pull->pods_count == 0 && atomic_load(&pull->progress.cancelled));
-    while (pulls->running_count > 0 || pulls->cleaning)
+    while (!LIST_EMPTY(&pulls->running) || pulls->cleaning)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     ASSERT(TAILQ_EMPTY(&pulls->list));
     agent->images->pulls = NULL;

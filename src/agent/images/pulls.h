@@ -36,9 +36,11 @@ void pulls_keep(struct agent *agent, const struct loaded_image *image);
 void pulls_keep_end(struct agent *agent);
 /* Schedules `loaded_reconcile` to run after the current `core_step`. */
 void pulls_reconcile_soon(struct agent *agent);
-/* `pulls_hold` joins or starts the pull of an image for a caller other than a pod. */
+/* `pulls_hold` joins or starts the pull of an image for a caller other than a pod. It uses the
+ * share of `namespace_name`, or of the cluster if that is "". */
 struct pull;
-struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request);
+struct pull *pulls_hold(struct agent *agent, const char *namespace_name,
+                        const struct fetch_request *request);
 void pulls_release(struct pull *pull);
 /* Gets the pull's state. Its strings are valid until the next loop iteration. */
 void pulls_get_state(const struct pull *pull, struct api_pull *ret_state);

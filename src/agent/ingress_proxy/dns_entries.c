@@ -5,6 +5,7 @@
 
 #include <sys/utsname.h>
 
+#include "agent_internal.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "ingress/feed.h"
@@ -29,6 +30,18 @@ static void put_own_domain(const struct agent_pod *pod, struct buf *value)
     model_pod_fini(&spec);
 }
 
+/* Uses the pod's assignment, which an adopted pod also has. */
+static void put_namespace(struct agent *agent, const struct agent_pod *pod, struct buf *value)
+{
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, pod->uid);
+    buf_auto_t text = BUF_INIT;
+    struct model_key key;
+    if (assignment != NULL)
+        buf_append_bytes(&text, assignment->workload_key);
+    if (model_key_parse(buf_text(&text), &key))
+        buf_append(value, key.namespace_name, strlen(key.namespace_name) + 1);
+}
+
 void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frames)
 {
     uint8_t key[4];
@@ -41,6 +54,7 @@ void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frame
     store_be(key, ip, sizeof(key));
     put_own_domain(pod, &value);
     buf_append_byte(&value, 0);
+    put_namespace(agent, pod, &value);
     ingress_put_frame(frames, INGRESS_DNS_CLIENT, (struct bytes){key, sizeof(key)},
                       bytes_of_buf(&value));
 }

@@ -1,6 +1,8 @@
 #ifndef SHOAL_AGENT_NETWORK_INTERNAL_H
 #define SHOAL_AGENT_NETWORK_INTERNAL_H
 
+#include <jansson.h>
+
 #include "addresses/subnet.h"
 
 /* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
@@ -16,6 +18,7 @@ struct network {
     struct on_demand *on_demand; /* Exists together with `services`. */
     struct policy_feed *policies;
     struct floating *floating;
+    json_t *metadata_namespaces; /* As keys. See metadata_access.h. */
     struct address lost_address; /* The previous local address, which the host no longer has. */
     bool is_address_settled;     /* A peer has confirmed or changed the local address. */
 };

@@ -1,12 +1,15 @@
 #include "on_demand.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/bisect.h"
+#include "base/compare.h"
 #include "base/memory.h"
 #include "held_connections.h"
+#include "model/decode/service_range.h"
 #include "network_internal.h"
 #include "pool/pool.h"
 #include "shoal/autoscaling.h"
@@ -52,6 +55,10 @@ struct on_demand {
     uv_poll_t poll;
     uv_timer_t tick_timer, sample_timer;
     bool is_sampling, is_closed;
+    /* For the worker: the sorted `watch_key`s of `ports`. */
+    uint64_t *watched;
+    size_t watched_count;
+    struct number_range range;
     /* The result of the worker: */
     struct active_destination *active;
     size_t active_count;
@@ -161,12 +168,48 @@ static void on_queue_readable(uv_poll_t *poll, int status, int events)
 
 /* ---- Open connections */
 
+/* All addresses outside the Service range have the same key. */
+static uint64_t watch_key(const struct on_demand *state, uint32_t ip, uint16_t port)
+{
+    return (uint64_t)(model_service_range_contains(state->range, ip) ? ip : 0) << 16 | port;
+}
+
+/* The list of destinations is limited, so other Services must not be able to fill it. */
+static bool is_watched(void *context, struct active_destination to)
+{
+    const struct on_demand *state = context;
+    const uint64_t key = watch_key(state, to.ip, to.port);
+    return bsearch(&key, state->watched, state->watched_count, sizeof(key), compare_u64_items) !=
+           NULL;
+}
+
+/* Lists the destinations of the ports that have endpoints. */
+static void list_watched(struct on_demand *state)
+{
+    state->range = services_range(core_services(state->agent->core));
+    state->watched = mem_realloc(state->watched, 4 * state->count + 1, sizeof(*state->watched));
+    uint64_t *next = state->watched;
+    for (size_t i = 0; i < state->count; i++) {
+        const struct service *service = context_of(state, &state->ports[i]).service;
+        const size_t index = state->ports[i].port_index;
+        if (service == NULL || service->endpoints_count == 0)
+            continue;
+        *next++ = watch_key(state, service->cluster_ip, service->spec->ports[index].port);
+        if (service->floating_ip != 0)
+            *next++ = watch_key(state, service->floating_ip, service->spec->ports[index].port);
+        *next++ = watch_key(state, 0, service->node_ports[index]);
+        *next++ = watch_key(state, 0, service->balancer_ports[index]);
+    }
+    state->watched_count = (size_t)(next - state->watched);
+    qsort(state->watched, state->watched_count, sizeof(*state->watched), compare_u64_items);
+}
+
 static void find_active(void *context)
 {
     struct on_demand *state = context;
     struct error ignored = ERROR_INIT;
-    state->has_failed =
-        podnet_active_destinations(&state->active, &state->active_count, &ignored) < 0;
+    state->has_failed = podnet_active_destinations(is_watched, state, &state->active,
+                                                   &state->active_count, &ignored) < 0;
 }
 
 static bool has_connections_on(const struct on_demand *state, const struct held_context *ctx,
@@ -212,14 +255,12 @@ static void on_active_found(void *context)
 static void on_sample_timer(uv_timer_t *timer)
 {
     struct on_demand *state = timer->data;
-    if (!has_current_services(state))
+    if (state->is_sampling || !has_current_services(state))
         return;
-    for (size_t i = 0; i < state->count && !state->is_sampling; i++) {
-        const struct service *service = context_of(state, &state->ports[i]).service;
-        state->is_sampling = service != NULL && service->endpoints_count > 0;
-        if (state->is_sampling)
-            pool_submit(state->agent->loop, POOL_NETWORK, find_active, on_active_found, state);
-    }
+    list_watched(state);
+    state->is_sampling = state->watched_count > 0;
+    if (state->is_sampling)
+        pool_submit(state->agent->loop, POOL_NETWORK, find_active, on_active_found, state);
 }
 
 void on_demand_each_activity(struct agent *agent,
@@ -403,6 +444,7 @@ void on_demand_free(struct agent *agent)
     hold_queue_close(state->queue);
     json_decref(state->changed);
     mem_free(state->ports);
+    mem_free(state->watched);
     mem_free(state);
     agent->network->on_demand = NULL;
 }

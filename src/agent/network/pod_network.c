@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "floating.h"
 #include "network_internal.h"
 #include "network_watch.h"
@@ -76,6 +78,7 @@ void network_free(struct agent *agent)
     services_release(agent);
     podnet_close(agent->podnet);
     policies_release(agent);
+    json_decref(agent->network->metadata_namespaces);
     mem_free(agent->network);
 }
 
@@ -87,7 +90,11 @@ static struct podnet_pod pod_of(const struct runtime_pod *pod)
         ports[i] = (struct podnet_port){.host = pod->ports[i].host,
                                         .pod_port = pod->ports[i].pod_port,
                                         .protocol = pod->ports[i].protocol};
-    return (struct podnet_pod){.id = pod->id, .ports = ports, .ports_count = pod->ports_count};
+    const char *namespace_name = pod->namespace_name != NULL ? pod->namespace_name : "";
+    return (struct podnet_pod){.id = pod->id,
+                               .tenant = share_tenant(bytes_of_string(namespace_name)),
+                               .ports = ports,
+                               .ports_count = pod->ports_count};
 }
 
 static int attach(void *user, int netns_fd, const struct runtime_pod *pod,

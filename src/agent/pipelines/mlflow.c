@@ -7,9 +7,11 @@
 #include "base/base64.h"
 #include "base/memory_auto.h"
 #include "base/percent.h"
+#include "base/share.h"
 #include "http/client.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
+#include "model/object/key_namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/mlflow.h"
 #include "network/outbound.h"
@@ -17,8 +19,6 @@
 #include "state/submit.h"
 #include "volumes/remote_servers.h"
 
-/* Maximum concurrent exports. The controller retries any that exceed it. */
-#define EXPORTS_MAX 8
 /* Timeout for an unresponsive server. */
 #define TIMEOUT_MS         10000
 #define RESPONSE_BYTES_MAX ((size_t)1 << 20)
@@ -268,13 +268,17 @@ static int read_uri(struct mlflow_export *task, struct error *error)
     return 0;
 }
 
-static bool is_exporting(const struct agent *agent, const char *progress_key)
+/* The controller retries an export that may not start. */
+static bool may_export(const struct mlflow_export *task)
 {
-    const struct mlflow_export *task = agent->mlflow_exports;
-    size_t count = 0;
-    for (; task != NULL && strcmp(task->progress_key, progress_key) != 0; task = task->next)
-        count++;
-    return task != NULL || count >= EXPORTS_MAX;
+    struct share_usage share = {0};
+    for (const struct mlflow_export *other = task->agent->mlflow_exports; other != NULL;
+         other = other->next) {
+        if (strcmp(other->progress_key, task->progress_key) == 0)
+            return false;
+        share_count(&share, model_keys_share_namespace(other->run_key, task->run_key));
+    }
+    return share_allows(SHARED_EXPORTS, share, 1);
 }
 
 void mlflow_send(struct agent *agent, const char *run_key)
@@ -295,7 +299,7 @@ void mlflow_send(struct agent *agent, const char *run_key)
     task->run = configs_object(agent, run_key, &ignored);
     json_auto_t *progress = configs_object(agent, progress_key, &ignored);
     task->status = json_incref(json_object_get(progress, "status"));
-    if (agent->closing || is_exporting(agent, progress_key) || task->status == NULL) {
+    if (agent->closing || !may_export(task) || task->status == NULL) {
         export_free(task);
         return;
     }

@@ -56,7 +56,7 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
     if (request->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
     return has && (wanted->policy != MODEL_PULL_ALWAYS || !known.is_pulled) &&
-           image_scope_is_granted(agent->options->data_dir, &known, request->secrets);
+           image_scope_is_usable(agent->options->data_dir, &known, reference, request->secrets);
 }
 
 /* Returns true if the image is available under its pull policy. Otherwise starts a pull, or sets

@@ -3,15 +3,12 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/share.h"
 #include "jobs.h"
 #include "model/object/key_namespace.h"
 #include "snapshots_internal.h"
 
-/* Each takes tens of MiB of memory and most of a CPU. */
-#define RUNNING_MAX 2
-/* Further places, at most one for each namespace that has no other (docs/adr/0195). */
-#define RESERVED_MAX 2
-#define RETRY_MS     1000
+#define RETRY_MS 1000
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -55,17 +52,15 @@ static void on_ended(void *context)
 static bool may_run(const struct snapshots *snapshots, const struct snapshot_task *task)
 {
     const struct snapshot_task *other;
-    size_t running_count = 0, running_count_max = RUNNING_MAX + RESERVED_MAX;
+    struct share_usage share = {0};
     TAILQ_FOREACH (other, &snapshots->tasks, in_snapshots) {
         if (!other->is_running)
             continue;
         if (strcmp(other->volume, task->volume) == 0)
             return false;
-        if (model_keys_share_namespace(other->claim_key, task->claim_key))
-            running_count_max = RUNNING_MAX;
-        running_count++;
+        share_count(&share, model_keys_share_namespace(other->claim_key, task->claim_key));
     }
-    return running_count < running_count_max;
+    return share_allows(SHARED_SNAPSHOTS, share, 1);
 }
 
 void snapshot_tasks_advance(struct agent *agent)

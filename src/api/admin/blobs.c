@@ -1,5 +1,6 @@
 /* /shoal/v1/blobs/DIGEST and /shoal/v1/blobs/manifest?of=IMAGE: serves image blobs to peers and for
- * image archives. If a response is truncated, the peer requests the rest from another node. */
+ * image archives. If a response is truncated, the peer requests the rest from another node.
+ * With ?provenTo=, a peer only asks whether a pull may use the blob (docs/adr/0218). */
 #include <stdlib.h>
 
 #include "admin.h"
@@ -19,6 +20,14 @@ void blobs_handle(struct api_request *request)
     /* `of` names an image whose manifest is requested. */
     const char *of = request_query(request, "of");
     const char *namespace_name = images_namespace(request);
+    const char *proven_to = namespace_name == NULL ? request_query(request, "provenTo") : NULL;
+    if (proven_to != NULL) {
+        if (host->images->blob_is_proven(host->context, request->name, proven_to))
+            respond_success(request);
+        else
+            respond_error(request, ERROR_NOT_FOUND, "this node has no proof for the blob");
+        return;
+    }
     const struct api_blob_request wanted = {
         .digest = of != NULL ? of : request->name,
         .offset_bytes = number(request, "offset"),

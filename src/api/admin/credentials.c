@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/share.h"
 #include "entries.h"
 #include "floating/floating.h"
 #include "model/encoding/json_field.h"
@@ -173,29 +174,36 @@ struct expired {
     struct api *api;
     char keys[EXPIRED_AT_ONCE][ACCESS_KEY_BYTES];
     size_t count, all_count;
+    const char *namespace_name;
+    struct share_usage share; /* Among the credentials that belong to a namespace. */
 };
 
 static bool note_expired(void *context, const struct core_object *object)
 {
     struct expired *expired = context;
     json_auto_t *credential = load(object);
+    const char *namespace_name = text_of(credential, "namespace");
     expired->all_count++;
+    if (namespace_name[0] != '\0')
+        share_count(&expired->share, strcmp(namespace_name, expired->namespace_name) == 0);
     if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
         credentials_expiry(credential) + EXPIRED_MS_MAX < api_now(expired->api).wall_ms)
         (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
     return true;
 }
 
-/* Deletes a few long-expired credentials. Returns the total number of credentials. */
-static size_t sweep(struct api *api)
+/* Deletes a few long-expired credentials. Returns true if the user may create another one. */
+static bool make_room(const struct api_request *request)
 {
-    struct expired expired = {.api = api};
+    struct api *api = request->api;
+    struct expired expired = {.api = api, .namespace_name = request->user.namespace_name};
     core_each_object(api->host.core, ACCESS_PREFIX, note_expired, &expired);
     for (size_t i = 0; i < expired.count; i++) {
-        const struct core_request request = {.verb = CORE_DELETE, .key = expired.keys[i]};
-        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
+        const struct core_request removal = {.verb = CORE_DELETE, .key = expired.keys[i]};
+        api->host.submit(api->host.context, &removal, pending_ignore_reply, NULL);
     }
-    return expired.all_count;
+    return expired.all_count < CREDENTIALS_MAX &&
+           (access_is_owner(&request->user) || share_allows(SHARED_CREDENTIALS, expired.share, 1));
 }
 
 /* ---- Handlers */
@@ -256,9 +264,10 @@ void credentials_create(struct api_request *request)
                         "credential %s already exists: revoke it first, or create another "
                         "kubeconfig for it with `shoal kubeconfig --access %s`",
                         params.name, params.name);
-    } else if (sweep(request->api) >= CREDENTIALS_MAX) {
+    } else if (!make_room(request)) {
         respond_failure(request, 429, "TooManyRequests", NULL,
-                        "the limit of %d credentials is reached: revoke unused ones",
+                        "the limit of %d credentials, or this namespace's share of it, is reached: "
+                        "revoke unused ones",
                         CREDENTIALS_MAX);
     } else {
         json_auto_t *credential =
@@ -352,8 +361,7 @@ static void restore_tokens(struct api_request *request, const json_t *entry, boo
     else if (json_array_size(tokens) > missing_count && !model_entry_has_same_role(saved, current))
         entry_respond(request, "skipped: it exists with another role or namespace; revoke it, and "
                                "run this again");
-    else if (json_array_size(tokens) > TOKENS_MAX ||
-             (current == NULL && sweep(request->api) >= CREDENTIALS_MAX))
+    else if (json_array_size(tokens) > TOKENS_MAX || (current == NULL && !make_room(request)))
         entry_respond(request, "skipped: there are too many tokens or credentials; revoke unused "
                                "ones, and run this again");
     else if (!is_recorded && !field_true(entry, "dryRun"))

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "chain.h"
 #include "defaults.h"
 #include "lookup/lookup.h"
@@ -115,7 +116,8 @@ static void start(struct creation *creation, enum admission_phase phase, admissi
         .name = field_text(object, "metadata.name"),
         .object = object,
         .options = json_pack("{s:s, s:s}", "kind", "CreateOptions", "apiVersion", "meta.k8s.io/v1"),
-        .user_info = creation->user_info};
+        .user_info = creation->user_info,
+        .tenant = share_tenant(bytes_of_string(creation->key.namespace_name))};
     creation->chain = admission_start(api, phase, &request, done, creation);
     model_issues_fini(&issues);
     json_decref(request.options);

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "destination.h"
 #include "http1/request.h"
 #include "http1/response.h"
@@ -101,22 +102,34 @@ static void count_load(const struct call *call, struct load change, bool adds)
     }
 }
 
-static bool exceeds(const struct load *load, size_t eighths)
-{
-    return load->count > CALLS_MAX / 8 * eighths ||
-           load->size_bytes > CALLS_BYTES_MAX / 8 * eighths;
-}
-
-/* Returns why the call, which has been counted, must not be made, or NULL. */
+/* Returns why the call, which has not been counted yet, must not be made, or NULL. */
 static const char *why_throttle(const struct call *call)
 {
     const struct calls *calls = call->api->calls;
-    if (call->tenant != NULL && exceeds(&call->tenant->load, CALLS_TENANT_EIGHTHS))
+    const struct load *all = &calls->tenants_load;
+    const struct load *own = call->tenant != NULL ? &call->tenant->load : NULL;
+    const size_t size_bytes = call->request.size_bytes;
+    if (own != NULL &&
+        (!share_allows(SHARED_CALLS, (struct share_usage){own->count, all->count}, 1) ||
+         !share_allows(SHARED_CALL_BYTES, (struct share_usage){own->size_bytes, all->size_bytes},
+                       size_bytes)))
         return "too many calls are in progress for this user or namespace";
-    if (exceeds(&calls->load, 8) ||
-        (call->tenant != NULL && exceeds(&calls->tenants_load, CALLS_TENANTS_EIGHTHS)))
+    if (calls->load.count >= CALLS_MAX || calls->load.size_bytes + size_bytes > CALLS_BYTES_MAX)
         return "too many calls are in progress on this node";
     return NULL;
+}
+
+/* A tenant's calls to other servers also count toward its share of this server's connections. */
+static bool may_send(const struct call *call)
+{
+    const size_t all_count = call->api->calls->load.active_count;
+    const size_t server_count = *server_active_count(call);
+    if (call->tenant == NULL)
+        return all_count < CALLS_ACTIVE_MAX && server_count < CALLS_ACTIVE_PER_SERVER_MAX;
+    const size_t own_count = call->tenant->load.active_count;
+    return share_allows(SHARED_ACTIVE_CALLS, (struct share_usage){own_count, all_count}, 1) &&
+           share_fits(CALLS_ACTIVE_PER_SERVER_MAX, (struct share_usage){own_count, server_count},
+                      1);
 }
 
 /* ---- Links */
@@ -313,10 +326,7 @@ static void send_request(struct call *call, bool may_reuse)
 
 static void admit(struct call *call)
 {
-    if (call->link == NULL && !call->report.waits &&
-        call->api->calls->load.active_count < CALLS_ACTIVE_MAX &&
-        (call->tenant == NULL || call->tenant->load.active_count < CALLS_ACTIVE_PER_TENANT_MAX) &&
-        *server_active_count(call) < CALLS_ACTIVE_PER_SERVER_MAX)
+    if (call->link == NULL && !call->report.waits && may_send(call))
         send_request(call, true);
 }
 
@@ -354,12 +364,13 @@ struct call *call_start(struct api *api, const struct call_request *request, cal
     call->tenant = request->tenant != 0 ? tenant_of(api->calls, request->tenant) : NULL;
     int result = call_destination_init(&call->destination, api, &request->server, &call->error);
     format_request(call, request);
+    const char *excess = result == 0 ? why_throttle(call) : NULL;
     count_load(call, (struct load){.count = 1, .size_bytes = call->request.size_bytes}, true);
-    call->is_throttled = result == 0 && why_throttle(call) != NULL;
+    call->is_throttled = excess != NULL;
     if (result < 0)
         finish(call, false);
     else if (call->is_throttled)
-        fail(call, ERROR_LIMIT, why_throttle(call));
+        fail(call, ERROR_LIMIT, excess);
     else if (!api->calls->may_admit) /* Otherwise, older calls go first. */
         admit(call);
     api->host.wake(api->host.context);

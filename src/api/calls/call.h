@@ -10,15 +10,10 @@
  * hangs can occupy only a quarter of the total. */
 #define CALLS_ACTIVE_MAX            256
 #define CALLS_ACTIVE_PER_SERVER_MAX 64
-/* A tenant cannot occupy all connections to a server. */
-#define CALLS_ACTIVE_PER_TENANT_MAX 48
 /* Limit on all calls, including those that wait. Further calls are throttled. */
 #define CALLS_MAX 2048
 /* Limit on the total size of their requests. A review of the largest object has about 4 MiB. */
 #define CALLS_BYTES_MAX ((size_t)128 << 20)
-/* The eighths of these two limits that one tenant, and all tenants together, may use. */
-#define CALLS_TENANT_EIGHTHS  2
-#define CALLS_TENANTS_EIGHTHS 7
 
 struct call_server {
     /* A WebhookClientConfig, or the spec of an APIService: `url` or `service` (`namespace`, `name`,
@@ -40,7 +35,7 @@ struct call_request {
     struct bytes body;         /* JSON to POST. If it is empty, the request is a GET. */
     uint32_t timeout_ms;       /* For the whole call. */
     size_t response_bytes_max; /* For the body; 0 selects API_BODY_BYTES_MAX. */
-    uint64_t tenant;           /* Whose budget the call uses (`limits_tenant`); 0 for none. */
+    uint64_t tenant;           /* Whose share the call uses (base/share.h); 0 for none. */
 };
 
 /* Valid during the callback. */

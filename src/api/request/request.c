@@ -9,6 +9,7 @@
 #include "base/json_foreach.h"
 #include "base/memory.h"
 #include "base/percent.h"
+#include "base/share.h"
 #include "request.h"
 #include "wire/codec.h"
 
@@ -218,6 +219,5 @@ uint64_t access_tenant(const struct api_request *request)
     const struct access_user *user = &request->user;
     if (request->client.local || user->role == ACCESS_NOBODY || access_is_owner(user))
         return 0;
-    const struct bytes name = tenant_of(user);
-    return hash64(name.data, name.size_bytes, 0) | 1;
+    return share_tenant(tenant_of(user));
 }

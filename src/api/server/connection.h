@@ -67,11 +67,12 @@ void limits_count_output(struct api_connection *connection, size_t size_bytes);
 boot_ms_t limits_due(const struct api_connection *connection);
 /* Returns true if the client missed its deadline. */
 bool limits_expired(struct api_connection *connection);
-/* Returns the connection that uses the most memory if the total exceeds the limit, otherwise NULL.
- * O(connections). */
+/* Returns NULL unless all connections together use too much memory. Then returns the largest one of
+ * the tenant that uses the most. */
 struct api_connection *limits_largest_connection(struct api *api);
-/* Returns false if the connection's tenant has too many open requests. O(connections). */
-bool limits_admit(const struct api_connection *connection);
+/* Counts a new request. Returns why it exceeds the limits of its user or tenant, or NULL.
+ * O(connections). */
+const char *limits_admit(const struct api_connection *connection);
 
 /* ---- connections.c */
 /* Times out clients that make no progress. */

@@ -116,10 +116,10 @@ static void begin_body(struct api_connection *connection, bool expects_continue)
     }
     if (expects_continue)
         output_send(connection, bytes_of_string("HTTP/1.1 100 Continue\r\n\r\n"));
-    if (!limits_admit(connection)) {
+    const char *excess = limits_admit(connection);
+    if (excess != NULL) {
         respond_header(request, "Retry-After", "1");
-        input_reject(connection, 429, "TooManyRequests",
-                     "too many open requests on this node; close some watches or use another node");
+        input_reject(connection, 429, "TooManyRequests", excess);
         return;
     }
     route_headers(request);

@@ -1,7 +1,12 @@
 /* Timeouts and memory limits for remote clients. Root on this node (`transport.local`) is exempt
  * and has reserved connections, so it is served even under load. */
+#include <string.h>
+
 #include "auth/authorize.h"
 #include "base/assert.h"
+#include "base/hash.h"
+#include "base/rate_limiter.h"
+#include "base/share.h"
 #include "connection.h"
 
 /* Time to receive all request headers, measured from the first byte. */
@@ -17,10 +22,11 @@
 /* Maximum total size of pending requests and unread responses, across all clients. */
 #define HELD_BYTES_MAX ((size_t)64 << 20)
 
-/* Limits for open requests, such as watches, per tenant and for all tenants. The rest of
- * API_CONNECTIONS_REMOTE_MAX is reserved for cluster administrators and peers. */
-#define TENANT_REQUESTS_MAX  384
-#define TENANTS_REQUESTS_MAX (API_CONNECTIONS_REMOTE_MAX - 128)
+/* Requests per second of one user, and of all users of a tenant. Either may be ahead of its rate by
+ * BURST_S. client-go defaults to 5 per second, and controller-runtime to 20. */
+#define USER_REQUESTS_PER_S   200
+#define TENANT_REQUESTS_PER_S 400
+#define BURST_S               10
 
 static size_t queued_bytes(const struct api_connection *connection)
 {
@@ -98,21 +104,46 @@ bool limits_expired(struct api_connection *connection)
 
 /* ---- Open requests */
 
-bool limits_admit(const struct api_connection *connection)
+static bool has_request_slot(const struct api_connection *connection)
 {
     const struct api_connection *other = NULL;
-    size_t own_count = 0, all_count = 0;
-    if (connection->tenant == 0)
-        return true;
+    struct share_usage share = {0};
     LIST_FOREACH (other, &connection->api->connections, link) {
         /* The API proxy limits its idle channels. */
-        if (other->tenant == 0 || (other->transport.needs_auth && other->phase == PHASE_IDLE &&
-                                   !other->closing && queued_bytes(other) == 0))
-            continue;
-        own_count += other->tenant == connection->tenant;
-        all_count++;
+        const bool is_idle = other->transport.needs_auth && other->phase == PHASE_IDLE &&
+                             !other->closing && queued_bytes(other) == 0;
+        if (other != connection && other->tenant != 0 && !is_idle)
+            share_count(&share, other->tenant == connection->tenant);
     }
-    return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;
+    return share_allows(SHARED_REQUESTS, share, 1);
+}
+
+/* Counts a request, unless it exceeds the rate. The limiter forgets the least recent zones. */
+static bool is_within_rate(struct api *api, uint64_t zone, uint32_t per_second)
+{
+    static const uint8_t any_address[16];
+    const struct rate_limits limits = {
+        .zone = zone, .per_second = per_second, .burst_multiplier = BURST_S};
+    struct rate_client *client =
+        rate_limiter_begin(api->rates, &limits, any_address, api_now(api).boot_ms);
+    if (client != NULL)
+        rate_limiter_end(api->rates, client);
+    return client != NULL;
+}
+
+const char *limits_admit(const struct api_connection *connection)
+{
+    const char *user = connection->request->user.name;
+    const uint64_t tenant = connection->tenant;
+    if (tenant == 0)
+        return NULL;
+    if (!is_within_rate(connection->api, hash64(user, strlen(user), tenant), USER_REQUESTS_PER_S))
+        return "this user has sent too many requests; try again later";
+    if (!is_within_rate(connection->api, tenant, TENANT_REQUESTS_PER_S))
+        return "the users of this namespace have sent too many requests; try again later";
+    return has_request_slot(connection)
+               ? NULL
+               : "too many open requests on this node; close some watches or use another node";
 }
 
 /* ---- Memory */
@@ -126,17 +157,34 @@ static size_t held_bytes(const struct api_connection *connection)
            (request != NULL ? request->body.size_bytes + request->held_bytes : 0);
 }
 
+/* Adds up the memory of a tenant's connections, or of all connections if `tenant` is NULL. */
+static size_t held_by(const struct api *api, const uint64_t *tenant)
+{
+    const struct api_connection *connection = NULL;
+    size_t sum_bytes = 0;
+    LIST_FOREACH (connection, &api->connections, link)
+        if (tenant == NULL || connection->tenant == *tenant)
+            sum_bytes += held_bytes(connection);
+    return sum_bytes;
+}
+
 struct api_connection *limits_largest_connection(struct api *api)
 {
     struct api_connection *largest = NULL, *connection = NULL;
-    size_t sum_bytes = 0;
+    size_t largest_tenant_bytes = 0;
+    if (held_by(api, NULL) <= HELD_BYTES_MAX)
+        return NULL;
     LIST_FOREACH (connection, &api->connections, link) {
-        size_t bytes = held_bytes(connection);
-        sum_bytes += bytes;
-        if (bytes > 0 && (largest == NULL || bytes > held_bytes(largest)))
+        if (held_bytes(connection) == 0)
+            continue;
+        const bool is_same = largest != NULL && connection->tenant == largest->tenant;
+        const size_t bytes = is_same ? largest_tenant_bytes : held_by(api, &connection->tenant);
+        if (is_same ? held_bytes(connection) > held_bytes(largest) : bytes > largest_tenant_bytes) {
             largest = connection;
+            largest_tenant_bytes = bytes;
+        }
     }
-    return sum_bytes > HELD_BYTES_MAX ? largest : NULL;
+    return largest;
 }
 
 /* ---- Gauges */

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/rate_limiter.h"
 #include "calls/call.h"
 #include "changes/change_log.h"
 #include "changes/changes.h"
@@ -41,6 +42,7 @@ struct api *api_new(const struct api_host *host)
     TAILQ_INIT(&api->remainders);
     wire_arena_init(&api->arena, 0);
     api->calls = calls_new();
+    api->rates = rate_limiter_new();
     api->events = events_new(api);
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
@@ -62,6 +64,7 @@ void api_free(struct api *api)
     ASSERT(LIST_EMPTY(&api->connections));
     while (!LIST_EMPTY(&api->requests))
         driver_end(LIST_FIRST(&api->requests));
+    rate_limiter_free(api->rates);
     rescaler_free(api->rescaler);
     creations_free(api);
     events_free(api->events);

@@ -8,6 +8,7 @@
 #include "base/json_text.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/local_image.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
@@ -69,7 +70,21 @@ static int next_piece(void *context, struct buf *piece, struct error *error)
     return 0;
 }
 
-static void print_loaded(struct upload *upload, const struct client_response *response)
+void images_note_local_name(const struct images_scope *scope, const char *name)
+{
+    static const char official[] = "docker.io/library/";
+    buf_auto_t local = BUF_INIT, text = BUF_INIT;
+    if (scope->namespace_name == NULL || model_image_is_local(name))
+        return;
+    model_image_append_local(&local,
+                             name + (string_has_prefix(name, official) ? strlen(official) : 0));
+    output_plain(&text, buf_text(&local));
+    (void)fprintf(scope->cli->io.err, "Note: to run this image in a pod, name it %s\n",
+                  buf_text(&text));
+}
+
+static void print_loaded(struct upload *upload, const struct images_scope *scope,
+                         const struct client_response *response)
 {
     json_auto_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     const json_t *references = field_at(json, "references");
@@ -83,6 +98,8 @@ static void print_loaded(struct upload *upload, const struct client_response *re
     buf_clear(&text);
     output_plain(&text, field_text(json, "node"));
     (void)fprintf(upload->cli->io.out, "%s\n", buf_text(&text));
+    for (size_t i = 0; i < json_array_size(references); i++)
+        images_note_local_name(scope, json_text(json_array_get(references, i)));
 }
 
 static int send_archive(struct upload *upload, const struct images_scope *scope,
@@ -104,7 +121,7 @@ static int send_archive(struct upload *upload, const struct images_scope *scope,
     output_progress_end(upload->cli);
     if (result < 0)
         return -1;
-    print_loaded(upload, &response);
+    print_loaded(upload, scope, &response);
     client_response_fini(&response);
     return 0;
 }

@@ -39,5 +39,7 @@ int images_get_manifest(const struct images_scope *scope, const char *image, str
 /* Requests that the agent pull an image, shows progress, and appends the node's name to `node`. */
 int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
                     struct error *error);
+/* Prints the name that a pod needs for an image of a namespace, if that differs from `name`. */
+void images_note_local_name(const struct images_scope *scope, const char *name);
 
 #endif

@@ -8,6 +8,7 @@
 #include "build_pod.h"
 #include "images.h"
 #include "model/pod/build_pod.h"
+#include "model/pod/local_image.h"
 #include "pods/session.h"
 
 static const struct cli_option options[] = {
@@ -66,9 +67,14 @@ static int build_in(struct own_pod *pod, const struct build_context *context,
         buf_append_text(&path, "&clusterWide=true");
     int result =
         build_context_send(context, pod->cli, pod->client, buf_text(&path), &digest, error);
-    if (result == 0 && ret_reference != NULL && request->tags_count > 0)
-        buf_printf(ret_reference, "%s@%s", request->tags[0], buf_text(&digest));
-    return result;
+    if (result < 0 || ret_reference == NULL || request->tags_count == 0)
+        return result;
+    if (request->namespace_name != NULL)
+        model_image_append_local(ret_reference, request->tags[0]);
+    else
+        buf_append_text(ret_reference, request->tags[0]);
+    buf_printf(ret_reference, "@%s", buf_text(&digest));
+    return 0;
 }
 
 int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
@@ -139,6 +145,8 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
         .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
     };
     int result = cli_build_image(cli, arguments, &request, NULL, &error);
+    for (size_t i = 0; result == 0 && i < request.tags_count; i++)
+        images_note_local_name(&scope, request.tags[i]);
     arena_fini(&arena);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }

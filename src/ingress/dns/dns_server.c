@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "dns/cache.h"
 #include "dns_tcp.h"
 #include "upstream.h"
@@ -23,11 +24,14 @@
  * ones cannot lock out the rest. Clients are told apart by the last byte of their address, which is
  * exact for the default pod range. */
 #define SHARE_DIVISOR 4
+/* Namespaces are counted by hash. A collision only makes two of them use one share. */
+#define TENANT_BUCKETS_COUNT 4093
 
 struct dns_server {
     uv_loop_t *loop;
     struct dns_zone *zone;
-    /* The known clients. A name is one label with the address; its record has the `own_domain`. */
+    /* The known clients. A name is one label with the address; its records have the `own_domain`
+     * and the namespace. */
     struct dns_zone *clients;
     struct dns_name default_domain; /* The `own_domain` of the other clients. */
     struct dns_domains domains;
@@ -42,6 +46,7 @@ struct dns_server {
     struct buf reply; /* The reply to the current query. */
     size_t tcp_clients_max, waiting_max;
     size_t waiting_count, waiting_by_client[UINT8_MAX + 1];
+    uint16_t waiting_by_tenant[TENANT_BUCKETS_COUNT];
 };
 
 /* A query that is waiting for upstream servers. */
@@ -51,6 +56,7 @@ struct waiting {
     struct dns_query query;
     struct dns_plan plan;
     size_t bytes_max;
+    uint16_t *tenant_count;
 };
 
 static const uint8_t *ip_of(const struct dns_requester *requester)
@@ -81,6 +87,7 @@ static void finish(struct waiting *waiting)
         dns_tcp_release(waiting->requester.client);
     dns_server->waiting_count--;
     dns_server->waiting_by_client[ip_of(&waiting->requester)[3]]--;
+    (*waiting->tenant_count)--;
     mem_free(waiting);
 }
 
@@ -135,26 +142,6 @@ static void on_answer(void *user, struct bytes answer)
         follow(waiting);
 }
 
-static void forward_query(struct dns_server *dns_server, const struct dns_requester *requester,
-                          const struct dns_query *query, const struct dns_plan *plan,
-                          size_t bytes_max)
-{
-    size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
-    size_t others_count = dns_server->waiting_count - *client_count;
-    if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count) {
-        dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
-        send_reply(dns_server, requester);
-        return;
-    }
-    (*client_count)++;
-    struct waiting *waiting = MEM_NEW(struct waiting);
-    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max};
-    if (requester->client != NULL)
-        dns_tcp_retain(requester->client);
-    dns_server->waiting_count++;
-    follow(waiting);
-}
-
 static struct dns_name client_key(const uint8_t ip[static 4])
 {
     struct dns_name key = {.size_bytes = 6, .data = {4}};
@@ -162,16 +149,62 @@ static struct dns_name client_key(const uint8_t ip[static 4])
     return key;
 }
 
+/* Finds one of the records of a known client. */
+static bool find_client(const struct dns_server *dns_server, const struct dns_requester *requester,
+                        uint16_t wanted_type, struct bytes *ret_data)
+{
+    const struct dns_name key = client_key(ip_of(requester));
+    struct bytes records;
+    uint16_t type;
+    if (!dns_zone_find(dns_server->clients, &key, &records))
+        return false;
+    while (dns_record_take(&records, &type, ret_data))
+        if (type == wanted_type)
+            return true;
+    return false;
+}
+
+/* An unknown client, such as a pod on the host's network, is a tenant of its own. */
+static uint16_t *tenant_count_of(struct dns_server *dns_server,
+                                 const struct dns_requester *requester)
+{
+    struct bytes name;
+    if (!find_client(dns_server, requester, DNS_TYPE_TXT, &name))
+        name = (struct bytes){ip_of(requester), 4};
+    return &dns_server->waiting_by_tenant[share_tenant(name) % TENANT_BUCKETS_COUNT];
+}
+
+static void forward_query(struct dns_server *dns_server, const struct dns_requester *requester,
+                          const struct dns_query *query, const struct dns_plan *plan,
+                          size_t bytes_max)
+{
+    size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
+    size_t others_count = dns_server->waiting_count - *client_count;
+    uint16_t *tenant_count = tenant_count_of(dns_server, requester);
+    const struct share_usage share = {*tenant_count, dns_server->waiting_count};
+    if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count ||
+        !share_fits(dns_server->waiting_max, share, 1)) {
+        dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
+        send_reply(dns_server, requester);
+        return;
+    }
+    (*client_count)++;
+    (*tenant_count)++;
+    struct waiting *waiting = MEM_NEW(struct waiting);
+    *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max, tenant_count};
+    if (requester->client != NULL)
+        dns_tcp_retain(requester->client);
+    dns_server->waiting_count++;
+    follow(waiting);
+}
+
 /* Returns the client's `own_domain` (dns/resolve.h), which may be in `storage`. */
 static const struct dns_name *own_domain_of(const struct dns_server *dns_server,
                                             const struct dns_requester *requester,
                                             struct dns_name *storage)
 {
-    const struct dns_name key = client_key(ip_of(requester));
-    struct bytes records, data;
-    uint16_t type;
-    if (!dns_zone_find(dns_server->clients, &key, &records) ||
-        !dns_record_take(&records, &type, &data))
+    struct bytes data;
+    if (!find_client(dns_server, requester, DNS_TYPE_PTR, &data))
         return &dns_server->default_domain;
     storage->size_bytes = (uint8_t)data.size_bytes;
     memcpy(storage->data, data.data, data.size_bytes);
@@ -282,13 +315,15 @@ void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text)
 }
 
 void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
-                           const char *own_domain)
+                           const char *own_domain, const char *namespace_name)
 {
     const struct dns_name key = client_key(ip);
     struct dns_name domain;
     buf_auto_t records = BUF_INIT;
     if (own_domain != NULL && dns_name_parse(own_domain, &domain))
         dns_record_put(&records, DNS_TYPE_PTR, (struct bytes){domain.data, domain.size_bytes});
+    if (namespace_name != NULL)
+        dns_record_put(&records, DNS_TYPE_TXT, bytes_of_string(namespace_name));
     (void)dns_zone_set(dns_server->clients, &key, bytes_of_buf(&records));
 }
 

@@ -20,9 +20,10 @@ void dns_server_set_domain(struct dns_server *dns_server, const char *domain);
 /* Sets the upstream servers and the search list from the contents of a resolv.conf. */
 void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text);
 /* Sets the `own_domain` (dns/resolve.h) of the client with this IPv4 address: "" if it has none, or
- * NULL to forget the client. Unknown clients count as pods of the default namespace. */
+ * NULL to forget the client. Unknown clients count as pods of the default namespace. The clients
+ * with one `namespace_name`, which may be NULL, use one share of the forwarded queries. */
 void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
-                           const char *own_domain);
+                           const char *own_domain, const char *namespace_name);
 /* Returns the zone, which the caller fills. */
 struct dns_zone *dns_server_zone(struct dns_server *dns_server);
 /* Stops accepting queries. Pending ones are still answered. */

@@ -189,7 +189,8 @@ struct http {
     struct clients clients;
     /* HTTP/2 connections. Each request on them has its own entry in `clients`. */
     struct h2_list h2s;
-    size_t clients_count, clients_max, mirrors_count, mirrors_bytes;
+    size_t clients_count, clients_max;
+    size_t mirrors_bytes, mirrors_bytes_by_owner[OWNER_BUCKETS_COUNT];
     size_t shed_count; /* Connections closed since the last log line. */
     uint64_t next_log_ms;
     uint32_t requests_count;

@@ -7,12 +7,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/share.h"
 
-/* Limits on waiting logins. An address may send the 128 concurrent requests of an HTTP/2
- * connection. The total bounds the time to choose the next one. */
-#define ADDRESS_WAITING_MAX   128
-#define NAMESPACE_WAITING_MAX 1024
-#define WAITING_MAX           8192
+/* An address may send the 128 concurrent requests of an HTTP/2 connection. */
+#define ADDRESS_WAITING_MAX 128
 /* Namespaces and addresses are counted by hash. A collision only makes two share their turn. */
 #define GROUPS_COUNT 1024
 /* The cache of correct passwords is set-associative. */
@@ -160,8 +158,8 @@ struct login *logins_add(struct logins *logins, const struct password_attempt *a
     /* An IPv6 /64 counts as one address. */
     hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&address) ? 16 : 8, hash);
     struct login_group *of_address = &logins->addresses[hash % GROUPS_COUNT];
-    if (logins->waiting_count >= WAITING_MAX ||
-        of_namespace->waiting_count >= NAMESPACE_WAITING_MAX ||
+    const struct share_usage share = {of_namespace->waiting_count, logins->waiting_count};
+    if (!share_allows(SHARED_PASSWORD_CHECKS, share, 1) ||
         of_address->waiting_count >= ADDRESS_WAITING_MAX)
         return NULL;
     struct login *login = MEM_NEW(struct login);

@@ -1,15 +1,17 @@
 /* Traffic mirroring. Each copy of a request is a separate client whose stream discards the
  * response. */
 #include "base/memory.h"
+#include "base/minmax.h"
+#include "base/share.h"
 #include "http_internal.h"
 
-/* Limits on concurrent mirrored requests, each at most 64 KiB. Further copies are skipped. */
-#define MIRRORS_MAX       256
-#define MIRRORS_BYTES_MAX ((size_t)4 << 20)
+/* A small request counts as this much, which also bounds their number. */
+#define MIRROR_BYTES_MIN (16 << 10)
 
 struct mirror {
     struct http *http;
-    size_t size_bytes; /* Size of the request. */
+    size_t *owner_bytes;
+    size_t size_bytes;
 };
 
 static void drop(void *user, struct bytes data)
@@ -21,7 +23,7 @@ static void drop(void *user, struct bytes data)
 static void on_end(void *user)
 {
     struct mirror *mirror = user;
-    mirror->http->mirrors_count--;
+    *mirror->owner_bytes -= mirror->size_bytes;
     mirror->http->mirrors_bytes -= mirror->size_bytes;
     mem_free(mirror);
 }
@@ -31,14 +33,17 @@ static const struct stream_part part = {.write = drop, .finish = on_end, .close 
 void mirror_request(const struct downstream *client, struct target *version)
 {
     struct http *http = client->http;
-    if (http->mirrors_count >= MIRRORS_MAX || http->stopping ||
-        http->mirrors_bytes + client->sent.size_bytes > MIRRORS_BYTES_MAX)
+    size_t *owner_bytes = &http->mirrors_bytes_by_owner[version->owner_hash % OWNER_BUCKETS_COUNT];
+    const size_t size_bytes = max_u64(client->sent.size_bytes, MIRROR_BYTES_MIN);
+    if (http->stopping ||
+        !share_allows(SHARED_MIRRORED_BYTES,
+                      (struct share_usage){*owner_bytes, http->mirrors_bytes}, size_bytes))
         return;
     struct mirror *mirror = MEM_NEW(struct mirror);
-    *mirror = (struct mirror){http, client->sent.size_bytes};
+    *mirror = (struct mirror){http, owner_bytes, size_bytes};
     struct stream *stream = stream_new_part(http->loop, &part, mirror);
     http->mirrors_bytes += mirror->size_bytes;
-    http->mirrors_count++;
+    *owner_bytes += size_bytes;
     struct downstream *copy = downstream_begin(http, stream, client->secure, client->address);
     if (copy == NULL) {
         stream_close(stream);

@@ -72,8 +72,9 @@ static bool set_client(void *context, struct bytes key, struct bytes value)
     struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
     if (key.size_bytes != 4)
         return false;
-    dns_server_set_client(ingress->dns_server, key.data,
-                          value.size_bytes > 0 ? ingress_take_string(&reader) : NULL);
+    const char *own_domain = ingress_has_more(&reader) ? ingress_take_string(&reader) : NULL;
+    const char *namespace_name = ingress_has_more(&reader) ? ingress_take_string(&reader) : NULL;
+    dns_server_set_client(ingress->dns_server, key.data, own_domain, namespace_name);
     return !reader.bad;
 }
 

@@ -18,7 +18,6 @@ const char *text_quote(const char *text, char quoted[static QUOTED_BYTES_MAX]);
 void warning_add(struct image_strings *warnings, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-bool image_strings_contain(const struct image_strings *strings, const char *text);
 /* Removes `text` from the list. Returns false if it was not there. */
 bool image_strings_drop(struct image_strings *strings, const char *text);
 

@@ -164,12 +164,13 @@ static uint32_t choose(struct podnet *podnet, const struct address *wanted, stru
     return 0;
 }
 
-static struct podnet_attached *remember(struct podnet *podnet, const char *pod_id, uint32_t ip)
+static struct podnet_attached *remember(struct podnet *podnet, const struct podnet_pod *given,
+                                        uint32_t ip)
 {
     MEM_GROW(podnet->attached, podnet->attached_count, podnet->attached_capacity);
     struct podnet_attached *pod = &podnet->attached[podnet->attached_count++];
-    *pod = (struct podnet_attached){.ip = ip};
-    name_link(pod_id, pod->link);
+    *pod = (struct podnet_attached){.ip = ip, .tenant = given->tenant};
+    name_link(given->id, pod->link);
     return pod;
 }
 
@@ -177,8 +178,11 @@ static void forget(struct podnet *podnet, uint32_t ip)
 {
     for (size_t i = 0; i < podnet->attached_count; i++)
         if (podnet->attached[i].ip == ip) {
+            const uint64_t tenant = podnet->attached[i].tenant;
             podnet_unpublish(podnet, ip);
             podnet->attached[i] = podnet->attached[--podnet->attached_count];
+            if (podnet_allows_metadata(podnet, tenant)) /* The next pod must not inherit that. */
+                (void)podnet_write_metadata_clients(podnet, &ERROR_INIT);
             pool_release(&podnet->pool, ip - podnet->network);
             return;
         }
@@ -187,9 +191,11 @@ static void forget(struct podnet *podnet, uint32_t ip)
 static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod, uint32_t ip,
                   struct error *error)
 {
-    const struct podnet_attached *attached = remember(podnet, pod->id, ip);
+    const struct podnet_attached *attached = remember(podnet, pod, ip);
     podnet_isolate_pod(podnet, ip);
     if (podnet_publish(podnet, pod, ip, error) == 0 &&
+        (!podnet_allows_metadata(podnet, pod->tenant) ||
+         podnet_write_metadata_clients(podnet, error) == 0) &&
         podnet_wire(podnet, netns_fd, attached, error) == 0)
         return 0;
     forget(podnet, ip);
@@ -225,7 +231,7 @@ void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
     pthread_mutex_lock(&podnet->lock);
     uint32_t ip = podnet_ip_of(address);
     if (address_is_ipv4(address) && pool_reserve(&podnet->pool, ip - podnet->network)) {
-        (void)remember(podnet, pod->id, ip);
+        (void)remember(podnet, pod, ip);
         (void)podnet_publish(podnet, pod, ip, &ignored);
     }
     pthread_mutex_unlock(&podnet->lock);

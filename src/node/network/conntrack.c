@@ -228,6 +228,8 @@ void podnet_forget_frontend_flows(struct podnet *podnet, const struct frontend *
 struct active_flows {
     /* Each packet resets the timeout of its connection to one of these, which reveals its age. */
     uint64_t established_s, time_wait_s;
+    destination_filter *is_wanted;
+    void *context;
     struct active_destination *items; /* Sorted. */
     size_t count, capacity;
 };
@@ -272,17 +274,19 @@ static void note_active_flow(void *context, struct nlmsghdr *header)
     size_t at;
     BISECT(at, flows->count, destination_key(flows->items[at]) < destination_key(to));
     if ((at < flows->count && destination_key(flows->items[at]) == destination_key(to)) ||
-        flows->count == DESTINATIONS_MAX || !is_active_flow(flows, header))
+        flows->count == DESTINATIONS_MAX || !flows->is_wanted(flows->context, to) ||
+        !is_active_flow(flows, header))
         return;
     MEM_GROW(flows->items, flows->count, flows->capacity);
     memmove(&flows->items[at + 1], &flows->items[at], (flows->count++ - at) * sizeof(to));
     flows->items[at] = to;
 }
 
-int podnet_active_destinations(struct active_destination **ret_items, size_t *ret_count,
+int podnet_active_destinations(destination_filter *is_wanted, void *context,
+                               struct active_destination **ret_items, size_t *ret_count,
                                struct error *error)
 {
-    struct active_flows flows = {.items = NULL};
+    struct active_flows flows = {.is_wanted = is_wanted, .context = context};
     if (read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established",
                      &flows.established_s, error) < 0 ||
         read_timeout("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_time_wait",

@@ -1,7 +1,7 @@
 /* Builds the nftables rules that keep pods away from the node-to-node ports. Pod traffic to another
  * node is masqueraded, so that node would otherwise mistake it for this node's. They also keep
- * hosts outside the cluster away from the DNS server. In `nft list ruleset` syntax, with one rule
- * per protocol and port:
+ * pods away from the metadata services of clouds, and hosts outside the cluster from the DNS
+ * server. In `nft list ruleset` syntax, with one rule per protocol and port:
  *
  *   chain guard { type filter hook prerouting priority raw;
  *       iifname "sh*" ip daddr 127.0.0.0/8 drop
@@ -9,6 +9,7 @@
  *       udp dport 7601 fib daddr type local ip saddr != @nodes drop }   # if VXLAN is used
  *   chain guard-input { type filter hook input priority filter - 4;
  *       ct state established,related accept
+ *       iifname "sh*" jump metadata
  *       iifname "sh*" jump own-ports
  *       ct status dnat jump own-ports
  *       ip daddr 10.1.2.1 jump own-ports   # pods of other nodes
@@ -20,9 +21,13 @@
  *       ct state established,related accept
  *       ct status dnat ip daddr @pods ct mark set ct mark | 0x1000   # PODNET_CONNECTION_MARK
  *       ip daddr @pods accept
+ *       iifname "sh*" jump metadata
  *       iifname "sh*" jump other-ports
  *       ct status dnat jump other-ports }
  *   chain other-ports { ip daddr . th dport @gossip drop; th dport { 7600, 7601, 7602 } drop }
+ *   chain metadata { ip saddr @metadata-clients return
+ *       tcp dport 53 return   # Google Cloud and Azure serve DNS at the same address
+ *       meta l4proto tcp ip daddr 169.254.0.0/16 reject with tcp reset }   # so that SDKs move on
  *
  * The input and forward hooks run after DNAT, so they see a Service's real backend. Only one
  * address of each node is known, so the default ports are blocked on every address outside the pod
@@ -32,6 +37,9 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/address_scope.h"
+#include "base/memory.h"
+#include "network/metadata.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
@@ -112,12 +120,17 @@ static void accept_established(struct nft *nft, const char *chain)
     end_rule(nft, NF_ACCEPT, NULL);
 }
 
-/* Jumps to `target` for traffic that users control: packets from a pod or to a Service backend. */
-static void jump_for_tenants(struct nft *nft, const char *chain, const char *target)
+static void jump_for_pods(struct nft *nft, const char *chain, const char *target)
 {
     nft_rule_begin(nft, chain);
     nft_match_input(nft, PODNET_LINK_PREFIX);
     end_rule(nft, NFT_JUMP, target);
+}
+
+/* Jumps to `target` for traffic that users control: packets from a pod or to a Service backend. */
+static void jump_for_tenants(struct nft *nft, const char *chain, const char *target)
+{
+    jump_for_pods(nft, chain, target);
     nft_rule_begin(nft, chain);
     nft_match_status(nft, IPS_DST_NAT);
     end_rule(nft, NFT_JUMP, target);
@@ -126,6 +139,7 @@ static void jump_for_tenants(struct nft *nft, const char *chain, const char *tar
 static void put_input(const struct podnet *podnet, struct nft *nft)
 {
     accept_established(nft, "guard-input");
+    jump_for_pods(nft, "guard-input", "metadata");
     jump_for_tenants(nft, "guard-input", "own-ports");
     nft_rule_begin(nft, "guard-input");
     nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
@@ -176,6 +190,7 @@ static void put_forward(struct nft *nft)
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_match_set(nft, "pods", 0, true);
     end_rule(nft, NF_ACCEPT, NULL);
+    jump_for_pods(nft, "guard-forward", "metadata");
     jump_for_tenants(nft, "guard-forward", "other-ports");
     nft_rule_begin(nft, "other-ports");
     nft_load_address(nft, NFT_DESTINATION, 0);
@@ -185,10 +200,93 @@ static void put_forward(struct nft *nft)
     drop_ports(nft, "other-ports", PODNET_GOSSIP_PORT);
 }
 
+/* ---- Metadata services */
+
+#define METADATA_CLIENTS "metadata-clients"
+
+static size_t find_allowed(const struct podnet *podnet, uint64_t tenant)
+{
+    size_t at = 0;
+    while (at < podnet->metadata_tenants_count && podnet->metadata_tenants[at] != tenant)
+        at++;
+    return at;
+}
+
+bool podnet_allows_metadata(const struct podnet *podnet, uint64_t tenant)
+{
+    return find_allowed(podnet, tenant) < podnet->metadata_tenants_count;
+}
+
+static void put_metadata_clients(const struct podnet *podnet, struct nft *nft)
+{
+    for (size_t i = 0; i < podnet->attached_count; i++) {
+        const uint32_t ip = htonl(podnet->attached[i].ip);
+        if (podnet_allows_metadata(podnet, podnet->attached[i].tenant))
+            nft_element_add(nft, METADATA_CLIENTS,
+                            &(struct nft_element){.key = &ip, .key_bytes = sizeof(ip)});
+    }
+}
+
+static void put_metadata(const struct podnet *podnet, struct nft *nft)
+{
+    uint32_t network;
+    uint8_t prefix_bits;
+    nft_set(nft, &(struct nft_set){
+                     .name = METADATA_CLIENTS, .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4});
+    put_metadata_clients(podnet, nft);
+    nft_chain(nft, &(struct nft_chain){.name = "metadata"});
+    nft_rule_begin(nft, "metadata");
+    nft_load_address(nft, NFT_SOURCE, 0);
+    nft_match_set(nft, METADATA_CLIENTS, 0, true);
+    nft_verdict(nft, NFT_RETURN, NULL);
+    nft_rule_end(nft);
+    nft_rule_begin(nft, "metadata");
+    nft_match_port(nft, IPPROTO_TCP, PODNET_DNS_PORT);
+    nft_verdict(nft, NFT_RETURN, NULL);
+    nft_rule_end(nft);
+    for (size_t i = 0;
+         address_scope_ipv4_network(ADDRESS_SCOPE_LINK_LOCAL, i, &network, &prefix_bits); i++) {
+        nft_rule_begin(nft, "metadata");
+        nft_match_protocol(nft, IPPROTO_TCP);
+        nft_match_address(nft, NFT_DESTINATION, network, prefix_bits, true);
+        nft_reject(nft, true);
+        nft_rule_end(nft);
+    }
+}
+
+int podnet_write_metadata_clients(struct podnet *podnet, struct error *error)
+{
+    struct nft nft;
+    nft_init(&nft, podnet->name);
+    nft_set_clear(&nft, METADATA_CLIENTS);
+    put_metadata_clients(podnet, &nft);
+    return podnet_commit_elements(podnet, &nft, error);
+}
+
+int podnet_allow_metadata(struct podnet *podnet, uint64_t tenant, bool is_allowed,
+                          struct error *error)
+{
+    pthread_mutex_lock(&podnet->lock);
+    const size_t at = find_allowed(podnet, tenant);
+    if (at < podnet->metadata_tenants_count)
+        podnet->metadata_tenants[at] = podnet->metadata_tenants[--podnet->metadata_tenants_count];
+    if (is_allowed) {
+        MEM_GROW(podnet->metadata_tenants, podnet->metadata_tenants_count,
+                 podnet->metadata_tenants_capacity);
+        podnet->metadata_tenants[podnet->metadata_tenants_count++] = tenant;
+    }
+    const int result = podnet_write_metadata_clients(podnet, error);
+    pthread_mutex_unlock(&podnet->lock);
+    return result;
+}
+
+/* ---- The table */
+
 void podnet_put_guard(const struct podnet *podnet, struct nft *nft)
 {
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(nft, &chains[i]);
+    put_metadata(podnet, nft);
     put_prerouting(podnet, nft);
     put_input(podnet, nft);
     put_dns_clients(podnet, nft);

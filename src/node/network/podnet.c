@@ -78,6 +78,7 @@ void podnet_close(struct podnet *podnet)
         fd_close(podnet->endpoint_fds[i]);
     pool_fini(&podnet->pool);
     mem_free(podnet->attached);
+    mem_free(podnet->metadata_tenants);
     mem_free(podnet->published);
     mem_free(podnet->peers);
     podnet_free_frontends(podnet);

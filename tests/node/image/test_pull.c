@@ -147,33 +147,58 @@ static void set_fault(enum fault fault, const char *digest, int count)
     registry.faults_left = count;
 }
 
-static int deny_blob(void *context, const struct image_reference *reference, const char *digest,
-                     uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
-                     struct error *error)
+/* What the source has been asked to authorize. */
+static struct {
+    bool reuses, denies;
+    atomic_int stored_count, received_count;
+} guard;
+
+static bool guard_reuse(void *context, const char *digest, const char *diff_id)
 {
-    (void)context, (void)reference, (void)digest, (void)size_bytes, (void)offset_bytes, (void)sink;
-    return error_set(error, ERROR_NOT_FOUND, "no such blob");
+    (void)context, (void)digest, (void)diff_id;
+    return guard.reuses;
 }
 
-START_TEST(the_registry_must_have_the_configuration_of_a_namespaces_image)
+static int guard_blob(void *context, const struct image_reference *reference,
+                      const struct image_verified_blob *blob, struct error *error)
 {
-    static const struct image_source empty = {.manifest = get_manifest, .blob = deny_blob};
-    struct image_store *store = fixture_store();
-    struct buf layer = MAKE_TAR(FILE_OF("a", "private"));
-    const struct recipe recipe = {
-        .layers = &layer, .layers_count = 1, .settings = "{},\"dev.shoal.namespace\":\"shop\""};
-    registry.made = oci_add(&registry.parcel, &recipe);
-    registry.manifest = registry.made.manifest;
-    struct image_source peers = source;
+    (void)context, (void)reference;
+    atomic_fetch_add(blob->is_received ? &guard.received_count : &guard.stored_count, 1);
+    return guard.denies && blob->diff_id != NULL ? error_set(error, ERROR_DENIED, "unproven") : 0;
+}
+
+static int pull_guarded(struct image_store *store, const char *name)
+{
+    struct image_source guarded = source;
     struct image_progress progress = {.total_bytes = 0};
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    peers.origin = &source;
-    ck_assert_int_eq(image_store_pull(store, NAME, &peers, NULL, &progress, digest, &fixture_error),
-                     0);
-    peers.origin = &empty;
-    ck_assert_int_eq(image_store_pull(store, NAME, &peers, NULL, &progress, digest, &fixture_error),
-                     -1);
-    buf_fini(&layer);
+    guarded.may_reuse = guard_reuse;
+    guarded.authorize = guard_blob;
+    guard.stored_count = guard.received_count = 0;
+    return image_store_pull(store, name, &guarded, NULL, &progress, digest, &fixture_error);
+}
+
+START_TEST(the_source_decides_which_stored_blobs_an_image_gets)
+{
+    struct image_store *store = fixture_store();
+    struct image_strings users = {.items = NULL};
+    struct image *image = NULL;
+    publish(PACK_GZIP);
+    ck_assert_int_eq(pull_guarded(store, NAME), 0);
+    ck_assert(guard.received_count == 4 && guard.stored_count == 0);
+    ck_assert_int_eq(pull_guarded(store, "other.lan/copy:1"), 0);
+    ck_assert(guard.received_count == 0 && guard.stored_count == 4);
+    guard.denies = true;
+    ck_assert_int_eq(pull_guarded(store, "other.lan/copy:2"), -1);
+    ck_assert_int_eq(image_store_find(store, "other.lan/copy:2", &image, &fixture_error), -1);
+    guard.reuses = true;
+    ck_assert_int_eq(pull_guarded(store, "other.lan/copy:2"), 0);
+    ck_assert_int_eq(guard.stored_count, 1); /* The configuration. */
+    image_store_list_users(store, registry.made.config, registry.made.config, &users);
+    ck_assert_uint_eq(users.count, 0);
+    image_store_list_users(store, registry.made.config, NULL, &users);
+    ck_assert_uint_eq(users.count, 1);
+    image_strings_fini(&users);
     image_store_close(store);
 }
 END_TEST
@@ -688,7 +713,7 @@ int main(void)
     tcase_add_test(cases, a_blob_can_be_served_to_peers);
     tcase_add_test(cases, a_pull_can_be_canceled);
     tcase_add_test(cases, a_copy_of_a_loaded_image_has_all_its_blobs);
-    tcase_add_test(cases, the_registry_must_have_the_configuration_of_a_namespaces_image);
+    tcase_add_test(cases, the_source_decides_which_stored_blobs_an_image_gets);
     tcase_add_test(cases, a_prefetch_stays_within_its_space);
     tcase_add_loop_test(cases, an_image_in_use_is_not_removed_as_prefetched, USE_PIN,
                         USE_PULL_BEFORE + 1);

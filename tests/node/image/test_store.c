@@ -186,7 +186,9 @@ START_TEST(only_unreferenced_images_are_pruned)
     image_strings_add(&wanted, "docker.io/library/named:1");
     image_strings_add(&wanted, by_digest.manifest);
     image_strings_sort(&wanted);
+    ck_assert_uint_gt(image_store_prunable_bytes(store, &wanted, UINT64_MAX), 0);
     /* No image is old enough. */
+    ck_assert_uint_eq(image_store_prunable_bytes(store, &wanted, 1000), 0);
     ck_assert_int_eq(image_store_prune(store, &wanted, 1000, &removed, NULL, &fixture_error), 0);
     ck_assert_uint_eq(removed.count, 0);
     ck_assert_int_eq(image_store_prune(store, &wanted, UINT64_MAX, &removed, NULL, &fixture_error),
@@ -194,6 +196,7 @@ START_TEST(only_unreferenced_images_are_pruned)
     ck_assert_uint_eq(removed.count, 1);
     ck_assert_str_eq(removed.items[0], "docker.io/library/unwanted:1");
     must_not_find(store, "unwanted:1");
+    ck_assert_uint_eq(image_store_prunable_bytes(store, &wanted, UINT64_MAX), 0);
     image_free(must_find(store, "digest:1"));
     image_free(must_find(store, "pinned:1"));
     image_free(must_find(store, "named:1"));

@@ -11,6 +11,7 @@
 #include <poll.h>
 
 #include "netns.h"
+#include "network/metadata.h"
 
 struct fixture {
     int world, node, pod, other;
@@ -53,6 +54,53 @@ START_TEST(outbound_traffic_is_masqueraded)
     netns_accept(listener, &peer);
     peer.port = 0;
     ck_assert(address_equal(&peer, &fixture.node_address));
+    tear_down(&fixture);
+}
+END_TEST
+
+/* The service is outside the node or, like some agents of clouds, on it. */
+START_TEST(only_allowed_tenants_reach_the_metadata_service)
+{
+    static const char *const addresses[] = {"169.254.169.254", "100.100.100.200"};
+    struct fixture fixture;
+    struct address service, allowed_address, next_address;
+    struct error error = ERROR_INIT;
+    char command[80];
+    set_up(&fixture, NULL, 0);
+    const int host = _i / 2 == 0 ? fixture.world : fixture.node, allowed = netns_new(),
+              next = netns_new();
+    netns_enter(host);
+    (void)snprintf(command, sizeof(command), "ip address add %s dev lo && ip link set lo up",
+                   addresses[_i % 2]);
+    ck_assert_int_eq(system(command), 0);
+    if (host == fixture.world) /* The node is a pod of the world. */
+        ck_assert_int_eq(podnet_allow_metadata(fixture.world_network, 0, true, &error), 0);
+    ck_assert_int_eq(address_parse(addresses[_i % 2], 80, &service, &error), 0);
+    (void)netns_listen(host, &service, SOCK_STREAM, 80);
+    (void)netns_listen(host, &service, SOCK_STREAM, 53);
+    netns_enter(fixture.node);
+    ck_assert_int_eq(netns_connect(fixture.node, &service, 80), 0);
+    ck_assert_int_eq(netns_connect(fixture.pod, &service, 80), ECONNREFUSED);
+    ck_assert_int_eq(netns_connect(fixture.pod, &service, 53), 0);
+
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, true, &error), 0);
+    ck_assert_int_eq(podnet_attach(fixture.network, allowed,
+                                   &(struct podnet_pod){.id = "a", .tenant = 7},
+                                   &(struct address){0}, &allowed_address, &error),
+                     0);
+    ck_assert_int_eq(netns_connect(allowed, &service, 80), 0);
+    ck_assert_int_eq(netns_connect(fixture.pod, &service, 80), ECONNREFUSED);
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, false, &error), 0);
+    ck_assert_int_eq(netns_connect(allowed, &service, 80), ECONNREFUSED);
+    ck_assert_int_eq(podnet_allow_metadata(fixture.network, 7, true, &error), 0);
+    ck_assert_int_eq(netns_connect(allowed, &service, 80), 0);
+
+    podnet_release(fixture.network, &allowed_address);
+    ck_assert_int_eq(podnet_attach(fixture.network, next,
+                                   &(struct podnet_pod){.id = "a", .tenant = 9}, &allowed_address,
+                                   &next_address, &error),
+                     0);
+    ck_assert_int_eq(netns_connect(next, &service, 80), ECONNREFUSED);
     tear_down(&fixture);
 }
 END_TEST
@@ -321,6 +369,7 @@ int main(void)
     TCase *tcase = tcase_create("pod_rules");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, outbound_traffic_is_masqueraded);
+    tcase_add_loop_test(tcase, only_allowed_tenants_reach_the_metadata_service, 0, 4);
     tcase_add_test(tcase, masquerading_avoids_cluster_ports);
     tcase_add_test(tcase, pod_to_pod_traffic_keeps_its_source);
     tcase_add_test(tcase, a_neighbor_does_not_reach_pods);

@@ -637,12 +637,21 @@ START_TEST(a_held_connection_reaches_the_first_backend)
 }
 END_TEST
 
+static uint16_t wanted_port = 8000;
+
+static bool has_wanted_port(void *context, struct active_destination destination)
+{
+    (void)context;
+    return destination.port == wanted_port;
+}
+
 static size_t active_count(void)
 {
     struct error error = ERROR_INIT;
     struct active_destination *items;
     size_t count;
-    ck_assert_msg(podnet_active_destinations(&items, &count, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_active_destinations(has_wanted_port, NULL, &items, &count, &error) == 0,
+                  "%s", error.message);
     ck_assert(count == 0 || (items[0].ip == VIRTUAL_IP && items[0].port == 8000));
     mem_free(items);
     return count;
@@ -660,6 +669,9 @@ START_TEST(connections_to_frontends_are_active_until_they_are_long_silent)
     (void)netns_stream(fixture.client, &fixture.virtual_address, 8000);
     (void)netns_stream(fixture.node, &fixture.virtual_address, 8000);
     ck_assert_uint_eq(active_count(), 1);
+    wanted_port = 80; /* Neither a direct connection nor the translated port counts. */
+    ck_assert_uint_eq(active_count(), 0);
+    wanted_port = 8000;
     /* A longer timeout makes the existing connections look older. */
     ck_assert_int_eq(system("cd /proc/sys/net/netfilter && f=nf_conntrack_tcp_timeout_established "
                             "&& echo $(($(cat $f) + 3700)) >$f"),

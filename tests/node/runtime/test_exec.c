@@ -37,7 +37,8 @@ static void on_ended(void *user, int exit_code, const struct error *error)
         talk->error = *error;
 }
 
-static void begin(struct talk *talk, struct rig *rig, const char *script, bool terminal)
+static void begin_in(struct talk *talk, struct rig *rig, unsigned pod, const char *script,
+                     bool terminal)
 {
     const char *argv[] = {"sh", "-c", script};
     struct error error = ERROR_INIT;
@@ -45,9 +46,14 @@ static void begin(struct talk *talk, struct rig *rig, const char *script, bool t
         .argv = argv, .argv_count = 3, .terminal = terminal, .rows = 33, .columns = 99};
     const struct runtime_exec_callbacks callbacks = {talk, on_output, on_writable, on_ended};
     *talk = (struct talk){.rig = rig, .out = BUF_INIT, .err = BUF_INIT};
-    ck_assert_msg(
-        runtime_exec_start(rig->runtime, rig_id(1), &options, &callbacks, &talk->exec, &error) == 0,
-        "%s", error.message);
+    ck_assert_msg(runtime_exec_start(rig->runtime, rig_id(pod), &options, &callbacks, &talk->exec,
+                                     &error) == 0,
+                  "%s", error.message);
+}
+
+static void begin(struct talk *talk, struct rig *rig, const char *script, bool terminal)
+{
+    begin_in(talk, rig, 1, script, terminal);
 }
 
 static void say(struct talk *talk, const char *text)
@@ -179,7 +185,7 @@ END_TEST
 
 START_TEST(a_namespace_has_a_budget_of_forwarded_connections)
 {
-    static struct runtime_dial *dials[RUNTIME_NAMESPACE_DIALS_MAX + 1];
+    static struct runtime_dial *dials[513];
     const struct runtime_dial_callbacks callbacks = {.user = NULL};
     struct rig rig;
     struct rig_spec spec;
@@ -190,7 +196,7 @@ START_TEST(a_namespace_has_a_budget_of_forwarded_connections)
     spec.pod.namespace_name = "other";
     rig_start(&rig, &spec);
     rig_wait_log(&rig, 2, "up");
-    while (count <= RUNTIME_NAMESPACE_DIALS_MAX &&
+    while (count <= 512 &&
            runtime_dial_open(rig.runtime, rig_id(1), (struct runtime_dial_target){.port = 80},
                              &callbacks, &dials[count], &error) == 0)
         count++;
@@ -258,7 +264,7 @@ static bool is_ready(struct rig *rig, void *user)
     return rig_pod(rig, 2)->was_ready;
 }
 
-START_TEST(abandoned_programs_do_not_fail_the_probes_of_other_pods)
+START_TEST(abandoned_programs_do_not_affect_other_namespaces)
 {
     static const char *const check[] = {"true"};
     struct rig rig;
@@ -278,8 +284,13 @@ START_TEST(abandoned_programs_do_not_fail_the_probes_of_other_pods)
         (struct runtime_probe){.action = {RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 1},
                                .period_ms = 50,
                                .timeout_ms = 5000};
+    spec.pod.namespace_name = "other";
     rig_start(&rig, &spec);
     rig_wait(&rig, is_ready, NULL, "the probe to pass");
+    begin_in(&talk, &rig, 2, "echo runs", false);
+    rig_wait(&rig, has_ended, &talk, "the session of another namespace");
+    ck_assert_str_eq(buf_text(&talk.out), "runs\n");
+    buf_fini(&talk.out);
     rig_fini(&rig);
 }
 END_TEST
@@ -300,7 +311,7 @@ static Suite *suite(void)
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 240);
-    tcase_add_test(large, abandoned_programs_do_not_fail_the_probes_of_other_pods);
+    tcase_add_test(large, abandoned_programs_do_not_affect_other_namespaces);
     suite_add_tcase(suite, large);
     return suite;
 }

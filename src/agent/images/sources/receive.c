@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/minmax.h"
 #include "cluster/peer_request.h"
 #include "copies.h"
 #include "fetch_pod.h"
@@ -95,6 +96,16 @@ static int check_space(const struct reception *reception, struct error *error)
                      "image prune` removes unused data",
                      reception->agent->name, (unsigned long long)(2 * rest_bytes / 1000000),
                      FREE_PERCENT_MIN);
+}
+
+uint64_t source_missing_bytes(const struct agent *agent, uint64_t size_bytes)
+{
+    struct space disk;
+    if (space_of_path(agent->options->data_dir, &disk) < 0)
+        return 0;
+    const uint64_t needed_bytes =
+        2 * min_u64(size_bytes, disk.total_bytes) + disk.total_bytes / 100 * FREE_PERCENT_MIN;
+    return needed_bytes > disk.free_bytes ? needed_bytes - disk.free_bytes : 0;
 }
 
 static int replan(struct reception *reception, struct error *error)

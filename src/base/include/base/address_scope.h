@@ -18,5 +18,8 @@ enum address_scope {
 enum address_scope address_scope_of(const struct address *address);
 /* Returns true if the address is global, or its scope is one of the bits in `scopes`. */
 bool address_is_allowed(const struct address *address, unsigned int scopes);
+/* Gets the Nth IPv4 network of a scope, in host byte order. Returns false after the last. */
+bool address_scope_ipv4_network(enum address_scope scope, size_t index, uint32_t *ret_network,
+                                uint8_t *ret_prefix_bits);
 
 #endif

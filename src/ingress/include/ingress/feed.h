@@ -60,7 +60,7 @@ enum ingress_frame_kind {
      * without a NUL. */
     INGRESS_CHALLENGE,
     /* Key: u32 IP of a pod on this node. Value: a string with the pod's `own_domain`
-     * (dns/resolve.h), or "" if it has none. */
+     * (dns/resolve.h), or "" if it has none, and optionally one with its namespace. */
     INGRESS_DNS_CLIENT,
     /* Key: empty. Value: a `struct cidr` for each range of load balancers that start their
      * connections with a PROXY protocol header. */

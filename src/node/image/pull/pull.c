@@ -17,7 +17,6 @@
 #include "format/config.h"
 #include "format/platform.h"
 #include "image/digest.h"
-#include "image/namespace.h"
 #include "os/thread.h"
 #include "store/layer_fixup.h"
 #include "string_list.h"
@@ -148,31 +147,6 @@ static int check_config(const struct pull *pull, const struct image_config *conf
     return 0;
 }
 
-static int on_origin_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
-{
-    struct buf *text = context;
-    buf_append(text, data, size_bytes);
-    return text->overflowed ? error_set(error, ERROR_LIMIT, "it is too large") : 0;
-}
-
-/* See `image_source.origin`. */
-static int check_origin(const struct pull *pull, struct error *error)
-{
-    static const char member[] = "\"" IMAGE_NAMESPACE_MEMBER "\"";
-    const struct image_source *origin = pull->source->origin;
-    const struct descriptor *blob = &pull->manifest.config;
-    if (origin == NULL || memmem(buf_text(&pull->config_text), pull->config_text.size_bytes, member,
-                                 strlen(member)) == NULL)
-        return 0;
-    buf_auto_t text = {.limit_bytes = BUNDLE_JSON_BYTES_MAX};
-    const struct image_sink sink = {.context = &text, .write = on_origin_bytes};
-    int result = origin->blob(origin->context, &pull->reference, blob->digest, blob->size_bytes, 0,
-                              &sink, error);
-    if (result == 0)
-        result = check_document(&text, blob->digest, error);
-    return result;
-}
-
 static int get_config(struct pull *pull, struct error *error)
 {
     struct image_config config;
@@ -181,7 +155,8 @@ static int get_config(struct pull *pull, struct error *error)
     if (blob->size_bytes > BUNDLE_JSON_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "the image configuration is larger than %zu bytes",
                          BUNDLE_JSON_BYTES_MAX);
-    bool has = read_stored(pull, blob->digest, &pull->config_text);
+    const bool is_stored = read_stored(pull, blob->digest, &pull->config_text);
+    bool has = is_stored;
     while (!has) {
         buf_clear(&pull->config_text);
         has = pull_transfer(pull, blob, 0, &sink, error) == 0 &&
@@ -189,7 +164,7 @@ static int get_config(struct pull *pull, struct error *error)
         if (!has && !pull_try_other_origin(pull, blob->digest, error))
             return error_prefix(error, "image configuration %s", blob->digest);
     }
-    if (check_origin(pull, error) < 0 ||
+    if (pull_authorize(pull, blob, NULL, !is_stored, error) < 0 ||
         config_parse(buf_text(&pull->config_text), pull->config_text.size_bytes, &config,
                      &pull->diff_ids, error) < 0)
         return error_prefix(error, "image configuration %s", blob->digest);

@@ -65,6 +65,9 @@ bool pull_try_other_origin(const struct pull *pull, const char *digest, const st
  * interruptions. */
 int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t offset_bytes,
                   const struct image_sink *sink, struct error *error);
+/* Calls `image_source.authorize`, if the pull has a source with that callback. */
+int pull_authorize(const struct pull *pull, const struct descriptor *blob, const char *diff_id,
+                   bool is_received, struct error *error);
 
 /* Returns true if the store has the complete blob. */
 bool pull_has_blob(const struct image_store *store, const struct descriptor *blob);

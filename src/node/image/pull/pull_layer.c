@@ -33,6 +33,7 @@ struct fetch {
     uint64_t have_bytes;
     int to_fd, from_fd; /* The two ends of the socket to the unpacking thread. */
     pthread_t thread;
+    bool is_received; /* See `struct image_verified_blob`. */
     int unpack_result;
     struct error unpack_error;
 };
@@ -184,8 +185,10 @@ static int transfer(struct fetch *fetch, struct error *error)
     const struct image_sink sink = {.context = fetch, .write = on_bytes};
     if (fetch->pull->stream != NULL)
         return receive_stream(fetch, &sink, error);
-    if (read_part(fetch, error) < 0 ||
-        pull_transfer(fetch->pull, fetch->blob, fetch->have_bytes, &sink, error) < 0)
+    if (read_part(fetch, error) < 0)
+        return -1;
+    fetch->is_received = fetch->have_bytes < fetch->blob->size_bytes;
+    if (pull_transfer(fetch->pull, fetch->blob, fetch->have_bytes, &sink, error) < 0)
         return -1;
     return check_digest(fetch, error);
 }
@@ -281,6 +284,9 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     store_tmp_name(store, "layer", fetch.dir_name);
     int result = has_blob ? unpack_blob(&fetch, error) : download(&fetch, error);
     if (result == 0)
+        result = pull_authorize(pull, blob, layer != NULL ? layer->diff_id : NULL,
+                                fetch.is_received, error);
+    if (result == 0)
         result = publish(&fetch, !has_blob, error);
     fd_close(fetch.to_fd);
     fd_close(fetch.from_fd);
@@ -307,10 +313,18 @@ static int get_from_anywhere(struct pull *pull, const struct descriptor *blob,
     return result;
 }
 
+static bool is_reusable(const struct pull *pull, struct pull_layer *layer)
+{
+    const struct image_source *source = pull->source;
+    struct error ignored = ERROR_INIT;
+    return store_layer_info(pull->store, layer->diff_id, &layer->info, &ignored) == 0 &&
+           (source->may_reuse == NULL ||
+            source->may_reuse(source->context, layer->blob->digest, layer->diff_id));
+}
+
 bool pull_needs_blob(const struct pull *pull, struct pull_layer *layer)
 {
-    struct error ignored = ERROR_INIT;
-    return store_layer_info(pull->store, layer->diff_id, &layer->info, &ignored) < 0 ||
+    return !is_reusable(pull, layer) ||
            (pull->options.name != NULL && !pull_has_blob(pull->store, layer->blob));
 }
 
@@ -321,7 +335,7 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
     if (!holds_begin(holds, layer->blob->digest, &pull->progress->cancelled))
         return error_set(error, ERROR_DENIED, "canceled");
     int result = 0;
-    if (store_layer_info(pull->store, layer->diff_id, &layer->info, &ignored) < 0)
+    if (!is_reusable(pull, layer))
         result = get_from_anywhere(pull, layer->blob, layer, error);
     /* The image can run without this blob, so a failure is ignored. */
     else if (!pull_needs_blob(pull, layer) ||

@@ -86,3 +86,14 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
     }
     return 0;
 }
+
+int pull_authorize(const struct pull *pull, const struct descriptor *blob, const char *diff_id,
+                   bool is_received, struct error *error)
+{
+    const struct image_source *source = pull->source;
+    const struct image_verified_blob verified = {blob->digest, diff_id, blob->size_bytes,
+                                                 is_received};
+    if (source == NULL || source->authorize == NULL)
+        return 0;
+    return source->authorize(source->context, &pull->reference, &verified, error);
+}

@@ -206,3 +206,24 @@ void image_list_fini(struct image_list *list)
     mem_free(list->items);
     *list = (struct image_list){.items = NULL};
 }
+
+static bool lists_object(const struct index_object *objects, size_t count, const char *digest)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(objects[i].digest, digest) == 0)
+            return true;
+    return false;
+}
+
+void image_store_list_users(struct image_store *store, const char *digest, const char *diff_id,
+                            struct image_strings *ret_ids)
+{
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < store->index.count; i++) {
+        const struct index_image *image = &store->index.items[i];
+        if (lists_object(image->blobs, image->blobs_count, digest) &&
+            (diff_id == NULL || lists_object(image->layers, image->layers_count, diff_id)))
+            image_strings_add(ret_ids, image->id);
+    }
+    pthread_mutex_unlock(&store->fast);
+}

@@ -287,6 +287,30 @@ static bool is_wanted(const struct image_strings *wanted, const struct index_ima
     return false;
 }
 
+static bool is_prunable(struct image_store *store, const struct image_strings *wanted,
+                        uint64_t before_wall_s, const struct index_image *image)
+{
+    return image->loaded_wall_s < before_wall_s && !store_is_pinned(store, image->id) &&
+           !is_wanted(wanted, image);
+}
+
+uint64_t image_store_prunable_bytes(struct image_store *store, const struct image_strings *wanted,
+                                    uint64_t before_wall_s)
+{
+    uint64_t sum_bytes = 0;
+    pthread_mutex_lock(&store->fast);
+    for (size_t i = 0; i < store->index.count; i++) {
+        const struct index_image *image = &store->index.items[i];
+        if (!is_prunable(store, wanted, before_wall_s, image))
+            continue;
+        sum_bytes += index_image_bytes(image);
+        for (size_t j = 0; j < image->blobs_count; j++)
+            sum_bytes += image->blobs[j].size_bytes;
+    }
+    pthread_mutex_unlock(&store->fast);
+    return sum_bytes;
+}
+
 /* Removes the references of unwanted images. image_store_gc() then deletes the images, except those
  * that a pod has pinned in the meantime. */
 static size_t untag_unwanted(struct image_store *store, const struct image_strings *wanted,
@@ -297,8 +321,7 @@ static size_t untag_unwanted(struct image_store *store, const struct image_strin
     pthread_mutex_lock(&store->fast);
     for (size_t i = 0; i < index->count; i++) {
         struct index_image *image = &index->items[i];
-        if (image->references.count == 0 || image->loaded_wall_s >= before_wall_s ||
-            store_is_pinned(store, image->id) || is_wanted(wanted, image))
+        if (image->references.count == 0 || !is_prunable(store, wanted, before_wall_s, image))
             continue;
         for (size_t j = 0; removed != NULL && j < image->references.count; j++)
             image_strings_add(removed, image->references.items[j]);

@@ -45,6 +45,9 @@ struct action_run *action_attach(struct managed_container *container, bool input
 void action_finish(struct action_run *run, bool success, const char *message);
 void action_free(struct action_run *run);
 
+/* session.c: returns the tenant whose share the sessions of a pod use. */
+uint64_t session_tenant(const struct managed_pod *pod);
+
 /* network_probe.c: runs a network probe and reports the result through action_finish(). */
 void socket_start(struct action_run *run);
 void socket_cancel(struct socket_run *socket);

@@ -33,6 +33,7 @@ static void run_exec(struct worker_job *worker_job)
                                  .timeout_ms = job->timeout_ms,
                                  .output_bytes_max = ACTION_OUTPUT_BYTES_MAX,
                                  .streams = job->streams};
+    launch.streams.tenant = session_tenant(job->pod);
     struct filter filter;
     job->failed = filter_choose(job->pod, job->container,
                                 job->copy == RUNTIME_COPY_NONE ? FILTER_ENTER : FILTER_COPY,

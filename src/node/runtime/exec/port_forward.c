@@ -7,6 +7,7 @@
 
 #include "base/integer.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "common/netns.h"
 #include "runtime_internal.h"
 #include "tcp/stream.h"
@@ -87,12 +88,10 @@ void runtime_dial_shutdown(struct runtime_dial *dial)
 static bool is_below_limits(const struct runtime *runtime, const char *namespace_name)
 {
     const struct runtime_dial *dial = NULL;
-    size_t all_count = 0, own_count = 0;
-    LIST_FOREACH (dial, &runtime->dials, in_runtime) {
-        all_count++;
-        own_count += strcmp(dial->namespace_name, namespace_name) == 0;
-    }
-    return all_count < RUNTIME_DIALS_MAX && own_count < RUNTIME_NAMESPACE_DIALS_MAX;
+    struct share_usage share = {0};
+    LIST_FOREACH (dial, &runtime->dials, in_runtime)
+        share_count(&share, strcmp(dial->namespace_name, namespace_name) == 0);
+    return share_allows(SHARED_FORWARDED_CONNECTIONS, share, 1);
 }
 
 /* Returns 0 if the pod has no address that other pods can reach. A connection to 0.0.0.0 would

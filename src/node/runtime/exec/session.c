@@ -9,7 +9,9 @@
 
 #include "action_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
+#include "base/share.h"
 #include "common/unix_socket.h"
 #include "os/file.h"
 #include "runtime/exec.h"
@@ -33,6 +35,7 @@ struct runtime_exec {
     LIST_ENTRY(runtime_exec) in_runtime;
     struct runtime *runtime;
     struct managed_pod *pod;
+    uint64_t tenant; /* The pod's namespace. The session can outlive the pod. */
     struct runtime_exec_callbacks callbacks;
     struct action_run *run; /* NULL after the process has exited. */
     uv_poll_t channel;      /* Receives the stream descriptors. */
@@ -316,11 +319,28 @@ static void on_channel(uv_poll_t *poll, int status, int events)
         connect_streams(exec, fds, (size_t)count);
 }
 
+uint64_t session_tenant(const struct managed_pod *pod)
+{
+    const char *name = pod->spec.namespace_name;
+    return share_tenant(bytes_of_string(name != NULL ? name : ""));
+}
+
+static bool has_session_slot(const struct managed_pod *pod)
+{
+    const uint64_t tenant = session_tenant(pod);
+    const struct runtime_exec *exec = NULL;
+    struct share_usage share = {0};
+    LIST_FOREACH (exec, &pod->runtime->sessions, in_runtime)
+        share_count(&share, exec->tenant == tenant);
+    return share_allows(SHARED_EXEC_SESSIONS, share, 1);
+}
+
 static struct runtime_exec *new_exec(struct managed_pod *pod, bool terminal, int channel_fd)
 {
     struct runtime_exec *exec = MEM_NEW(struct runtime_exec);
     exec->runtime = pod->runtime;
     exec->pod = pod;
+    exec->tenant = session_tenant(pod);
     exec->terminal = terminal;
     deadline_init(&exec->drain, on_drain, exec);
     exec->channel_fd = channel_fd;
@@ -333,7 +353,7 @@ static struct runtime_exec *new_exec(struct managed_pod *pod, bool terminal, int
     return exec;
 }
 
-/* Finds the session's container and checks that it is running. */
+/* Finds the session's container and checks that it is running and may have another session. */
 static int find_running(struct runtime *runtime, const char *pod_id, const char *name,
                         struct managed_container **ret_container, struct error *error)
 {
@@ -346,6 +366,9 @@ static int find_running(struct runtime *runtime, const char *pod_id, const char 
     if (pod->containers[index].stage != CONTAINER_RUN)
         return error_set(error, ERROR_CONFLICT, "container %s of pod %s is not running",
                          pod->spec.containers[index].name, pod->spec.name);
+    if (!has_session_slot(pod))
+        return error_set(error, ERROR_LIMIT,
+                         "the namespace has too many exec and attach sessions on this node");
     *ret_container = &pod->containers[index];
     return 0;
 }

@@ -95,6 +95,7 @@ struct launch_streams {
     bool wanted;
     bool terminal;
     uint16_t rows, columns;
+    uint64_t tenant; /* Whose share of the sessions the process uses (base/share.h). */
 };
 
 /* A command to run in a running container. `container` supplies argv, environment, directory, user

@@ -130,7 +130,6 @@ void exec_free(struct shim *shim, struct exec *exec)
     buf_fini(&exec->text);
     mem_free(exec->cgroup);
     LIST_REMOVE(exec, in_shim);
-    shim->execs_count--;
     mem_free(exec);
 }
 

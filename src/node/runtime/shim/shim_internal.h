@@ -111,6 +111,8 @@ struct exec {
     uint64_t call_id;
     uint64_t deadline_ms; /* Timeout, in boot clock time; UINT64_MAX if none. */
     bool timed_out;
+    bool is_session; /* It is neither a probe nor a hook. */
+    uint64_t tenant;
     char *cgroup;            /* The cgroup of the exec and its descendants; may be NULL. */
     const char *cgroup_name; /* The suffix of `cgroup` that starts at the pod ID. */
     struct watch channel; /* Interactive execs only. The agent closes this socket to disconnect. */
@@ -176,7 +178,6 @@ struct shim {
     uint64_t limit_ms; /* No pod's kill deadline is earlier than this. */
     uint64_t thaw_ms;  /* No pod's thaw deadline is earlier than this. */
     struct exec_list execs;
-    unsigned execs_count;
     struct attachment_list attachments;
     unsigned attachments_count;
     struct instance_list throttled;

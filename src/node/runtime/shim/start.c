@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/memory.h"
+#include "base/share.h"
 #include "child/child.h"
 #include "codecs.h"
 #include "protocol.h"
@@ -286,6 +287,17 @@ static void channel_ready(struct shim *shim, struct watch *watch)
     watch_close(shim, watch);
 }
 
+/* Unlike the agent, this also counts the programs that have outlived their client. */
+static bool has_exec_slot(const struct shim *shim, uint64_t tenant)
+{
+    const struct exec *exec = NULL;
+    struct share_usage share = {0};
+    LIST_FOREACH (exec, &shim->execs, in_shim)
+        if (exec->is_session)
+            share_count(&share, exec->tenant == tenant);
+    return share_allows(SHARED_EXEC_SESSIONS, share, 1);
+}
+
 static void start_exec(struct shim *shim, uint64_t call_id, struct instance *instance,
                        const struct launch_exec *launch)
 {
@@ -302,7 +314,8 @@ static void start_exec(struct shim *shim, uint64_t call_id, struct instance *ins
     }
     exec->deadline_ms = launch->timeout_ms ? shim_boot_ms() + launch->timeout_ms : UINT64_MAX;
     LIST_INSERT_HEAD(&shim->execs, exec, in_shim);
-    shim->execs_count++;
+    exec->is_session = launch->streams.wanted;
+    exec->tenant = launch->streams.tenant;
     if (launch->streams.wanted) {
         (void)watch_add(shim, &exec->channel, shim->passed_fd, channel_ready);
         shim->passed_fd = -1;
@@ -338,8 +351,9 @@ void shim_start_exec(struct shim *shim, uint64_t call_id, struct bytes body, str
     }
     /* Limit only interactive sessions. Probes and hooks are bounded by the number of containers,
      * and rejecting them would let one pod fail the liveness probes of all others. */
-    if (launch.streams.wanted && shim->execs_count >= SHIM_EXECS_MAX) {
-        reply_error(shim, call_id, ERROR_LIMIT, "too many exec sessions on this node");
+    if (launch.streams.wanted && !has_exec_slot(shim, launch.streams.tenant)) {
+        reply_error(shim, call_id, ERROR_LIMIT,
+                    "the namespace has too many exec sessions on this node");
         return;
     }
     start_exec(shim, call_id, instance, &launch);

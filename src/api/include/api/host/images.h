@@ -91,6 +91,8 @@ struct api_host_images {
                                 const struct error *error),
                    void *user);
     void (*measure_prefetch)(void *context, struct api_prefetch *ret_prefetch);
+    /* Returns true if a pull with the secrets "NAMESPACE/", or "/" for none, may use the blob. */
+    bool (*blob_is_proven)(void *context, const char *digest, const char *secrets);
     /* Opens an image blob for a peer. The blob is read in the same way as a log. Fails with
      * ERROR_NOT_FOUND if this node does not have it. */
     int (*blob_open)(void *context, const struct api_blob_request *request,

@@ -4,8 +4,8 @@
 #define SHOAL_ROUTING_ACCESS_H
 
 #include "base/cidr.h"
+#include "base/rate_limiter.h"
 #include "http1/head.h"
-#include "routing/rate_limiter.h"
 
 struct access_ranges {
     const struct cidr *items;

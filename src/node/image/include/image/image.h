@@ -16,6 +16,7 @@ struct image_strings {
 
 void image_strings_add(struct image_strings *strings, const char *text);
 void image_strings_fini(struct image_strings *strings); /* Leaves an empty list. */
+bool image_strings_contain(const struct image_strings *strings, const char *text);
 void image_strings_sort(struct image_strings *strings);
 
 /* A HEALTHCHECK instruction (Docker's image specification). A number is 0 if it is not set. */

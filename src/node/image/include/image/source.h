@@ -23,6 +23,13 @@ struct image_sink {
 /* The manifest size limit (OCI distribution spec 1.1, "Pushing Manifests"). */
 #define IMAGE_MANIFEST_BYTES_MAX ((size_t)4 << 20)
 
+struct image_verified_blob {
+    const char *digest;
+    const char *diff_id; /* What it unpacks to, or NULL if it was not unpacked. */
+    uint64_t size_bytes;
+    bool is_received; /* The source has just sent it, or its end. Otherwise the store had it. */
+};
+
 /* The callbacks block and are called from several threads at once. ERROR_UNAVAILABLE, ERROR_TIMEOUT
  * and ERROR_IO are transient, and the store retries the missing part. ERROR_NOT_FOUND means that
  * the image does not exist, and ERROR_DENIED that access is denied. */
@@ -43,10 +50,13 @@ struct image_source {
     /* True if the source controls access to the image. The store then requests every manifest from
      * the source, even one that it already has. */
     bool authorizes;
-    /* The registry, if the source also gets blobs elsewhere; otherwise NULL. It must itself serve
-     * the configuration of a namespace's image, so that knowing the image's ID or manifest digest
-     * is not enough to pull it. */
-    const struct image_source *origin;
+    /* With these two, the source decides which of the node's blobs an image may have. Either both
+     * or neither are NULL. Unless `may_reuse` returns true, a stored layer is unpacked again to
+     * check its diff ID. `authorize` sees each verified blob before it is used, and can fail the
+     * pull. */
+    bool (*may_reuse)(void *context, const char *digest, const char *diff_id);
+    int (*authorize)(void *context, const struct image_reference *reference,
+                     const struct image_verified_blob *blob, struct error *error);
 };
 
 /* The progress of a pull, updated by its threads. The caller sets `cancelled` to abort it. */

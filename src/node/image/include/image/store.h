@@ -137,6 +137,10 @@ struct image_known {
 bool image_store_has(struct image_store *store, const struct image_reference *reference,
                      struct image_known *ret_known);
 
+/* Lists the IDs of the images that have this blob, and also this layer unless `diff_id` is NULL. */
+void image_store_list_users(struct image_store *store, const char *digest, const char *diff_id,
+                            struct image_strings *ret_ids);
+
 struct image_summary {
     char *id;
     char *manifest_digest;
@@ -185,6 +189,9 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
 int image_store_prune(struct image_store *store, const struct image_strings *wanted,
                       uint64_t before_wall_s, struct image_strings *ret_removed,
                       uint64_t *ret_freed_bytes, struct error *error);
+/* Returns an upper bound on the size of the images that such a prune would delete. */
+uint64_t image_store_prunable_bytes(struct image_store *store, const struct image_strings *wanted,
+                                    uint64_t before_wall_s);
 
 /* An image counts as prefetched until it is adopted, loaded, or pulled in the ordinary way.
  * image_store_list_prefetched() lists the manifest digests of these images, and returns the disk

@@ -45,12 +45,14 @@ struct active_destination {
     uint32_t ip;
     uint16_t port;
 };
-/* Lists the original destinations of the translated TCP connections that are open or have closed in
- * the last few seconds, sorted by port and without duplicates. A connection that has carried no
- * packet for an hour is assumed to have lost its client. Blocks while the kernel walks its table.
- * The caller frees the array, also after a failure. Fails if connection tracking is unavailable, or
- * the list is incomplete (ERROR_LIMIT). */
-int podnet_active_destinations(struct active_destination **ret_items, size_t *ret_count,
+typedef bool destination_filter(void *context, struct active_destination destination);
+/* Lists the wanted original destinations of the translated TCP connections that are open or have
+ * closed in the last few seconds, sorted by port and without duplicates. A connection that has
+ * carried no packet for an hour is assumed to have lost its client. Blocks while the kernel walks
+ * its table. The caller frees the array, also after a failure. Fails if connection tracking is
+ * unavailable, or the list is incomplete (ERROR_LIMIT). */
+int podnet_active_destinations(destination_filter *is_wanted, void *context,
+                               struct active_destination **ret_items, size_t *ret_count,
                                struct error *error);
 
 #endif

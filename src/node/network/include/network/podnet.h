@@ -100,6 +100,7 @@ struct podnet_port {
 
 struct podnet_pod {
     const char *id;
+    uint64_t tenant; /* Identifies its namespace (base/share.h). */
     const struct podnet_port *ports;
     size_t ports_count;
 };

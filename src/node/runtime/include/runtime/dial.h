@@ -11,11 +11,6 @@
 #include "base/error.h"
 #include "runtime/runtime.h"
 
-/* Limits on open connections, per namespace and in total. Each connection uses one of the agent's
- * 16,384 file descriptors. */
-#define RUNTIME_NAMESPACE_DIALS_MAX 512
-#define RUNTIME_DIALS_MAX           4096
-
 struct runtime_dial;
 
 struct runtime_dial_callbacks {

@@ -1,4 +1,4 @@
-#include "routing/rate_limiter.h"
+#include "base/rate_limiter.h"
 
 #include <bsd/sys/queue.h>
 #include <netinet/in.h>

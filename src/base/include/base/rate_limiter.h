@@ -1,8 +1,8 @@
 /* Limits the request rate and the open requests of each client address, like nginx's limit_req with
  * "nodelay" and limit_conn. Rates use the generic cell rate algorithm (ITU-T I.371), which is
  * equivalent to nginx's leaky bucket. An IPv6 /64 counts as one address. */
-#ifndef SHOAL_ROUTING_RATE_LIMITER_H
-#define SHOAL_ROUTING_RATE_LIMITER_H
+#ifndef SHOAL_BASE_RATE_LIMITER_H
+#define SHOAL_BASE_RATE_LIMITER_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,0 +1,58 @@
+#include "metadata_access.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/share.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "network/metadata.h"
+#include "network_internal.h"
+
+#define NAMESPACE_KEY_PREFIX "namespaces//"
+#define METADATA_LABEL       "shoal.dev/metadata-service"
+#define SYSTEM_NAMESPACE     "kube-system"
+
+static bool has_metadata_label(const struct agent *agent, const char *key)
+{
+    struct core_object object;
+    json_auto_t *json =
+        core_object(agent->core, key, &object) ? model_body_parse(object.body) : NULL;
+    return strcmp(json_text(json_object_get(field_at(json, "metadata.labels"), METADATA_LABEL)),
+                  "allow") == 0;
+}
+
+void metadata_access_changed(struct agent *agent, const char *key)
+{
+    json_t *allowed = agent->network->metadata_namespaces;
+    struct error error = ERROR_INIT;
+    if (allowed == NULL || !string_has_prefix(key, NAMESPACE_KEY_PREFIX))
+        return;
+    const char *name = key + strlen(NAMESPACE_KEY_PREFIX);
+    const bool is_allowed = strcmp(name, SYSTEM_NAMESPACE) == 0 || has_metadata_label(agent, key);
+    /* Most changes stop here, and do not wait for the lock of the pod network. */
+    if (is_allowed == (json_object_get(allowed, name) != NULL))
+        return;
+    (void)(is_allowed ? json_object_set_new(allowed, name, json_true())
+                      : json_object_del(allowed, name));
+    if (podnet_allow_metadata(agent->podnet, share_tenant(bytes_of_string(name)), is_allowed,
+                              &error) < 0)
+        agent_warn("cannot change the access of namespace %s to the metadata service: %s", name,
+                   error.message);
+}
+
+static bool note_metadata_label(void *context, const struct core_object *object)
+{
+    metadata_access_changed(context, object->key);
+    return true;
+}
+
+void metadata_access_open(struct agent *agent)
+{
+    agent->network->metadata_namespaces = json_object();
+    metadata_access_changed(agent, NAMESPACE_KEY_PREFIX SYSTEM_NAMESPACE);
+    core_each_object(agent->core, NAMESPACE_KEY_PREFIX, note_metadata_label, agent);
+}
