@@ -17,8 +17,8 @@ spec:
       containers:
         - name: web
           image: shoal.example/web:${2:-1}
-          # Without a request, a busy host can starve nginx, which resets its accept queue when it is stopped.
-          resources: {requests: {cpu: 100m}}
+          # With a small request, a busy host can starve nginx for seconds. It resets its accept queue when it is stopped.
+          resources: {requests: {cpu: 400m}}
           ports: [{name: http, containerPort: 8080}]
           readinessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 1}
 YAML
