@@ -24,6 +24,7 @@ phase_is() { shoal get pod "$1" -o json | grep -q "\"phase\": *\"$2\""; }
 is_ready() { shoal get pod "$1" | grep -q ' 1/1 '; }
 # running COMMAND_LINE: prints the PIDs of the processes with that command line.
 running() { ps -o pid,args | awk -v wanted="$1" '{ pid = $1; $1 = ""; if (substr($0, 2) == wanted) print pid }'; }
+runs() { [ -n "$(running "$1")" ]; }
 # shellcheck disable=SC2009 # the pattern must not match the command line of pgrep itself
 none_runs() { [ -z "$(running 'sleep 1000')" ] && ! ps -o args | grep -q '[n]ginx'; }
 described() { shoal describe pod "$1" | grep -q "$2"; }
@@ -137,6 +138,7 @@ soon 10 "describe says OOMKilled" described eater OOMKilled
 soon 60 "a container opens null, but not the kernel's log, by nodes that it made" phase_is opener Succeeded
 grep -q "can open any" /run/agent.log && fail "the agent does not guard devices"
 soon 60 "a pod with users of its own runs" phase_is own-users Running
+soon 60 "its shell has become sleep" runs 'sleep 3000'
 uid=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(running 'sleep 3000')/status")
 [ "$uid" -ge 1879048192 ] || fail "its root is user $uid here"
 say "ok: its root is user $uid here"
