@@ -23,17 +23,21 @@
 struct auth_url {
     char host[256]; /* "" for the host of each request. */
     char port[6];   /* "" if the URL has none. */
-    char service[64], namespace_name[64];
+    char service[MODEL_NAMESPACE_CHARS_MAX + 2], namespace_name[MODEL_NAMESPACE_CHARS_MAX + 2];
     const char *path; /* Points into the URL; may be "". */
 };
 
 /* Fills in the Service if the host is SERVICE.NAMESPACE.svc, with or without the domain. */
 static void find_auth_service(struct auth_url *url)
 {
-    int end = 0;
-    if (sscanf(url->host, "%63[^.].%63[^.].svc%n", url->service, url->namespace_name, &end) != 2 ||
-        end == 0 || (url->host[end] != '\0' && strcmp(url->host + end, ".cluster.local") != 0))
-        url->service[0] = url->namespace_name[0] = '\0';
+    const char *first = strchr(url->host, '.');
+    const char *second = first != NULL ? strchr(first + 1, '.') : NULL;
+    if (second == NULL ||
+        (strcmp(second, ".svc") != 0 && strcmp(second, ".svc.cluster.local") != 0))
+        return;
+    (void)snprintf(url->service, sizeof(url->service), "%.*s", (int)(first - url->host), url->host);
+    (void)snprintf(url->namespace_name, sizeof(url->namespace_name), "%.*s",
+                   (int)(second - first - 1), first + 1);
 }
 
 static bool parse_auth_url(const char *text, struct auth_url *ret_url)
@@ -65,6 +69,8 @@ static bool parse_auth_url(const char *text, struct auth_url *ret_url)
     }
     find_auth_service(url);
     return model_format_fits(MODEL_FORMAT_SUBDOMAIN, url->host) &&
+           strlen(url->service) <= MODEL_NAMESPACE_CHARS_MAX &&
+           strlen(url->namespace_name) <= MODEL_NAMESPACE_CHARS_MAX &&
            address_parse(url->host, 0, &literal, &ERROR_INIT) < 0 &&
            !(is_secure && url->service[0] != '\0');
 }
