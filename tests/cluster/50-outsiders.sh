@@ -42,7 +42,7 @@ case_noise_at_the_port_is_counted_and_changes_nothing() {
             head -c "$size" /dev/urandom >"/dev/tcp/$0/7600" || true
         done; done' "$address" 2>/dev/null
     expect_soon 10 "m2 counts refusals" eval '(( $(refused_by m2) >= before + 30 ))'
-    status=$(members_not_dead m2)
+    status=$(members_alive m2)
     expect_equal "members" 5 "$status"
     then_clean
 }
