@@ -14,6 +14,8 @@
 #define CORE_FEATURE_WAKING_CONNECTIONS 13
 /* The annotation auth-url of Ingresses (docs/adr/0215). */
 #define CORE_FEATURE_FORWARD_AUTH 13
+/* Users of an OpenID Connect provider, and their groups (docs/adr/0216). */
+#define CORE_FEATURE_OIDC 13
 /* Source volumes (docs/adr/0201). */
 #define CORE_FEATURE_SOURCE_VOLUMES 13
 /* The ranks of a gang restart together (docs/adr/0199). */

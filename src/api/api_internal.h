@@ -65,6 +65,7 @@ struct api {
     uint64_t request_seed; /* Differs between nodes, and counts writes. */
     struct credentials credentials;
     struct issuer *issuer; /* See auth/issuer.h. NULL until needed. */
+    struct oidc *oidc;
     struct change_log *change_log;
     uint8_t change_log_key[32]; /* Encrypts the Secrets in the log. Never leaves this process. */
     struct changes *changes;    /* Changes that are not in the log yet. */

@@ -36,6 +36,8 @@ int cli_unknown_command(struct cli *cli, const char *name);
 const char *cli_command_hint(const char *word);
 
 /* ---- connect.c */
+/* Starts a new login through the identity provider of the kubeconfig's context. */
+int cli_log_in(struct cli *cli, struct error *error);
 /* Chooses the agent from the arguments, the environment and kubeconfig files, and sets the
  * arguments' default namespace. cli_connect() reports any error. */
 void cli_choose_target(struct cli *cli, struct cli_arguments *arguments);

@@ -108,11 +108,13 @@
         COMMAND(state_save) \
         COMMAND(state_restore) \
     HEADING("Access and keys") \
+        COMMAND(login) \
         COMMAND(kubeconfig) \
         COMMAND(kubeconfig_merge) \
         COMMAND(access_create) \
         COMMAND(access_list) \
         COMMAND(access_revoke) \
+        COMMAND(access_provider) \
         COMMAND(key_list) \
         COMMAND(key_rotate) \
         COMMAND(key_retire) \

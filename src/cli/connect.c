@@ -19,6 +19,7 @@
 #include "client/client.h"
 #include "client/kubeconfig_file.h"
 #include "confirm.h"
+#include "login/id_token.h"
 
 struct cli_target {
     json_t *config; /* NULL unless the agent comes from a kubeconfig. */
@@ -109,6 +110,26 @@ static void report_wait(void *context, const char *reason)
     (void)fprintf(cli->io.err, "Waiting: %s\n", reason);
 }
 
+static int get_id_token(struct cli *cli, bool starts_over, struct error *error)
+{
+    struct kubeconfig_context *context = &cli->target->context;
+    const int result = id_token_get(cli, &context->provider, starts_over, &context->token, error);
+    context->server.token = buf_text(&context->token);
+    return result;
+}
+
+int cli_log_in(struct cli *cli, struct error *error)
+{
+    if (cli->target->context.provider.issuer_url != NULL && cli->target->error.code == ERROR_NONE)
+        return get_id_token(cli, true, error);
+    *error = cli->target->error;
+    if (error->code == ERROR_NONE)
+        (void)error_set(error, ERROR_INVALID,
+                        "this context does not use single sign-on; ask an administrator for the "
+                        "output of `shoal kubeconfig --oidc`");
+    return -1;
+}
+
 int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
                 struct error *error)
 {
@@ -123,6 +144,9 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
         return error_set(error, ERROR_INVALID,
                          "`shoal %s` acts on one node: choose that node's context with --context",
                          arguments->command->name);
+    if (target->context.provider.issuer_url != NULL && target->context.token.size_bytes == 0 &&
+        get_id_token(cli, false, error) < 0)
+        return -1;
     if (cli->client == NULL)
         cli->client = client_new(cli->program->transport_factory, &target->context.server, error);
     if (cli->client != NULL) {

@@ -28,6 +28,8 @@ bool agent_is_installed(void);
 /* Implements `cli_program.print_build`. */
 void build_info_print(FILE *out);
 
+/* Implements `cli_program.fetch`. */
+int https_fetch(const struct cli_fetch *fetch, struct buf *body, struct error *error);
 /* Implements `cli_program.image_push`. */
 int image_push(const struct cli_push *push, struct buf *digest, struct error *error);
 

@@ -18,6 +18,7 @@ int main(int argc, char **argv)
         .commands = commands,
         .transport_factory = transport_create,
         .runs_on_node = agent_is_installed,
+        .fetch = https_fetch,
         .image_push = image_push,
         .backup_offline = backup_offline,
         .restore_offline = restore_offline,

@@ -14,7 +14,7 @@ cmd_lib = static_library('cmd', service, pods_service, doctor_gpu_script, files(
     'agent.c',
     'doctor.c',
     'doctor_gpu.c',
-    'firewall_firewalld.c',
+    'fetch.c', 'firewall_firewalld.c',
     'firewall_ufw.c',
     'firewalls.c',
     'install.c',

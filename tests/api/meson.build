@@ -33,5 +33,7 @@ test('api/webhooks',
     include_directories: include_directories('../../src/api'),
     c_args: gnu_source + ['-DSAMPLES="' + meson.project_source_root() / 'tests' / 'cluster' / 'kinds' + '"']),
   suite: 'unit', timeout: 120)
+test('api/oidc',
+  executable('test_api_oidc', 'test_oidc.c', dependencies: [api_test_dep, jwt_dep], c_args: gnu_source), suite: 'unit', timeout: 120)
 test('api/auth_url',
   executable('test_api_auth_url', 'test_auth_url.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)

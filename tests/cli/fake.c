@@ -17,6 +17,7 @@ size_t fake_pieces;
 const char *fake_input;
 bool fake_terminal, fake_input_terminal;
 const char *fake_server_variable;
+const char *fake_home;
 const char *fake_editor;
 const char *fake_kubeconfig_variable;
 char fake_server[512];
@@ -270,6 +271,7 @@ size_t fake_opened_count(void)
 static const char *fake_environment(const char *name)
 {
     return strcmp(name, "SHOAL_SERVER") == 0 ? fake_server_variable
+           : strcmp(name, "HOME") == 0       ? fake_home
            : strcmp(name, "EDITOR") == 0     ? fake_editor
            : strcmp(name, "KUBECONFIG") == 0 ? fake_kubeconfig_variable
                                              : NULL;

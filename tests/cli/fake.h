@@ -40,6 +40,7 @@ extern const char *fake_input;               /* Contents of stdin; NULL means em
 extern bool fake_terminal;                   /* Whether stdout and stderr are terminals. */
 extern bool fake_input_terminal;             /* Whether stdin is a terminal. */
 extern const char *fake_server_variable;     /* $SHOAL_SERVER */
+extern const char *fake_home;                /* $HOME */
 extern const char *fake_editor;              /* $EDITOR */
 extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */
 /* The addresses, token and TLS name that the last transport was created with. */

@@ -4,6 +4,8 @@
 #include "api/token.h"
 #include "authorize.h"
 #include "base/ascii.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "request/routes.h"
 
@@ -43,10 +45,28 @@ bool access_review_permits(struct api *api, const struct access_user *user, cons
     return access_may(api, user, &attrs);
 }
 
+/* Finds a user of the identity provider. Returns false if the review is about someone else. */
+static bool find_provider_user(const json_t *spec, struct access_user *ret_user)
+{
+    bool is_found = false;
+    *ret_user = (struct access_user){.role = ACCESS_NONE};
+    JSON_ARRAY_FOREACH (group, json_object_get(spec, "groups")) {
+        is_found = is_found || strcmp(json_text(group), ACCESS_PROVIDER_GROUP) == 0;
+        if (!string_has_prefix(json_text(group), "system:"))
+            (void)access_add_group(ret_user, json_text(group));
+    }
+    (void)strncat(ret_user->name, field_text(spec, "user"), sizeof(ret_user->name) - 1);
+    return is_found;
+}
+
 void access_review_subject(struct api *api, const json_t *spec, struct access_user *ret_user)
 {
     const char *confined_to = json_string_value(
         json_array_get(json_object_get(json_object_get(spec, "extra"), EXTRA_CONFINED), 0));
+    if (confined_to == NULL && find_provider_user(spec, ret_user)) {
+        access_promote(api, ret_user);
+        return;
+    }
     if (confined_to == NULL) {
         access_find_name(api, field_text(spec, "user"), ret_user);
         return;
@@ -82,6 +102,8 @@ json_t *access_present_user(const struct access_user *user)
         (void)json_array_append_new(
             groups, json_sprintf("system:serviceaccounts:%.*s", (int)strcspn(owner, ":"), owner));
     }
+    ACCESS_GROUPS_FOREACH (group, user)
+        (void)json_array_append_new(groups, json_string(group));
     (void)json_array_append_new(groups, json_string("system:authenticated"));
     access_public_name(user, &name);
     json_t *info = json_pack("{s:s, s:o}", "username", buf_text(&name), "groups", groups);

@@ -5,26 +5,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "api/token.h"
 #include "api/token_keys.h"
 #include "authorize.h"
 #include "base/ascii.h"
-#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_foreach.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "base/percent.h"
+#include "bearer.h"
 #include "issuer.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/validation/name.h"
+#include "oidc.h"
 #include "rbac.h"
 #include "request/routes.h"
-#include "request/upgrade.h"
 #include "seal/digest.h"
 #include "sessions.h"
 #include "shoal/quarantine.h"
@@ -127,6 +127,7 @@ void credentials_on_change(struct api *api, struct bytes key)
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
     if (is_credential)
         api->credentials.known = false;
+    oidc_on_change(api, key);
     const bool changes_rights = rbac_index_note(api, key) || is_credential || is_account;
     api->credentials.changes_count += changes_rights;
     if (changes_rights || bytes_have_prefix(key, SESSION_PREFIX))
@@ -273,7 +274,7 @@ bool access_find_token(struct api *api, const char *token, struct access_user *u
     uint8_t hash[SEAL_DIGEST_BYTES];
     _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
-        return find_account(api, token, user);
+        return find_account(api, token, user) || oidc_find_user(api, token, user, &ERROR_INIT);
     seal_digest(bytes_of_string(token), hash);
     return find_hash(api, hash, user);
 }
@@ -334,20 +335,6 @@ void access_promote(struct api *api, struct access_user *user)
     }
 }
 
-void access_read_token(const struct api_request *request, struct buf *token)
-{
-    static const char scheme[] = "Bearer ";
-    const char *header = buf_text(&request->authorization);
-    const char *offered = strstr(buf_text(&request->subprotocols), UPGRADE_TOKEN_PROTOCOL);
-    if (strncasecmp(header, scheme, strlen(scheme)) == 0) {
-        header += strlen(scheme);
-        buf_append_text(token, header + strspn(header, " "));
-    } else if (header[0] == '\0' && offered != NULL && request->websocket_key.size_bytes > 0) {
-        offered += strlen(UPGRADE_TOKEN_PROTOCOL);
-        (void)base64url_decode(offered, strcspn(offered, ", \t"), token);
-    }
-}
-
 static void authenticate_bearer(struct api_request *request)
 {
     buf_auto_t token = BUF_INIT;
@@ -391,15 +378,26 @@ static void lower_to_editor(const struct api_request *request, struct access_use
     (void)snprintf(user->namespace_name, sizeof(user->namespace_name), "%s", namespace_name);
 }
 
+static void parse_groups(const char *text, struct access_user *user)
+{
+    while (*(text += strspn(text, ",")) != '\0') {
+        buf_auto_t group = BUF_INIT;
+        const size_t length = strcspn(text, ",");
+        (void)percent_unescape(&group, (struct bytes){(const uint8_t *)text, length}, false);
+        (void)access_add_group(user, buf_text(&group));
+        text += length;
+    }
+}
+
 /* Authenticates a forwarded request as the user that the peer names. The tunnel closes after this
  * request, so later input cannot name another user. */
 static void authenticate_peer(struct api_request *request)
 {
     request->keep_alive = false;
-    if (request->on_behalf.size_bytes > 0)
-        (void)parse_user(buf_text(&request->on_behalf), &request->user);
-    else
+    if (request->on_behalf.size_bytes == 0)
         request->user = (struct access_user){.name = "system:anonymous", .is_node = true};
+    else if (parse_user(buf_text(&request->on_behalf), &request->user))
+        parse_groups(buf_text(&request->peer_groups), &request->user);
 }
 
 void access_authenticate(struct api_request *request)

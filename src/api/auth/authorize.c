@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "bearer.h"
+#include "oidc.h"
 #include "rbac.h"
 
 static const char *verb_of(const struct api_request *request, bool one)
@@ -90,6 +92,23 @@ static void reject(struct api_request *request, const struct access_attrs *attrs
     respond_failure(request, 403, "Forbidden", NULL, "%s", buf_text(&text));
 }
 
+/* Clients retry after status 503, so a new key of the identity provider causes no failure. */
+static void reject_token(struct api_request *request)
+{
+    buf_auto_t token = BUF_INIT;
+    struct access_user user;
+    struct error error = ERROR_INIT;
+    access_read_token(request, &token);
+    (void)oidc_find_user(request->api, buf_text(&token), &user, &error);
+    if (error.code == ERROR_UNAVAILABLE) {
+        respond_header(request, "Retry-After", "1");
+        respond_failure(request, 503, "ServiceUnavailable", NULL, "%s", error.message);
+    } else {
+        respond_failure(request, 401, "Unauthorized", NULL, "Unauthorized%s%s",
+                        error.code != ERROR_NONE ? ": " : "", error.message);
+    }
+}
+
 bool access_may(struct api *api, const struct access_user *user, const struct access_attrs *attrs)
 {
     const struct access_attrs node_metrics = {.verb = attrs->verb,
@@ -145,7 +164,7 @@ bool access_allows(struct api_request *request)
         return true;
     }
     if (request->user.role == ACCESS_NOBODY)
-        respond_failure(request, 401, "Unauthorized", NULL, "Unauthorized");
+        reject_token(request);
     else
         reject(request, &attrs);
     return false;

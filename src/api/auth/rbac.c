@@ -11,7 +11,7 @@
 
 /* The subjects that apply to a user. The first is the group of all users. */
 struct rbac_identity {
-    struct rbac_subject items[4];
+    struct rbac_subject items[4 + ACCESS_GROUPS_MAX];
     size_t count;
     char namespace_group[sizeof(SUBJECT_ACCOUNTS) + ACCESS_USER_CHARS_MAX];
 };
@@ -21,6 +21,8 @@ static void rbac_identity_init(struct rbac_identity *identity, const struct acce
     identity->items[0] = (struct rbac_subject){RBAC_GROUP, SUBJECT_EVERYONE};
     identity->items[1] = (struct rbac_subject){RBAC_USER, user->name};
     identity->count = 2;
+    ACCESS_GROUPS_FOREACH (group, user)
+        identity->items[identity->count++] = (struct rbac_subject){RBAC_GROUP, group};
     if (!string_has_prefix(user->name, TOKEN_ACCOUNT))
         return;
     const char *own = user->name + strlen(TOKEN_ACCOUNT);

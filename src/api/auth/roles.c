@@ -178,3 +178,16 @@ void access_format(const struct access_user *user, struct buf *text)
     buf_printf(text, "%s %s %s", access_role_name(user->role),
                user->namespace_name[0] != '\0' ? user->namespace_name : "*", user->name);
 }
+
+bool access_add_group(struct access_user *user, const char *name)
+{
+    size_t count = 0, size_bytes = 0;
+    ACCESS_GROUPS_FOREACH (group, user) {
+        count++;
+        size_bytes += strlen(group) + 1;
+    }
+    if (count == ACCESS_GROUPS_MAX || size_bytes + strlen(name) + 1 > ACCESS_GROUPS_BYTES_MAX)
+        return name[0] == '\0';
+    memcpy(user->groups + size_bytes, name, strlen(name) + 1);
+    return true;
+}

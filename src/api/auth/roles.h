@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/buf.h"
 #include "base/time.h"
@@ -15,6 +16,13 @@
 #define ACCESS_HASH_BYTES     32
 /* Length of the longest user name, "system:serviceaccount:NAMESPACE:NAME". */
 #define ACCESS_USER_CHARS_MAX (22 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX)
+
+/* Limits for the groups of a user. The size includes a NUL for each group. */
+#define ACCESS_GROUPS_MAX       128
+#define ACCESS_GROUPS_BYTES_MAX 2048
+/* The first group of every user of the identity provider. Such a user is never a credential, even
+ * if one has the same name. */
+#define ACCESS_PROVIDER_GROUP "shoal:oidc"
 
 /* Each role includes the permissions of the preceding ones. */
 enum access_role {
@@ -39,7 +47,14 @@ struct access_user {
      * account, only the time is set. */
     uint8_t hash[ACCESS_HASH_BYTES];
     wall_ms_t ends_wall_ms;
+    /* The groups from the identity provider, as consecutive strings. An empty one ends them. */
+    char groups[ACCESS_GROUPS_BYTES_MAX + 1];
 };
+
+#define ACCESS_GROUPS_FOREACH(group, user)                                                         \
+    for (const char *group = (user)->groups; *group != '\0'; group += strlen(group) + 1)
+/* Returns false if the user would exceed a limit. Ignores an empty name. */
+bool access_add_group(struct access_user *user, const char *name);
 
 /* Returns the role's name, or NULL for ACCESS_NOBODY. */
 const char *access_role_name(enum access_role role);

@@ -12,6 +12,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "bearer.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "rbac.h"

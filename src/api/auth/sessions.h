@@ -12,9 +12,6 @@
 #define SESSION_PREFIX       "sessions.shoal.dev//"
 #define SESSION_TOKEN_PREFIX "session~"
 
-/* Appends the request's bearer token, if it has one (authenticate.c). */
-void access_read_token(const struct api_request *request, struct buf *token);
-
 /* Finds the user of a session token. Returns false if the session has ended, or may not be used for
  * this request. */
 bool session_find_user(struct api *api, const struct api_request *request, const char *token,

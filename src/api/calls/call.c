@@ -224,6 +224,7 @@ static void report(void *state)
 {
     struct call *call = state;
     struct call_result result = {.status = (unsigned)call->response.status,
+                                 .location = http1_response_header(&call->response, "location", 0),
                                  .body = bytes_of_buf(&call->response.body)};
     if (call->error.code != ERROR_NONE) {
         (void)error_prefix(&call->error, "%s", buf_text(&call->label));

@@ -47,6 +47,7 @@ struct call_result {
     const struct error *error;
     bool is_throttled; /* The error is a limit of this node, and says nothing about the server. */
     unsigned status;
+    const char *location; /* The Location header, or NULL. */
     struct bytes body;
 };
 

@@ -1,6 +1,7 @@
 #include "peer_request.h"
 
 #include "base/bytes.h"
+#include "base/percent.h"
 #include "http1/request.h"
 #include "model/object/harm.h"
 #include "request/upgrade.h"
@@ -60,9 +61,13 @@ static void add_own_headers(struct head *head, const struct api_request *request
 static void add_client(struct head *head, const struct api_request *request)
 {
     const bool upgrades = peer_request_upgrades(request);
-    buf_auto_t user = BUF_INIT;
+    buf_auto_t user = BUF_INIT, groups = BUF_INIT;
     access_format(&request->user, &user);
     add_header(head, "Shoal-User", buf_text(&user));
+    ACCESS_GROUPS_FOREACH (group, &request->user)
+        percent_append(&groups, groups.size_bytes > 0 ? "," : "", group);
+    if (groups.size_bytes > 0)
+        add_header(head, "Shoal-Groups", buf_text(&groups));
     buf_append_text(&head->text, buf_text(&request->fields));
     if (upgrades)
         add_upgrade(head, request);

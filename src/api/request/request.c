@@ -36,6 +36,7 @@ void request_clear(struct api_request *request)
     buf_fini(&request->accept);
     buf_fini(&request->authorization);
     buf_fini(&request->on_behalf);
+    buf_fini(&request->peer_groups);
     buf_fini(&request->as_user);
     buf_fini(&request->as_group);
     buf_fini(&request->user_agent);

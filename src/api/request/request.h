@@ -148,6 +148,7 @@ struct api_request {
     struct buf content_type, accept, user_agent, host;
     struct buf confirm;       /* MODEL_CONFIRM_HEADER (model/object/harm.h). */
     struct buf authorization; /* The Authorization header. */
+    struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
     struct buf upgrade, websocket_key;
     struct buf subprotocols;            /* The subprotocols that the client offers for `upgrade`. */

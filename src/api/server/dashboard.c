@@ -2,18 +2,20 @@
 
 #include <string.h>
 
+#include "auth/oidc.h"
 #include "dashboard/files.h"
 #include "read/read.h"
+
+/* The page runs only its own scripts, cannot turn a string into markup, and cannot be framed. It
+ * connects only to this origin and the identity provider. The terminal needs inline styles. */
+#define DASHBOARD_POLICY                                                                           \
+    "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; "     \
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                                \
+    "require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self' "
 
 static const struct {
     const char *name, *value;
 } headers[] = {
-    /* The page runs only its own scripts, cannot turn a string into markup, connects only to this
-     * origin, and cannot be framed. The terminal needs inline styles. */
-    {"Content-Security-Policy",
-     "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; "
-     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-     "require-trusted-types-for 'script'; trusted-types 'none'"},
     {"Cross-Origin-Opener-Policy", "same-origin"},
     {"Referrer-Policy", "no-referrer"},
     {"X-Content-Type-Options", "nosniff"},
@@ -31,6 +33,10 @@ void dashboard_handle(struct api_request *request)
         respond_unserved(request);
         return;
     }
+    buf_auto_t policy = BUF_INIT;
+    buf_append_text(&policy, DASHBOARD_POLICY);
+    oidc_token_origin(request->api, &policy);
+    respond_header(request, "Content-Security-Policy", buf_text(&policy));
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
         respond_header(request, headers[i].name, headers[i].value);
     respond(request, 200, file->type, (struct bytes){file->data, file->size_bytes});

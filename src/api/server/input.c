@@ -33,6 +33,7 @@ static const struct {
     {"sec-websocket-key", offsetof(struct api_request, websocket_key), REPEAT_INVALIDATES},
     {"sec-websocket-protocol", offsetof(struct api_request, subprotocols), REPEAT_LISTS},
     {"shoal-confirm", offsetof(struct api_request, confirm), REPEAT_REPLACES},
+    {"shoal-groups", offsetof(struct api_request, peer_groups), REPEAT_INVALIDATES},
     {"shoal-user", offsetof(struct api_request, on_behalf), REPEAT_INVALIDATES},
     {"upgrade", offsetof(struct api_request, upgrade), REPEAT_INVALIDATES},
     {"user-agent", offsetof(struct api_request, user_agent), REPEAT_REPLACES},

@@ -10,6 +10,7 @@
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/issuer.h"
+#include "auth/oidc.h"
 #include "auth/sessions.h"
 #include "bootstrap.h"
 #include "custom/custom.h"
@@ -135,6 +136,9 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP1_GET, OIDC_PATH, oidc_get, NULL, RULE_PUBLIC},
+    {HTTP1_PUT, OIDC_PATH, oidc_put, NULL, RULE_OWNER},
+    {HTTP1_DELETE, OIDC_PATH, oidc_delete, NULL, RULE_OWNER},
     {HTTP1_GET, SESSION_PATH, session_get, NULL, RULE_AUTHENTICATED},
     {HTTP1_POST, SESSION_PATH, session_create, NULL, RULE_AUTHENTICATED},
     {HTTP1_DELETE, SESSION_PATH, session_delete, NULL, RULE_AUTHENTICATED},

@@ -7,6 +7,7 @@
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/issuer.h"
+#include "auth/oidc.h"
 #include "auth/rbac_index.h"
 #include "autoscaling/metric_polls.h"
 #include "autoscaling/rescaler.h"
@@ -53,6 +54,7 @@ struct api *api_new(const struct api_host *host)
     api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
     api->webhooks = webhooks_new();
     api->alerter = alerter_new(api);
+    api->oidc = oidc_new();
     rbac_index_open(api);
     return api;
 }
@@ -77,6 +79,7 @@ void api_free(struct api *api)
     webhooks_free(api->webhooks);
     json_decref(api->policy_bindings);
     alerter_free(api->alerter);
+    oidc_free(api->oidc);
     calls_free(api); /* After the owners of calls. */
     credential_table_fini(&api->credentials);
     issuer_free(api->issuer);
@@ -117,6 +120,7 @@ static const struct {
     {connections_tick, connections_deadline},
     {events_tick, events_deadline},
     {backends_tick, backends_deadline},
+    {oidc_tick, oidc_deadline},
     {calls_tick, calls_deadline},
     {run_work, work_deadline},
     {recorder_tick, recorder_deadline},

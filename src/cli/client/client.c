@@ -491,7 +491,8 @@ int client_response_check(const struct client_response *response, struct error *
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *reason = json_string_value(json_object_get(json, "reason"));
     enum error_code code = code_of(response->status, reason != NULL ? reason : "");
-    if (response->status == 401)
+    if (response->status == 401 &&
+        (message == NULL || strchr(message, ':') == NULL)) /* No reason. */
         (void)error_set(error, code,
                         "the token has expired or was revoked; get a new one with `shoal "
                         "kubeconfig`");

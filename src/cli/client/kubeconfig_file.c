@@ -116,12 +116,14 @@ static const char *optional_text(const json_t *json, const char *key)
     return text[0] != '\0' ? text : NULL;
 }
 
-static int read_token(const json_t *user, struct buf *token, struct error *error)
+static int read_token(const json_t *user, struct kubeconfig_context *context, struct error *error)
 {
     const char *file = optional_text(user, "tokenFile");
     buf_auto_t text = BUF_INIT;
     if (optional_text(user, "as") != NULL)
         return error_set(error, ERROR_UNSUPPORTED, "impersonation (\"as\") is not supported");
+    if (login_plugin_read(user, &context->provider))
+        return 0;
     if (file == NULL)
         buf_append_text(&text, field_text(user, "token"));
     int result =
@@ -129,7 +131,7 @@ static int read_token(const json_t *user, struct buf *token, struct error *error
     size_t size_bytes = 0;
     while (size_bytes < text.size_bytes && isgraph(text.data[size_bytes]))
         size_bytes++;
-    buf_append(token, text.data, size_bytes);
+    buf_append(&context->token, text.data, size_bytes);
     if (result == 0 && size_bytes == 0)
         return error_set(error, ERROR_INVALID,
                          "its user has no token, so it is not a Shoal cluster; choose another "
@@ -250,7 +252,7 @@ int kubeconfig_select(const json_t *config, const char *name,
     const char *user = field_text(context, "user");
     ret_context->is_node = is_node(config, field_text(context, "cluster"));
     ret_context->namespace_name = optional_text(context, "namespace");
-    if (read_token(find(config, "users", user, "user"), &ret_context->token, error) < 0 ||
+    if (read_token(find(config, "users", user, "user"), ret_context, error) < 0 ||
         select_cluster(config, cluster, user, ret_context, error) < 0)
         return error_prefix(error, "context \"%.200s\"", name);
     ret_context->server.token = buf_text(&ret_context->token);
@@ -400,7 +402,10 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
         find(added, "contexts", field_text(added, "current-context"), "context");
     const json_t *cluster = find(added, "clusters", field_text(context, "cluster"), "cluster");
     const json_t *user = find(added, "users", field_text(context, "user"), "user");
-    if (optional_text(cluster, CA_DATA) == NULL || optional_text(user, "token") == NULL)
+    struct login_provider provider;
+    const bool logs_in = login_plugin_read(user, &provider);
+    if (optional_text(cluster, CA_DATA) == NULL ||
+        (optional_text(user, "token") == NULL && !logs_in))
         return error_set(error, ERROR_INVALID, "the input is not the output of `shoal kubeconfig`");
     bool is_same_cluster = false;
     if (check_replacement(config, name, cluster, replace, &is_same_cluster, error) < 0)
@@ -425,7 +430,9 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
     }
     (void)json_array_append_new(
         json_object_get(config, "users"),
-        json_pack("{s:s, s:{s:s}}", "name", name, "user", "token", field_text(user, "token")));
+        json_pack("{s:s, s:o}", "name", name, "user",
+                  logs_in ? login_plugin_write(&provider)
+                          : copy_fields(user, (const char *const[]){"token", NULL})));
     (void)json_object_set_new(config, "current-context", json_string(name));
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "cli/transport.h"
+#include "login/plugin.h"
 
 #define KUBECONFIG_BYTES_MAX ((size_t)8 << 20)
 /* The context in the output of `shoal kubeconfig` that is not a particular node. */
@@ -29,6 +30,8 @@ struct kubeconfig_context {
     const char *namespace_name; /* NULL if the context has none. */
     bool is_node;               /* False for a context that stands for the whole cluster. */
     struct buf ca_pem, token;
+    /* If its `issuer_url` is not NULL, the caller must get the token from this provider. */
+    struct login_provider provider;
 };
 
 /* Resolves the context `name`, or the current context if it is NULL. The context's own server comes

@@ -37,6 +37,11 @@
                 "\" (default: shoal.internal:" PORT_DEFAULT ")"                                    \
     }
 
+#define OPTION_OIDC                                                                                \
+    {                                                                                              \
+        .name = "oidc", .help = "Log in through the identity provider instead of using a token"    \
+    }
+
 /* Gets a new token for the credential, creating the default credential if necessary. */
 static int get_token(struct client *client, const char *name, json_t **ret_access,
                      struct error *error)
@@ -75,9 +80,11 @@ static void add_server(struct file *file, const char *name, json_t *server, cons
                                 json_pack("{s:s, s:o}", "name", name, "context", context));
 }
 
-/* Returns a new reference to the kubeconfig. If `dns_name` is NULL, the shared context uses the
- * API's floating address, or else the name that all certificates contain. */
-static json_t *compose(const json_t *access, const json_t *servers, const char *dns_name)
+/* Returns a new reference to the kubeconfig, and takes ownership of `user`. If `dns_name` is NULL,
+ * the shared context uses the API's floating address, or else the name that all certificates
+ * contain. */
+static json_t *compose(const json_t *access, json_t *user, const json_t *servers,
+                       const char *dns_name)
 {
     const char *common = field_text(servers, "commonName");
     const char *current = SHARED_NAME;
@@ -101,15 +108,34 @@ static json_t *compose(const json_t *access, const json_t *servers, const char *
         &file, SHARED_NAME,
         json_sprintf("https://%s%s", shared, strchr(shared, ':') != NULL ? "" : ":" PORT_DEFAULT),
         dns_name != NULL ? common : NULL);
-    return json_pack("{s:s, s:s, s:o, s:o, s:s, s:[{s:s, s:{s:s}}]}", "apiVersion", "v1", "kind",
+    return json_pack("{s:s, s:s, s:o, s:o, s:s, s:[{s:s, s:o}]}", "apiVersion", "v1", "kind",
                      "Config", "clusters", file.clusters, "contexts", file.contexts,
-                     "current-context", current, "users", "name", file.user, "user", "token",
-                     field_text(access, "token"));
+                     "current-context", current, "users", "name", file.user, "user", user);
 }
 
-/* Asks the cluster for a new token. `ret_config` receives a new reference. */
-static int generate(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_config,
-                    struct error *error)
+/* Composes a kubeconfig that has no secret, and that every user of the provider can use. */
+static int compose_for_provider(struct client *client, const json_t *servers, const char *dns_name,
+                                json_t **ret_config, struct error *error)
+{
+    json_auto_t *response = NULL, *access = json_pack("{s:s}", "name", "oidc");
+    if (client_get(client, LOGIN_PATH, &response, error) < 0)
+        return -1;
+    const json_t *settings = json_object_get(response, "settings");
+    const struct login_provider provider = {
+        field_text(settings, "issuerURL"), field_text(settings, "clientID"),
+        field_text(settings, "scopes"), field_text(settings, "caBundle")};
+    if (settings == NULL)
+        return error_set(
+            error, ERROR_NOT_FOUND,
+            "--oidc needs a cluster administrator, and a provider from `shoal access provider`");
+    *ret_config = compose(access, login_plugin_write(&provider), servers, dns_name);
+    return 0;
+}
+
+/* Asks the cluster for a new token, unless `is_for_provider` is set. `ret_config` receives a new
+ * reference. */
+static int generate(struct cli *cli, const struct cli_arguments *arguments, bool is_for_provider,
+                    json_t **ret_config, struct error *error)
 {
     struct client *client = NULL;
     json_auto_t *access = NULL, *servers = NULL;
@@ -119,10 +145,14 @@ static int generate(struct cli *cli, const struct cli_arguments *arguments, json
     if (result == 0 && json_array_size(field_at(servers, "items")) == 0)
         result = error_set(error, ERROR_UNAVAILABLE,
                            "no node serves the Kubernetes API: all run with --api-port none");
+    if (result == 0 && is_for_provider)
+        return compose_for_provider(client, servers, cli_value(arguments, "dns-name"), ret_config,
+                                    error);
     if (result == 0)
         result = get_token(client, cli_value(arguments, "access"), &access, error);
     if (result == 0) {
-        *ret_config = compose(access, servers, cli_value(arguments, "dns-name"));
+        *ret_config = compose(access, json_pack("{s:s}", "token", field_text(access, "token")),
+                              servers, cli_value(arguments, "dns-name"));
         (void)fprintf(cli->io.err,
                       "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
                       field_text(access, "name"), field_text(access, "role"),
@@ -135,13 +165,17 @@ static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments
 {
     struct error error = ERROR_INIT;
     json_auto_t *config = NULL;
-    if (generate(cli, arguments, &config, &error) < 0 ||
+    const bool is_for_provider = cli_flag(arguments, "oidc", false);
+    if (is_for_provider && cli_value(arguments, "access") != NULL)
+        return cli_usage_error(cli, arguments, "--oidc cannot be combined with --access");
+    if (generate(cli, arguments, is_for_provider, &config, &error) < 0 ||
         output_document(cli, config, true, &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }
 
-static const struct cli_option options[] = {OPTION_ACCESS, OPTION_DNS_NAME, {.name = NULL}};
+static const struct cli_option options[] = {
+    OPTION_ACCESS, OPTION_OIDC, OPTION_DNS_NAME, {.name = NULL}};
 
 const struct cli_command command_kubeconfig = {
     .name = "kubeconfig",
@@ -273,7 +307,7 @@ static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
         (void)error_set(&error, ERROR_INVALID, "$HOME is not set; name the file with --into");
     else
         result = has_file ? read_input(cli, cli_operand(arguments, 0), &added, &error)
-                          : generate(cli, arguments, &added, &error);
+                          : generate(cli, arguments, false, &added, &error);
     const struct kubeconfig_change change = {
         .name = name, .added = added, .replace = cli_flag(arguments, "replace", false)};
     if (result == 0)

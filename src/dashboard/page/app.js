@@ -18,7 +18,7 @@ import { Events } from './views/events.js';
 import { GOSSIP_PATH, Gossip } from './views/gossip.js';
 import { Images } from './views/images.js';
 import { Jobs } from './views/jobs.js';
-import { Login, followLoginLink } from './views/login.js';
+import { Login, finishSingleSignOn, followLoginLink } from './views/login.js';
 import { NodeDetails } from './views/node.js';
 import { ObjectDetails } from './views/object.js';
 import { Overview } from './views/overview.js';
@@ -63,6 +63,7 @@ const VIEWS = new Map(Object.entries({
 
 // Selecting another step of the same run stays on the page.
 const pageOf = (hash) => (hash.startsWith('#/run/') ? hash.split('/').slice(0, 4).join('/') : hash);
+finishSingleSignOn();
 followLoginLink();
 const route = signal(location.hash);
 addEventListener('hashchange', () => {

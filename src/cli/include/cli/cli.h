@@ -24,12 +24,21 @@ struct cli_push {
                       struct error *error);
 };
 
+/* A request to a server other than an agent. */
+struct cli_fetch {
+    const char *url;    /* Must be an HTTPS URL. */
+    const char *ca_pem; /* Trusted instead of the host's roots, unless it is "". */
+    const char *form;   /* The body to POST, or NULL for a GET. */
+};
+
 struct cli_program {
     const char *version;
     void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;
     bool (*runs_on_node)(void); /* Whether this user administers an agent on this host. */
+    /* Appends the body of the response, and returns its status or -1. A GET follows redirects. */
+    int (*fetch)(const struct cli_fetch *fetch, struct buf *body, struct error *error);
     /* Implements `shoal image push`, and appends the manifest's digest. */
     int (*image_push)(const struct cli_push *push, struct buf *digest, struct error *error);
     /* Implements `shoal state save --data-dir`: writes the state of a stopped agent to a new file.

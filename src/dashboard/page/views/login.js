@@ -1,8 +1,9 @@
 // The login page, and the links that `shoal dashboard` prints.
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { adoptSession, loginNotice, startSession, token } from '../api.js';
 import { Logo } from '../components.js';
 import { html } from '../known.js';
+import { findProvider, leaveForProvider, returnFromProvider } from '../oidc.js';
 
 const LINK_PREFIX = '#login=';
 
@@ -20,9 +21,13 @@ export async function followLoginLink() {
   }
 }
 
+export const finishSingleSignOn = () => returnFromProvider().then((session) => session && adoptSession(session), ({ message }) => { loginNotice.value = message; });
+
 // The token is not in a password field: many password managers ignore the port, and would offer it to a tenant's page on this host.
 export function Login() {
   const [busy, setBusy] = useState(false);
+  const [provider, setProvider] = useState();
+  useEffect(() => { findProvider().then(setProvider, () => {}); }, []); // Tokens work without it.
   const submit = async (event) => {
     event.preventDefault();
     setBusy(true);
@@ -33,8 +38,9 @@ export function Login() {
   };
   return html`<form class="login panel fields" onSubmit=${submit}><h1 class="brand"><${Logo} />Shoal</h1>
     ${loginNotice.value && html`<p class="error" role="alert">${loginNotice.value}</p>`}
+    ${provider && html`<button type="button" class="primary" onClick=${() => leaveForProvider(provider)}>Use single sign-on</button>`}
     <label>Token<input name="token" required autofocus autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
-    <button class="primary" disabled=${busy}>Log in</button>
+    <button class=${provider ? '' : 'primary'} disabled=${busy}>Log in</button>
     <p class="description">Ask an administrator for a token from <code>shoal access create</code>, or use a ServiceAccount token.${' '}
       On a node, <code>shoal dashboard</code> prints a login link.</p></form>`;
 }

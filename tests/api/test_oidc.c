@@ -1,0 +1,376 @@
+/* Tests the tokens of an OpenID Connect provider, and how its keys are fetched. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "client.h"
+#include "jwt/jwt.h"
+
+#define OIDC         "/shoal/v1/oidc"
+#define ISSUER       "https://id.example/realm"
+#define WHOAMI       "/apis/authentication.k8s.io/v1/selfsubjectreviews"
+#define RBAC         "/apis/rbac.authorization.k8s.io/v1"
+#define HOUR_MS      UINT64_C(3600000)
+#define REDIRECT(to) "HTTP/1.1 301 Moved\r\nLocation: " to "\r\nContent-Length: 0\r\n\r\n"
+
+static struct rig rig;
+static struct response response;
+static struct jwt_key *keys[2];
+static struct buf token;
+static struct {
+    size_t key_index, fetches_count;
+    const char *issuer, *redirect;
+    bool is_down;
+} provider;
+
+/* Parses JSON that has single quotes. */
+static json_t *parse(const char *text)
+{
+    buf_auto_t copy = BUF_INIT;
+    for (; *text != '\0'; text++)
+        buf_append_byte(&copy, (uint8_t)(*text == '\'' ? '"' : *text));
+    json_t *json = json_loads(buf_text(&copy), JSON_ALLOW_NUL, NULL);
+    ck_assert_msg(json != NULL, "%s", buf_text(&copy));
+    return json;
+}
+
+static void as_admin(const char *method, const char *url, json_t *body, int status)
+{
+    char *text = body != NULL ? json_dumps(body, 0) : NULL;
+    response_free(&response);
+    EXPECT(&rig, method, url, text, status, &response);
+    free(text);
+    json_decref(body);
+    rig_turn(&rig, 100);
+}
+
+static void serve(const struct fake_request *request, struct fake_response *reply)
+{
+    if (provider.is_down) {
+        reply->failure = "refused";
+    } else if (strcmp(request->target, "/realm/.well-known/openid-configuration") == 0) {
+        reply->raw = provider.redirect;
+    } else if (strcmp(request->target, "/moved") == 0) {
+        provider.fetches_count++;
+        reply->json =
+            json_pack("{s:s, s:s, s:s, s:s}", "issuer", provider.issuer, "jwks_uri",
+                      "https://keys.example/keys?a=b", "token_endpoint",
+                      "https://token.example:8443/a", "authorization_endpoint", "javascript:a");
+    } else {
+        ck_assert_str_eq(request->target, "/keys?a=b");
+        reply->json = jwt_keys_publish(&(struct jwt_keys){{keys[provider.key_index]}, 1});
+    }
+    reply->delay_ms = 5;
+}
+
+static void configure(const char *changes, int status)
+{
+    json_t *settings =
+        parse("{'issuerURL': '" ISSUER "', 'clientID': 'shoal', 'groupsClaim': 'groups'}");
+    (void)json_object_update_new(settings, parse(changes));
+    as_admin("PUT", OIDC, settings, status);
+}
+
+static void sign(size_t key_index, const char *changes)
+{
+    json_auto_t *claims =
+        parse("{'iss': '" ISSUER "', 'aud': 'shoal', 'sub': 'ann', 'groups': ['dev']}");
+    (void)json_object_set_new(claims, "exp",
+                              json_integer((json_int_t)((rig.now.wall_ms + HOUR_MS) / 1000)));
+    (void)json_object_update_new(claims, parse(changes));
+    buf_clear(&token);
+    jwt_sign(keys[key_index], claims, &token);
+}
+
+static int as_user(const char *method, const char *url)
+{
+    return ask_as(&rig, buf_text(&token), "", method, url,
+                  strcmp(method, "POST") == 0 ? "{}" : NULL, &response);
+}
+
+static void bind_group(const char *url, const char *role, const char *group)
+{
+    as_admin("POST", url,
+             json_pack("{s:{s:s}, s:{s:s, s:s, s:s}, s:[{s:s, s:s}]}", "metadata", "name", role,
+                       "roleRef", "apiGroup", "rbac.authorization.k8s.io", "kind", "ClusterRole",
+                       "name", role, "subjects", "kind", "Group", "name", group),
+             201);
+}
+
+static void setup(void)
+{
+    rig_init(&rig);
+    rig.https.serve = serve;
+    provider = (__typeof__(provider)){.issuer = ISSUER, .redirect = REDIRECT("/moved")};
+    for (uint8_t i = 0; i < 2; i++)
+        keys[i] = jwt_key_derive((uint8_t[JWT_SEED_BYTES]){i});
+    configure("{}", 200);
+    sign(0, "{}");
+}
+
+static void teardown(void)
+{
+    response_free(&response);
+    rig_fini(&rig);
+    buf_fini(&token);
+    jwt_key_free(keys[0]);
+    jwt_key_free(keys[1]);
+}
+
+#define BARE  "{'usernamePrefix': '-'}"
+#define EMAIL "{'usernameClaim': 'email'}"
+
+/* The expected user and groups, or NULL if the token must be rejected. */
+static const struct {
+    const char *settings, *claims, *user;
+} mappings[] = {
+    {"{}", "{}", ISSUER "#ann dev"},
+    {"{'usernamePrefix': 'a:', 'groupsPrefix': 'b:'}", "{'groups': 'one'}", "a:ann b:one"},
+    {BARE, "{'aud': ['other', 'shoal'], 'groups': null, 'exp': 1e300}", "ann"},
+    {BARE, "{'groups': ['system:masters', 'shoal:a', ' b', 'c\\r\\nd', '', 'e, f']}", "ann e, f"},
+    {"{'usernamePrefix': '-', 'groupsPrefix': 'sys'}", "{'groups': ['tem:masters']}", "ann"},
+    {"{'usernamePrefix': '-', 'groupsClaim': ''}", "{'': ['a']}", "ann"},
+    {EMAIL, "{'email': 'a@b', 'email_verified': true}", "a@b dev"},
+    {EMAIL, "{'email': 'a@b'}", "a@b dev"},
+    {EMAIL, "{'email': 'a@b', 'email_verified': false}", NULL},
+    {EMAIL, "{'email': 'a@b', 'email_verified': 'true'}", NULL},
+    {EMAIL, "{}", NULL},
+    {"{'requiredClaims': {'hd': 'a'}}", "{'hd': 'a'}", ISSUER "#ann dev"},
+    {"{'requiredClaims': {'hd': 'a'}}", "{'hd': 'b'}", NULL},
+    {"{'requiredClaims': {'hd': 'a'}}", "{}", NULL},
+    {BARE, "{'sub': 'system:serviceaccount:default:default'}", NULL},
+    {BARE, "{'sub': 'shoal:namespace:a:b'}", NULL},
+    {BARE, "{'sub': 'root'}", NULL},
+    {BARE, "{'sub': ' root'}", NULL},
+    {BARE, "{'sub': 'a\\u0000b'}", NULL},
+    {"{'usernamePrefix': 'sys'}", "{'sub': 'tem:a'}", NULL},
+    {"{}", "{'iss': '" ISSUER "/'}", NULL},
+    {"{}", "{'aud': 'other'}", NULL},
+    {"{}", "{'aud': []}", NULL},
+    {"{}", "{'exp': 1}", NULL},
+    {"{}", "{'exp': null}", NULL},
+    {"{}", "{'nbf': 4000000000}", NULL},
+    {"{}", "{'sub': 1}", NULL},
+    {"{}", "{'groups': [1]}", NULL},
+};
+
+START_TEST(claims_are_mapped_to_a_user)
+{
+    buf_auto_t user = BUF_INIT;
+    configure(mappings[_i].settings, 200);
+    sign(0, mappings[_i].claims);
+    ck_assert_int_eq(as_user("POST", WHOAMI), mappings[_i].user != NULL ? 201 : 401);
+    const json_t *groups = json_object_get(
+        json_object_get(json_object_get(response.json, "status"), "userInfo"), "groups");
+    buf_append_text(&user, at(&response, "status.userInfo.username"));
+    for (size_t i = 1; i + 1 < json_array_size(groups);
+         i++) /* Without those that all users have. */
+        buf_printf(&user, " %s", json_string_value(json_array_get(groups, i)));
+    ck_assert_str_eq(buf_text(&user), mappings[_i].user != NULL ? mappings[_i].user : "");
+}
+END_TEST
+
+START_TEST(too_many_groups_are_rejected)
+{
+    for (int count = 127; count <= 128; count++) {
+        buf_auto_t claims = BUF_INIT;
+        for (int i = 0; i < count; i++)
+            buf_printf(&claims, "%s'%d'", i == 0 ? "{'groups': [" : ",", i);
+        buf_append_text(&claims, "]}");
+        sign(0, buf_text(&claims));
+        ck_assert_int_eq(as_user("GET", PODS), count == 127 ? 403 : 401);
+    }
+    ck_assert_ptr_nonnull(strstr(response.text, "128 groups"));
+}
+END_TEST
+
+START_TEST(groups_get_their_roles_from_bindings)
+{
+    ck_assert_int_eq(as_user("GET", PODS), 403);
+    bind_group(RBAC "/namespaces/default/rolebindings", "view", "dev");
+    ck_assert_int_eq(as_user("GET", PODS), 200);
+    ck_assert_int_eq(as_user("GET", "/api/v1/namespaces/kube-system/pods"), 403);
+    ck_assert_int_eq(as_user("DELETE", OIDC), 403);
+    bind_group(RBAC "/clusterrolebindings", "cluster-admin", "ops");
+    sign(0, "{'groups': ['ops']}");
+    ck_assert_int_eq(as_user("GET", "/shoal/v1/access"), 200);
+}
+END_TEST
+
+START_TEST(a_peer_passes_the_groups_on)
+{
+    struct rig_connection connection;
+    bind_group(RBAC "/namespaces/default/rolebindings", "view", "a, b");
+    rig_connect_as(&rig, &connection, RIG_PEER);
+    put_request(&connection, "GET", PODS, "Shoal-User: none * ann\r\nShoal-Groups: c,a%2C%20b\r\n",
+                "");
+    rig_turn(&rig, 10);
+    response_free(&response);
+    take_response(&connection, &response);
+    ck_assert_int_eq(response.status, 200);
+    rig_hang_up(&connection);
+    ck_assert_int_eq(
+        ask_as(&rig, buf_text(&token), "Shoal-Groups: a%2C%20b\r\n", "GET", PODS, NULL, &response),
+        403);
+}
+END_TEST
+
+static bool review_allows(const char *groups)
+{
+    json_t *review = parse("{'spec': {'user': 'ann', 'resourceAttributes': {'verb': 'list', "
+                           "'resource': 'pods', 'namespace': 'default'}}}");
+    (void)json_object_set_new(json_object_get(review, "spec"), "groups", parse(groups));
+    as_admin("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", review, 201);
+    return json_is_true(json_object_get(json_object_get(response.json, "status"), "allowed"));
+}
+
+START_TEST(a_user_does_not_get_the_role_of_a_credential_with_the_same_name)
+{
+    configure(BARE, 200);
+    as_admin("POST", "/shoal/v1/access", parse("{'name': 'ann', 'role': 'admin'}"), 200);
+    bind_group(RBAC "/namespaces/default/rolebindings", "view", "ops");
+    ck_assert_int_eq(as_user("GET", PODS), 403);
+    ck_assert(review_allows("[]"));
+    ck_assert(!review_allows("['shoal:oidc', 'dev']"));
+    ck_assert(review_allows("['shoal:oidc', 'ops']"));
+}
+END_TEST
+
+START_TEST(an_unknown_key_causes_one_fetch)
+{
+    rig_skip(&rig, 10000);
+    provider.key_index = 1;
+    sign(1, "{}");
+    ck_assert_int_eq(as_user("POST", WHOAMI), 503);
+    ck_assert_ptr_nonnull(strstr(response.head, "Retry-After"));
+    rig_turn(&rig, 100);
+    ck_assert_int_eq(as_user("POST", WHOAMI), 201);
+    sign(0, "{}");
+    for (int i = 0; i < 9; i++, rig_skip(&rig, 1000))
+        ck_assert_int_eq(as_user("POST", WHOAMI), 401);
+    ck_assert_uint_eq(provider.fetches_count, 2);
+}
+END_TEST
+
+START_TEST(keys_outlast_an_outage_but_not_their_withdrawal)
+{
+    struct rig_connection watch;
+    buf_auto_t header = BUF_INIT;
+    bind_group(RBAC "/namespaces/default/rolebindings", "view", "dev");
+    provider.is_down = true;
+    rig_skip(&rig, HOUR_MS / 6 - 1000);
+    rig_turn(&rig, 1100);
+    ck_assert_int_eq(as_user("GET", PODS), 200);
+    as_admin("GET", OIDC, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(at(&response, "error"), "refused"));
+    buf_printf(&header, "Authorization: Bearer %s\r\n", buf_text(&token));
+    rig_connect_as(&rig, &watch, RIG_GUARDED);
+    put_request(&watch, "GET", PODS "?watch=true", buf_text(&header), "");
+    rig_turn(&rig, 10);
+    ck_assert(!watch.close_asked && !watch.aborted);
+    provider.is_down = false;
+    provider.key_index = 1;
+    rig_skip(&rig, 9000);
+    rig_turn(&rig, 2000);
+    ck_assert(watch.close_asked || watch.aborted);
+    ck_assert_int_eq(as_user("GET", PODS), 401);
+    rig_hang_up(&watch);
+}
+END_TEST
+
+START_TEST(a_session_ends_with_the_provider)
+{
+    ck_assert_int_eq(as_user("POST", "/shoal/v1/session"), 200);
+    buf_clear(&token);
+    buf_append_text(&token, at(&response, "token"));
+    ck_assert_int_eq(as_user("POST", WHOAMI), 201);
+    ck_assert_ptr_nonnull(strstr(response.text, "\"dev\""));
+    as_admin("DELETE", OIDC, NULL, 200);
+    ck_assert_int_eq(as_user("POST", WHOAMI), 401);
+}
+END_TEST
+
+START_TEST(the_metadata_is_not_trusted)
+{
+    ck_assert_int_eq(ask_as(&rig, NULL, "", "GET", OIDC, NULL, &response), 200);
+    ck_assert_str_eq(at(&response, "login.clientID"), "shoal");
+    ck_assert(strstr(response.text, "javascript") == NULL &&
+              strstr(response.text, "settings") == NULL);
+    ck_assert_int_eq(ask_as(&rig, NULL, "", "GET", "/dashboard", NULL, &response), 200);
+    ck_assert_ptr_nonnull(
+        strstr(response.head, "connect-src 'self' https://token.example:8443\r\n"));
+    as_admin("DELETE", OIDC, NULL, 200);
+    provider.issuer = "https://other.example";
+    configure("{}", 200);
+    ck_assert_int_eq(as_user("POST", WHOAMI), 401);
+}
+END_TEST
+
+START_TEST(redirects_are_limited_and_need_https)
+{
+    provider.redirect = _i == 0 ? REDIRECT("http://id.example/moved")
+                                : REDIRECT(ISSUER "/.well-known/openid-configuration");
+    configure("{}", 200);
+    as_admin("GET", OIDC, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(at(&response, "error"), "status 301"));
+}
+END_TEST
+
+static const char *const invalid[] = {"{'issuerURL': 'http://id.example'}",
+                                      "{'issuerURL': 'https://a@id.example'}",
+                                      "{'issuerURL': 'https://id.example/?a'}",
+                                      "{'clientID': ''}",
+                                      "{'groupsPrefix': 'system:'}",
+                                      "{'requiredClaims': {'a': 1}}",
+                                      "{'caBundle': '?'}",
+                                      "{'typo': ''}"};
+
+START_TEST(invalid_settings_are_rejected)
+{
+    configure(invalid[_i], 422);
+}
+END_TEST
+
+START_TEST(a_provider_waits_until_all_nodes_are_upgraded)
+{
+    buf_auto_t payload = BUF_INIT;
+    const struct wire_member old = {.node = 0x77,
+                                    .generation = 1,
+                                    .name = {(const uint8_t *)"old", 3},
+                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                                    .schema = 12};
+    wire_put_member(&payload, &old);
+    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
+    configure("{}", 422);
+    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api/oidc");
+    TCase *tcase = tcase_create("oidc");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, claims_are_mapped_to_a_user, 0,
+                        sizeof(mappings) / sizeof(mappings[0]));
+    tcase_add_test(tcase, too_many_groups_are_rejected);
+    tcase_add_test(tcase, groups_get_their_roles_from_bindings);
+    tcase_add_test(tcase, a_peer_passes_the_groups_on);
+    tcase_add_test(tcase, a_user_does_not_get_the_role_of_a_credential_with_the_same_name);
+    tcase_add_test(tcase, an_unknown_key_causes_one_fetch);
+    tcase_add_test(tcase, keys_outlast_an_outage_but_not_their_withdrawal);
+    tcase_add_test(tcase, a_session_ends_with_the_provider);
+    tcase_add_test(tcase, the_metadata_is_not_trusted);
+    tcase_add_loop_test(tcase, redirects_are_limited_and_need_https, 0, 2);
+    tcase_add_loop_test(tcase, invalid_settings_are_rejected, 0,
+                        sizeof(invalid) / sizeof(invalid[0]));
+    tcase_add_test(tcase, a_provider_waits_until_all_nodes_are_upgraded);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
