@@ -208,7 +208,7 @@ case_a_build_step_cannot_use_devices_in_its_mounts() {
     given_cluster
     _given_tenants red
     _build red 'RUN --mount=type=cache,target=/cache --mount=target=/bind,rw \
-        for d in /cache /bind; do mknod $d/null c 1 3 && ! cat $d/null || exit 9; done'
+        for d in /cache /bind; do touch $d/file && ! { mknod $d/null c 1 3 && cat $d/null; } || exit 9; done'
     _remove_tenants red
 }
 

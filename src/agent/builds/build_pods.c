@@ -31,7 +31,7 @@ static bool is_build_pod(const struct model_pod *spec)
 {
     const struct model_container *container = &spec->containers[0];
     return spec->containers_count == 1 && spec->init_containers_count == 0 &&
-           strcmp(container->image, MODEL_BUILD_IMAGE) == 0 && !spec->user_namespace &&
+           strcmp(container->image, MODEL_BUILD_IMAGE) == 0 &&
            container->security.seccomp_profile[0] == '\0';
 }
 
@@ -49,7 +49,7 @@ struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16]
     if (podspec == NULL || !is_build_pod(&podspec->spec))
         (void)error_set(error, ERROR_INVALID,
                         "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
-                        ", and without hostUsers or a Localhost seccomp profile");
+                        ", and without a Localhost seccomp profile");
     else if (cluster_wide &&
              strcmp(podspec->spec.namespace_name, MODEL_BUILD_CLUSTER_NAMESPACE) != 0)
         (void)error_set(

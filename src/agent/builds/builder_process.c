@@ -11,10 +11,12 @@
 #include "base/json_text.h"
 #include "build/builder.h"
 #include "builds_internal.h"
+#include "image/user_overlay.h"
 #include "images/fetch.h"
 #include "images/image_scope.h"
 #include "images/namespace_images.h"
 #include "jobs.h"
+#include "os/file.h"
 #include "podspec/pod_table.h"
 #include "runtime/join.h"
 
@@ -34,11 +36,12 @@ static json_t *setup_of(const struct agent_build *build, const struct runtime_jo
     json_t *setup = builder_setup(join, build->namespace_name);
     (void)json_object_update_new(
         setup,
-        json_pack("{s:s+, s:b, s:b, s:o, s:b}", "images", build->agent->options->data_dir,
+        json_pack("{s:s+, s:b, s:b, s:o, s:b, s:b}", "images", build->agent->options->data_dir,
                   "/images", "nonRoot", (int)security->run_as_non_root, "noNewPrivileges",
                   (int)security->no_new_privileges, "dropCapabilities",
                   array_of(security->capabilities_drop.items, security->capabilities_drop.count),
-                  "noCache", (int)build->excludes_tenants));
+                  "noCache", (int)build->excludes_tenants, "needsUserNamespace",
+                  (int)build->podspec->spec.user_namespace));
     return setup;
 }
 
@@ -196,6 +199,23 @@ static uint64_t unpacked_bytes_max(const struct agent_build *build)
     return limit_bytes > 0 && limit_bytes < UNPACKED_BYTES_MAX ? limit_bytes : UNPACKED_BYTES_MAX;
 }
 
+/* The builder controls the scratch directory, so any name in it may be a link or a FIFO. */
+static int open_result(const struct agent_build *build, struct error *error)
+{
+    struct stat status;
+    fd_auto_t work_fd =
+        openat(build->scratch_fd, BUILDER_WORK, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = work_fd < 0
+                 ? -1
+                 : openat(work_fd, BUILDER_ARCHIVE, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return error_set_errno(error, errno, "cannot open the built image");
+    if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode))
+        return fd;
+    fd_close(fd);
+    return error_set(error, ERROR_INVALID, "the built image is not a regular file");
+}
+
 static json_t *load(struct agent_build *build, struct error *error)
 {
     const struct image_load_options options = {.limits.unpacked_bytes_max =
@@ -203,12 +223,9 @@ static json_t *load(struct agent_build *build, struct error *error)
                                                .namespace_name = build->namespace_name,
                                                .is_trusted = true};
     struct result result = {.build = build};
-    int fd = openat(build->scratch_fd, BUILDER_WORK "/" BUILDER_ARCHIVE,
-                    O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0) {
-        (void)error_set_errno(error, errno, "cannot open the built image");
+    int fd = open_result(build, error);
+    if (fd < 0)
         return NULL;
-    }
     int verdict =
         image_store_load_fd(build->agent->image_store, fd, &options, &result.loaded, error);
     (void)close(fd);
@@ -222,15 +239,26 @@ static json_t *load(struct agent_build *build, struct error *error)
     return error->code == ERROR_NONE ? json_object() : NULL;
 }
 
+static json_t *reply_to(struct agent_build *build, const json_t *request, struct error *error)
+{
+    const json_t *name = json_object_get(request, "resolve");
+    const json_t *layer = json_object_get(request, "layer");
+    if (name != NULL)
+        return resolve(build, json_text(name), error);
+    if (layer == NULL)
+        return load(build, error);
+    return image_store_mark_for_users(build->agent->image_store, json_text(layer), error) < 0
+               ? NULL
+               : json_object();
+}
+
 void builder_process_serve(void *context)
 {
     struct agent_build *build = context;
     json_t *request = NULL;
     while ((request = builder_receive(build->builder.control_fd, &build->builder_error)) != NULL) {
         struct error error = ERROR_INIT;
-        const json_t *name = json_object_get(request, "resolve");
-        json_t *reply =
-            name != NULL ? resolve(build, json_text(name), &error) : load(build, &error);
+        json_t *reply = reply_to(build, request, &error);
         if (reply != NULL)
             builder_send(build->builder.control_fd, reply);
         else

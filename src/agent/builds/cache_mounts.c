@@ -52,13 +52,15 @@ void cache_mounts_lend(struct agent_build *build)
 void cache_mounts_return(const struct agent_build *build)
 {
     struct dirtree_size size = {.bytes = 0};
-    int work_fd = openat(build->scratch_fd, BUILDER_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    /* The builder may have replaced either directory with a link. */
+    int work_fd =
+        openat(build->scratch_fd, BUILDER_WORK, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (work_fd < 0)
         return;
     dirtree_measure(work_fd, "cache", MEASURE_MS_MAX, &size);
     if (!size.is_incomplete && size.bytes <= CACHE_BYTES_MAX &&
         renameat(work_fd, "cache", AT_FDCWD, build->cache_dir) == 0)
-        (void)utimensat(AT_FDCWD, build->cache_dir, NULL, 0);
+        (void)utimensat(AT_FDCWD, build->cache_dir, NULL, AT_SYMLINK_NOFOLLOW);
     (void)close(work_fd);
 }
 

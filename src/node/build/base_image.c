@@ -52,6 +52,9 @@ static int find(struct build *build, struct base *base, struct error *error)
          (base->manifest = base_read_document(store, base->image->manifest_digest, error)) == NULL))
         result = -1;
     image_store_close(store);
+    for (size_t i = 0; result == 0 && i < base->image->lowerdirs.count; i++)
+        result = build->options->use_layer(build->options->context, base->image->lowerdirs.items[i],
+                                           error);
     return result;
 }
 

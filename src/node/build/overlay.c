@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "build_internal.h"
+#include "os/user_namespace.h"
 #include "runtime/root.h"
 
 #define MOUNTED_MAX 132 /* RUNTIME_LAYERS_MAX plus the directories added here. */
@@ -53,8 +54,9 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
     else if (result == 0 && directories->count == 0)
         result = error_set(error, ERROR_NOT_FOUND, "the build stage has no layers");
     /* Disable the overlayfs features that store data in extended attributes, because packing the
-     * layer would lose that data. */
-    buf_append_text(&options.text, ",redirect_dir=off,metacopy=off");
+     * layer would lose that data. "userxattr" implies that. */
+    buf_append_text(&options.text,
+                    in_user_namespace() ? ",userxattr" : ",redirect_dir=off,metacopy=off");
     if (result == 0 &&
         mount("overlay", target, "overlay", MS_NODEV | MS_NOSUID, buf_text(&options.text)) < 0)
         result = error_set_errno(error, errno, "cannot mount the image's layers");

@@ -129,7 +129,7 @@ int runner_new(struct build *build, struct runner **ret_runner, struct error *er
         .loop = &runner->loop,
         .data_dir = buf_text(&data_dir),
         .run_dir = buf_text(&data_dir),
-        .cgroup_parent = build->options->confinement.cgroup_parent,
+        .without_cgroups = true,
         .node_name = "build",
         .keep_layer = keep_layer,
         .keep_layer_user = runner,
@@ -291,8 +291,6 @@ static int step_result(const struct runner *runner, struct error *error)
         return error_set_errno(error, runner->keep_errnum, "cannot save the step's layer");
     if (last->exit_code == 0)
         return 0;
-    if (strcmp(last->reason, "OOMKilled") == 0)
-        return error_set(error, ERROR_LIMIT, "the RUN command ran out of memory");
     if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
         return error_set(error, ERROR_INVALID, "%s", last->message);
     /* Report a full disk here, because the step could not have written its own error message. */

@@ -121,7 +121,8 @@ static bool take_cached(const struct build *build, struct stage *stage, const ch
         return false;
     (void)snprintf(directory, sizeof(directory), "%s/layers/%s/fs", build->images_dir,
                    cached->diff_id + strlen("sha256:"));
-    if (access(directory, F_OK) < 0)
+    if (access(directory, F_OK) < 0 ||
+        build->options->use_layer(build->options->context, directory, &ERROR_INIT) < 0)
         return false;
     tree_add_layer(&stage->tree, directory, cached->layer, cached->diff_id,
                    json_incref(cached->history));

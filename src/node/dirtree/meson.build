@@ -1,5 +1,6 @@
 dirtree_inc = include_directories('include')
 dirtree_lib = static_library('dirtree', files(
+    'attribute.c',
     'compact.c',
     'contents.c',
     'delta.c',

@@ -118,6 +118,7 @@ static void run_open(struct worker_job *worker_job)
                                          .pids_count = job->config->pods_pids_max};
     const char *parent = job->config->cgroup_parent ? job->config->cgroup_parent : "shoal";
     job->failed = groups_init(&runtime->groups, parent, &limits, &job->error) < 0;
+    runtime->groups.is_open = job->config->without_cgroups; /* With no hierarchies. */
     runtime->follows_reboot = !shim_link_was_used(runtime->run_dir);
     if (job->failed || (runtime->follows_reboot && !groups_exist(&runtime->groups)))
         return;

@@ -13,6 +13,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
+#include "os/user_namespace.h"
 #include "sandbox.h"
 #include "tar/tarball.h"
 
@@ -42,13 +43,30 @@ static int resolve(void *context, const char *image, char ret_digest[static IMAG
     return 0;
 }
 
+/* Takes ownership of `message`. */
+static int call_agent(json_t *message, struct error *error)
+{
+    builder_send(BUILDER_FD_CONTROL, message);
+    json_auto_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
+    return reply != NULL ? 0 : -1;
+}
+
+static int use_layer(void *context, const char *directory, struct error *error)
+{
+    char hex[64 + 1];
+    (void)context;
+    /* The directory of an image without layers has no digest. */
+    if (!in_user_namespace() ||
+        sscanf(directory, SANDBOX_DATA_DIR "/images/layers/%64[0-9a-f]", hex) != 1 ||
+        strlen(hex) < sizeof(hex) - 1)
+        return 0;
+    return call_agent(json_pack("{s:s+}", "layer", "sha256:", hex), error);
+}
+
 static int load(void *context, struct error *error)
 {
     (void)context;
-    builder_send(BUILDER_FD_CONTROL, json_pack("{s:b}", "load", 1));
-    json_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
-    json_decref(reply);
-    return reply != NULL ? 0 : -1;
+    return call_agent(json_pack("{s:b}", "load", 1), error);
 }
 
 /* ---- The client's input */
@@ -121,14 +139,13 @@ static const char **strings_of(const json_t *array)
     return strings;
 }
 
-static int build(const json_t *setup, json_t *request, struct error *error)
+static int build(const json_t *setup, json_t *request, const struct error *why_root,
+                 struct error *error)
 {
     const json_t *tags = json_object_get(request, "tags");
     const json_t *dropped = json_object_get(setup, "dropCapabilities");
     MEM_AUTO const char **tag_names = strings_of(tags), **dropped_names = strings_of(dropped);
     const char *target = field_text(request, "target");
-    buf_auto_t cgroup = BUF_INIT;
-    buf_printf(&cgroup, "%s/steps", field_text(setup, "cgroup"));
     choose_proxies(json_object_get(request, "arguments"), setup);
     const struct build_options options = {
         .context_dir = CONTEXT_DIR,
@@ -146,8 +163,7 @@ static int build(const json_t *setup, json_t *request, struct error *error)
                          json_is_true(json_object_get(setup, "noCache")),
         .quiet = json_is_true(json_object_get(request, "quiet")),
         .namespace_name = field_text(setup, "namespace"),
-        .confinement = {.cgroup_parent = buf_text(&cgroup),
-                        .must_not_be_root = json_is_true(json_object_get(setup, "nonRoot")),
+        .confinement = {.must_not_be_root = json_is_true(json_object_get(setup, "nonRoot")),
                         .no_new_privs = json_is_true(json_object_get(setup, "noNewPrivileges")),
                         .caps_drop = dropped_names,
                         .caps_drop_count = json_array_size(dropped)},
@@ -155,8 +171,12 @@ static int build(const json_t *setup, json_t *request, struct error *error)
         .out = stdout,
         .context = request,
         .resolve = resolve,
+        .use_layer = use_layer,
         .load = load,
     };
+    if (why_root->code != ERROR_NONE && !options.quiet)
+        (void)dprintf(STDOUT_FILENO, "warning: the builder runs as the node's root: %s\n",
+                      why_root->message);
     return build_image(&options, error);
 }
 
@@ -168,17 +188,17 @@ bool builder_wanted(int argc, char **argv)
 
 int builder_main(void)
 {
-    struct error error = ERROR_INIT;
+    struct error error = ERROR_INIT, why_root = ERROR_INIT;
     json_auto_t *request = NULL;
     (void)signal(SIGPIPE, SIG_IGN);
     json_auto_t *setup = builder_receive(BUILDER_FD_CONTROL, &error);
     /* Nothing from the client is read before the process is confined. */
-    bool built = setup != NULL && builder_sandbox_enter(setup, &error) == 0;
+    bool built = setup != NULL && builder_sandbox_enter(setup, &why_root, &error) == 0;
     if (built && json_object_get(setup, "source") != NULL)
         built = builder_fetch(setup, &error) == 0;
     else if (built)
         built = (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
-                build(setup, request, &error) == 0;
+                build(setup, request, &why_root, &error) == 0;
     (void)fflush(stdout);
     if (!built)
         builder_send_error(BUILDER_FD_CONTROL, &error);

@@ -46,8 +46,9 @@ json_t *builder_receive(int fd, struct error *error)
     if (json_is_object(message) && failure == NULL)
         return message;
     json_int_t code = json_integer_value(json_object_get(message, "code"));
-    (void)error_set(error, code > ERROR_NONE ? (enum error_code)code : ERROR_INVALID, "%s",
-                    failure != NULL ? json_text(failure) : "an image name is not valid");
+    (void)error_set(
+        error, code > ERROR_NONE && code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_INVALID,
+        "%s", failure != NULL ? json_text(failure) : "an image name is not valid");
     json_decref(message);
     return NULL;
 }

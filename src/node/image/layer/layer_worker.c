@@ -39,7 +39,7 @@ struct layer_totals {
 static int mark_opaque(int root_fd, const char *path, struct error *error)
 {
     fd_auto_t fd = files_open_beneath(root_fd, path, O_RDONLY | O_DIRECTORY, 0);
-    if (fd >= 0 && fsetxattr(fd, "trusted.overlay.opaque", "y", 1, 0) == 0)
+    if (fd >= 0 && fsetxattr(fd, rootfs_opaque_attribute(), "y", 1, 0) == 0)
         return 0;
     if (errno == ENOTSUP)
         return error_set(error, ERROR_UNSUPPORTED,

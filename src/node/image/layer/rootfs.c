@@ -12,6 +12,7 @@
 
 #include "base/memory_auto.h"
 #include "files.h"
+#include "os/user_namespace.h"
 
 /* Maximum links per path, as in the kernel (path_resolution(7)). */
 #define SYMLINKS_MAX 40
@@ -26,10 +27,15 @@ struct walk {
 
 enum found { FOUND_NOTHING, FOUND_DIRECTORY, FOUND_OTHER };
 
+const char *rootfs_opaque_attribute(void)
+{
+    return in_user_namespace() ? ROOTFS_USER_OPAQUE : ROOTFS_OPAQUE;
+}
+
 bool rootfs_is_opaque(int dir_fd)
 {
     char value = 0;
-    return fgetxattr(dir_fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
+    return fgetxattr(dir_fd, rootfs_opaque_attribute(), &value, 1) == 1 && value == 'y';
 }
 
 /* Looks up `path` in one layer. A whiteout is FOUND_OTHER with `*ret_mode` 0. */

@@ -12,6 +12,12 @@
 #include "base/error.h"
 #include "image/image.h"
 
+/* The attributes that mark an opaque directory, for overlayfs without and with "userxattr". */
+#define ROOTFS_OPAQUE      "trusted.overlay.opaque"
+#define ROOTFS_USER_OPAQUE "user.overlay.opaque"
+/* Returns the one that this process can use. */
+const char *rootfs_opaque_attribute(void);
+
 /* Reads the file at `path`, which is absolute within the image. Fails with ERROR_NOT_FOUND,
  * ERROR_INVALID if it is not a regular file, or ERROR_LIMIT above `size_bytes_max`. */
 int rootfs_read(const struct image *image, const char *path, size_t size_bytes_max,

@@ -5,16 +5,21 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
+#include "dirtree/attribute.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "format/json.h"
 #include "image/digest.h"
+#include "image/user_overlay.h"
 #include "layer/rootfs.h"
 
 /* The file next to layer.json that stores `layer_directories.implied`. */
 #define IMPLIED_FILE      "implied"
 #define IMPLIED_BYTES_MAX LAYER_DIRECTORIES_BYTES_MAX
+/* An attribute of the directory that holds layer.json, set by image_store_mark_for_users(). */
+#define MARKED_FOR_USERS "user.shoal.userxattr"
 
 int store_layer_info(const struct image_store *store, const char *diff_id,
                      struct layer_info *ret_info, struct error *error)
@@ -141,5 +146,19 @@ int unpacked_publish(struct image_store *store, int parent_fd, const char *name,
     if (dirtree_remove(store->layers_fd, hex) < 0 ||
         renameat(parent_fd, name, store->layers_fd, hex) < 0)
         return error_set_errno(error, errno, "cannot store layer %s", layer);
+    return 0;
+}
+
+int image_store_mark_for_users(struct image_store *store, const char *digest, struct error *error)
+{
+    if (!image_digest_is_valid(digest))
+        return error_set(error, ERROR_INVALID, "a layer's name is not a digest");
+    fd_auto_t layer_fd =
+        files_open_beneath(store->layers_fd, digest_hex(digest), O_RDONLY | O_DIRECTORY, 0);
+    if (layer_fd >= 0 && fgetxattr(layer_fd, MARKED_FOR_USERS, NULL, 0) >= 0)
+        return 0;
+    if (layer_fd < 0 || dirtree_alias_attribute(layer_fd, ROOTFS_OPAQUE, ROOTFS_USER_OPAQUE) < 0 ||
+        fsetxattr(layer_fd, MARKED_FOR_USERS, "y", 1, 0) < 0)
+        return error_set_errno(error, errno, "cannot prepare layer %s for the build", digest);
     return 0;
 }

@@ -16,6 +16,7 @@
 #include "hooks.h"
 #include "mount_tree.h"
 #include "os/file.h"
+#include "os/user_namespace.h"
 #include "propagation.h"
 #include "runtime/root.h"
 #include "setup.h"
@@ -161,7 +162,11 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
 {
     if (setup_open_binds(launch, RUNTIME_PROPAGATION_NODE, -1, binds, failure) < 0)
         return -1;
-    if (setns(pidfd, CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET) < 0)
+    /* In a user namespace, the host network belongs to another. It cannot be entered, but this
+     * process is in it already. */
+    const int namespaces = CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS;
+    if (setns(pidfd, namespaces | CLONE_NEWNET) < 0 &&
+        (errno != EPERM || !in_user_namespace() || setns(pidfd, namespaces) < 0))
         return step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the pod's namespaces");
     if (setup_open_binds(launch, RUNTIME_PROPAGATION_POD, -1, binds, failure) < 0)
         return -1;

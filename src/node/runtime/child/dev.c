@@ -13,6 +13,8 @@
 #include <sys/sysmacros.h>
 
 #include "mount_tree.h"
+#include "os/file.h"
+#include "os/user_namespace.h"
 #include "runtime/root.h"
 #include "setup.h"
 
@@ -123,8 +125,8 @@ static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failu
         const struct runtime_device *node = nodes->items[i];
         const char *name = name_in(dev_fd, node);
         /* readdir(3) reports the mount point's type, by which NVIDIA's hooks find devices. */
-        if (mknodat(dev_fd, name, node->block ? S_IFBLK : S_IFCHR,
-                    makedev(node->major, node->minor)) < 0)
+        const mode_t type = in_user_namespace() ? S_IFREG : node->block ? S_IFBLK : S_IFCHR;
+        if (mknodat(dev_fd, name, type, makedev(node->major, node->minor)) < 0)
             return step_fail(failure, STEP_DEV, errno, "%s", nodes->items[i]->path);
         int fd = openat(dev_fd, name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
         if (fd < 0 || tree_attach(nodes->tree_fds[i], fd, 0) < 0)
@@ -135,19 +137,31 @@ static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failu
     return 0;
 }
 
+/* Fills `nodes->tree_fds`. A user namespace cannot create devices, and takes those of its /dev. */
+static int obtain_nodes(const struct launch_container *launch, int root_fd, struct nodes *nodes,
+                        struct step_failure *failure)
+{
+    char text[FD_PATH_BYTES_MAX];
+    if (in_user_namespace()) {
+        fd_auto_t dev_fd = open("/dev", O_PATH | O_DIRECTORY | O_CLOEXEC);
+        return copy_nodes(dev_fd, nodes, failure);
+    }
+    fd_auto_t first_fd = mount_dev(root_fd, 0, failure);
+    if (first_fd < 0 || create_nodes(first_fd, nodes, launch->users_base, failure) < 0 ||
+        copy_nodes(first_fd, nodes, failure) < 0)
+        return -1;
+    if (umount2(fd_path(first_fd, text), MNT_DETACH) < 0)
+        return step_fail(failure, STEP_DEV, errno, "cannot unmount the temporary /dev");
+    return 0;
+}
+
 static int create_safe_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
                              struct step_failure *failure)
 {
     struct nodes nodes;
-    char text[FD_PATH_BYTES_MAX];
     list_nodes(&launch->container, &nodes);
-    int first_fd = mount_dev(root_fd, 0, failure);
-    if (first_fd < 0 || create_nodes(first_fd, &nodes, launch->users_base, failure) < 0 ||
-        copy_nodes(first_fd, &nodes, failure) < 0)
+    if (obtain_nodes(launch, root_fd, &nodes, failure) < 0)
         return -1;
-    if (umount2(fd_path(first_fd, text), MNT_DETACH) < 0)
-        return step_fail(failure, STEP_DEV, errno, "cannot unmount the temporary /dev");
-    close(first_fd);
     *ret_dev_fd = mount_dev(root_fd, MS_NODEV, failure);
     return *ret_dev_fd < 0 ? -1 : attach_nodes(*ret_dev_fd, &nodes, failure);
 }

@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 
 #include "mount_tree.h"
+#include "os/user_namespace.h"
 #include "runtime/root.h"
 #include "setup.h"
 
@@ -28,6 +29,12 @@ static int mount_on(int root_fd, const char *path, const char *type, unsigned lo
         step_fail(failure, step, errno, "cannot mount %s on %s", type, path);
     close(fd);
     return result;
+}
+
+/* Gives the container the runtime's own mounts at `path`, with their flags. */
+static int inherit(int root_fd, const char *path, struct step_failure *failure)
+{
+    return mount_on(root_fd, path, path, MS_BIND | MS_REC, NULL, STEP_SYS, failure);
 }
 
 int setup_proc(int root_fd, struct step_failure *failure)
@@ -83,8 +90,12 @@ static int setup_cgroup_v1(const struct launch_container *launch, int root_fd, u
 int setup_sys(const struct launch_container *launch, int root_fd, struct step_failure *failure)
 {
     unsigned long flags = KERNEL_FS_FLAGS | (launch->container.privileged ? 0 : MS_RDONLY);
+    /* A user namespace can mount sysfs only for a network of its own. */
     if (mount_on(root_fd, "/sys", "sysfs", flags, NULL, STEP_SYS, failure) < 0)
-        return -1;
+        return failure->errnum == EPERM && in_user_namespace() ? inherit(root_fd, "/sys", failure)
+                                                               : -1;
+    if (launch->cgroups.unified == NULL && launch->cgroups.v1_count == 0)
+        return inherit(root_fd, "/sys/fs/cgroup", failure);
     if (launch->cgroup_v2)
         return mount_on(root_fd, "/sys/fs/cgroup", "cgroup2", flags, NULL, STEP_SYS, failure);
     return setup_cgroup_v1(launch, root_fd, flags, failure);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "mount_tree.h"
+#include "os/user_namespace.h"
 #include "runtime/root.h"
 #include "user_namespace.h"
 
@@ -48,7 +49,7 @@ int layers_open(struct layers *ret_layers, const char *const *paths, size_t coun
 void layers_append_option(const struct layers *layers, struct buf *options)
 {
     char path[FD_PATH_BYTES_MAX];
-    buf_append_text(options, "lowerdir=");
+    buf_append_text(options, in_user_namespace() ? "userxattr,lowerdir=" : "lowerdir=");
     for (size_t i = 0; i < layers->count; i++)
         buf_printf(options, "%s%s", i > 0 ? ":" : "", fd_path(layers->fds[i], path));
 }

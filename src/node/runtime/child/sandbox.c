@@ -101,7 +101,8 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
         return -1;
     int users_fd = -1;
     if (launch->users_base != 0) {
-        users_fd = users_create(launch->users_base, CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS);
+        users_fd = users_create(launch->users_base, RUNTIME_USERS_COUNT,
+                                CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS);
         if (users_fd < 0)
             return step_fail(failure, STEP_NAMESPACES, errno, "cannot create a user namespace");
     }

@@ -14,7 +14,6 @@
 #include <sys/wait.h>
 
 #include "os/file.h"
-#include "runtime/pod.h"
 #include "sys.h"
 
 /* Runs in a child that keeps the new namespace alive until the parent has opened it. Writes its
@@ -29,25 +28,27 @@ static _Noreturn void hold(int out_fd)
     _exit(1);
 }
 
-static int write_map(const char *holder, const char *name, uint32_t base)
+static int write_map(const char *holder, const char *name, uint32_t base, uint32_t count)
 {
     char path[64], text[64];
     (void)snprintf(path, sizeof(path), "/proc/%s/%s", holder, name);
-    (void)snprintf(text, sizeof(text), "0 %u %u", base, RUNTIME_USERS_COUNT);
+    (void)snprintf(text, sizeof(text), "0 %u %u", base, count);
     return file_write_setting(path, text);
 }
 
-static int take_over(const char *holder, int pidfd, uint32_t base, uint64_t namespaces)
+static int take_over(const char *holder, int pidfd, uint32_t base, uint32_t count,
+                     uint64_t namespaces)
 {
     char path[64];
-    if (write_map(holder, "uid_map", base) < 0 || write_map(holder, "gid_map", base) < 0 ||
+    if (write_map(holder, "uid_map", base, count) < 0 ||
+        write_map(holder, "gid_map", base, count) < 0 ||
         (namespaces != 0 && setns(pidfd, (int)namespaces) < 0))
         return -1;
     (void)snprintf(path, sizeof(path), "/proc/%s/ns/user", holder);
     return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-int users_create(uint32_t base, uint64_t namespaces)
+int users_create(uint32_t base, uint32_t count, uint64_t namespaces)
 {
     int ends[2], pidfd = -1;
     char holder[16] = "";
@@ -63,7 +64,7 @@ int users_create(uint32_t base, uint64_t namespaces)
     int users_fd = -1;
     if (pid > 0) {
         if (read(ends[0], holder, sizeof(holder) - 1) > 0)
-            users_fd = take_over(holder, pidfd, base, namespaces);
+            users_fd = take_over(holder, pidfd, base, count, namespaces);
         errnum = errno;
         (void)pidfd_send_signal(pidfd, SIGKILL, NULL, 0);
         (void)waitpid(pid, NULL, __WALL);

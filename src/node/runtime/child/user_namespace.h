@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Creates a user namespace and returns its descriptor. Its RUNTIME_USERS_COUNT IDs map to the host
+/* Creates a user namespace and returns its descriptor. Its `count` IDs map to the host
  * IDs that start at `base`. The caller also enters new `namespaces` (such as CLONE_NEWNET), which
  * the user namespace owns. */
-int users_create(uint32_t base, uint64_t namespaces);
+int users_create(uint32_t base, uint32_t count, uint64_t namespaces);
 /* Makes new files belong to host ID `base`, the pod's root, while keeping all capabilities. Does
  * nothing if `base` is 0. */
 int users_set_fs_ids(uint32_t base);

@@ -1,9 +1,11 @@
 #include "runtime/join.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "cgroup/groups_internal.h"
 #include "child/setup.h"
+#include "child/user_namespace.h"
 #include "common/netns.h"
 #include "pause_image.h"
 #include "runtime_internal.h"
@@ -53,6 +55,12 @@ int runtime_pivot_root(int root_fd, struct error *error)
     return setup_pivot(root_fd, &failure) < 0
                ? error_set_errno(error, failure.errnum, "cannot change the root directory")
                : 0;
+}
+
+int runtime_create_users(uint32_t base, uint32_t count, struct error *error)
+{
+    int fd = users_create(base, count, 0);
+    return fd < 0 ? error_set_errno(error, errno, "cannot create a user namespace") : fd;
 }
 
 struct bytes runtime_pause_program(void)

@@ -43,7 +43,7 @@ int runtime_try_users(const char *data_dir, struct error *error)
         return error_set(error, ERROR_UNSUPPORTED,
                          "Linux %s is too old; version %d.%d or later is required", kernel.release,
                          KERNEL_MAJOR_MIN, KERNEL_MINOR_MIN);
-    int users_fd = users_create(ID_RANGES_FIRST, 0);
+    int users_fd = users_create(ID_RANGES_FIRST, RUNTIME_USERS_COUNT, 0);
     if (users_fd < 0)
         return error_set_errno(error, errno, "cannot create a user namespace");
     return try_files(data_dir, users_fd, error);

@@ -13,7 +13,6 @@
 
 /* What the build's pod imposes on RUN steps. See `struct runtime_container`. */
 struct build_confinement {
-    const char *cgroup_parent;
     bool must_not_be_root, no_new_privs;
     const char *const *caps_drop;
     size_t caps_drop_count;
@@ -40,6 +39,8 @@ struct build_options {
     /* Gets the manifest digest of an image that the build may use, and has the agent store it. */
     int (*resolve)(void *context, const char *image, char ret_digest[static IMAGE_DIGEST_BYTES_MAX],
                    struct error *error);
+    /* Called for each layer directory of the image store before it is mounted. */
+    int (*use_layer)(void *context, const char *directory, struct error *error);
     /* Asks the agent to load the finished archive, BUILDER_ARCHIVE. */
     int (*load)(void *context, struct error *error);
 };

@@ -9,6 +9,7 @@
  *   "images", "scratch", "etc"      the image store and the directories of runtime/join.h
  *   "cgroup", "unified", "v1"       the container's cgroup, as in runtime/join.h
  *   "nonRoot", "noNewPrivileges", "dropCapabilities"    the container's securityContext
+ *   "needsUserNamespace"            true if the builder must fail rather than run as root
  *   "proxies"                       default values for the proxy variables
  *   "noCache"                       true if the build must not use cached layers
  *
@@ -16,6 +17,7 @@
  *
  *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it must
  * pull.
+ *   {"layer": DIGEST}    The agent calls image_store_mark_for_users() and replies with {}.
  *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
  *   {"error", "code"}    The build has failed. A reply can have this form too.
  *

@@ -27,6 +27,10 @@ int runtime_join_container(struct runtime *runtime, const char *pod_id, struct a
 /* Makes a mount point the root of the caller's mount namespace, and detaches the old root. */
 int runtime_pivot_root(int root_fd, struct error *error);
 
+/* Returns the descriptor of a new user namespace, whose first `count` user and group IDs map to the
+ * host IDs that start at `base`. */
+int runtime_create_users(uint32_t base, uint32_t count, struct error *error);
+
 /* Returns a static executable that sleeps until SIGTERM if its name is "pause". */
 struct bytes runtime_pause_program(void);
 

@@ -53,6 +53,9 @@ struct runtime_config {
     const char *data_dir;      /* Absolute. Pods are stored in DATA_DIR/pods. */
     const char *run_dir;       /* Absolute. The shim's socket is in RUN_DIR/shim. */
     const char *cgroup_parent; /* Relative to each hierarchy's root, such as "shoal/host1". */
+    /* Containers stay in the caller's cgroups, and see its /sys/fs/cgroup. They can have no limits
+     * of their own. */
+    bool without_cgroups;
     const char *node_name;
     struct address host_address; /* The IP of host-network pods; may be unset. */
     struct runtime_network network;
