@@ -19,14 +19,13 @@
 #define REASON_BYTES_MAX  ((size_t)64 << 10)
 
 int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const char *repository,
-                  const struct config *config, struct credentials *credentials,
+                  const struct http_tls_options *tls, struct credentials *credentials,
                   const atomic_bool *cancelled, struct error *error)
 {
     *endpoint = (struct endpoint){.url = *url, .credentials = *credentials, .cancelled = cancelled};
     *credentials = (struct credentials){.user = NULL};
     (void)http_url_authority(url, endpoint->authority);
-    struct http_tls_options options = config_tls(config, endpoint->authority);
-    if (http_tls_new(&options, &endpoint->tls, error) < 0) {
+    if (http_tls_new(tls, &endpoint->tls, error) < 0) {
         credentials_fini(&endpoint->credentials);
         return error_prefix(error, "registries.yaml: configs.%s.tls", endpoint->authority);
     }

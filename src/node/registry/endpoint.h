@@ -25,7 +25,7 @@ struct endpoint {
 
 /* Takes ownership of `credentials`, even on failure. */
 int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const char *repository,
-                  const struct config *config, struct credentials *credentials,
+                  const struct http_tls_options *tls, struct credentials *credentials,
                   const atomic_bool *cancelled, struct error *error);
 void endpoint_fini(struct endpoint *endpoint);
 

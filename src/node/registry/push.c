@@ -146,7 +146,8 @@ static int open_endpoint(const struct config *config, json_t *login, const char 
     } else {
         config_credentials(config, authority, repository, &list);
     }
-    int result = endpoint_init(ret_endpoint, &url, repository, config, &list.items[0], NULL, error);
+    const struct http_tls_options tls = config_tls(config, authority);
+    int result = endpoint_init(ret_endpoint, &url, repository, &tls, &list.items[0], NULL, error);
     ret_endpoint->listed = ret_endpoint->pushes = true;
     for (size_t i = 1; i < list.count; i++)
         credentials_fini(&list.items[i]);

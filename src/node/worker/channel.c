@@ -43,33 +43,35 @@ static int wait_for(const struct worker_channel *channel, short events, struct e
 
 /* ---- Sending */
 
-static int send_all(struct worker_channel *channel, const uint8_t *data, size_t size_bytes,
-                    struct error *error)
+/* Returns the part of `sent_bytes` that lies beyond `part`. */
+static size_t skip_sent(struct iovec *part, size_t sent_bytes)
 {
-    while (size_bytes > 0) {
-        ssize_t size = send(channel->fd, data, size_bytes, MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (size >= 0) {
-            data += size;
-            size_bytes -= (size_t)size;
-        } else if (errno == EPIPE || errno == ECONNRESET) {
-            return 0;
-        } else if (errno != EAGAIN) {
-            return error_set_errno(error, errno, "cannot write to a worker process");
-        } else if (wait_for(channel, POLLOUT, error) < 0) {
-            return -1;
-        }
-    }
-    return 0;
+    size_t skipped_bytes = sent_bytes < part->iov_len ? sent_bytes : part->iov_len;
+    if (skipped_bytes > 0)
+        *part = (struct iovec){(uint8_t *)part->iov_base + skipped_bytes,
+                               part->iov_len - skipped_bytes};
+    return sent_bytes - skipped_bytes;
 }
 
 int worker_send(struct worker_channel *channel, int type, const void *data, size_t size_bytes,
                 struct error *error)
 {
-    const struct frame frame = {type, (uint32_t)size_bytes};
+    struct frame frame = {type, (uint32_t)size_bytes};
+    struct iovec parts[] = {{&frame, sizeof(frame)}, {(void *)(uintptr_t)data, size_bytes}};
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
     ASSERT(size_bytes <= UINT32_MAX);
-    return send_all(channel, (const uint8_t *)&frame, sizeof(frame), error) < 0
-               ? -1
-               : send_all(channel, data, size_bytes, error);
+    while (parts[0].iov_len + parts[1].iov_len > 0 && !channel->is_abandoned) {
+        ssize_t size = sendmsg(channel->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+        if (size >= 0)
+            skip_sent(&parts[1], skip_sent(&parts[0], (size_t)size));
+        else if (errno == EPIPE || errno == ECONNRESET)
+            channel->is_abandoned = true;
+        else if (errno != EAGAIN)
+            return error_set_errno(error, errno, "cannot write to a worker process");
+        else if (wait_for(channel, POLLOUT, error) < 0)
+            return -1;
+    }
+    return 0;
 }
 
 void worker_finish(struct worker_channel *channel, int result, const struct error *failure)
@@ -148,4 +150,31 @@ int worker_receive(struct worker_channel *channel, size_t size_bytes_max, struct
     channel->data[frame.size_bytes] = '\0';
     *ret_body = (struct bytes){channel->data, frame.size_bytes};
     return frame.type;
+}
+
+/* ---- Fields */
+
+void worker_put_string(struct buf *body, const char *string)
+{
+    buf_append_byte(body, string != NULL);
+    if (string != NULL)
+        buf_append(body, string, strlen(string) + 1);
+}
+
+void worker_take(struct bytes *body, void *ret_value, size_t size_bytes)
+{
+    ASSERT(size_bytes <= body->size_bytes);
+    memcpy(ret_value, body->data, size_bytes);
+    *body = (struct bytes){body->data + size_bytes, body->size_bytes - size_bytes};
+}
+
+const char *worker_take_string(struct bytes *body)
+{
+    uint8_t is_present = 0;
+    worker_take(body, &is_present, 1);
+    const char *string = is_present ? (const char *)body->data : NULL;
+    size_t size_bytes = is_present ? strlen(string) + 1 : 0;
+    ASSERT(size_bytes <= body->size_bytes);
+    *body = (struct bytes){body->data + size_bytes, body->size_bytes - size_bytes};
+    return string;
 }

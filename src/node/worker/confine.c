@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "os/file.h"
@@ -59,7 +60,8 @@ static int enter_resolver_root(struct error *error)
                                 fsconfig(fd, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0
                             ? -1
                             : fsmount(fd, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC);
-    if (root_fd < 0 || mkdirat(root_fd, "etc", 0555) < 0)
+    if (root_fd < 0 || mkdirat(root_fd, "etc", 0555) < 0 || mkdirat(root_fd, "dev", 0555) < 0 ||
+        mknodat(root_fd, "dev/urandom", S_IFCHR | 0444, makedev(1, 9)) < 0)
         return error_set_errno(error, errno, "cannot create the root of a worker process");
     return copy_into(root_fd, "/etc/resolv.conf", error) < 0 ||
                    copy_into(root_fd, "/etc/hosts", error) < 0
@@ -125,7 +127,9 @@ static const int basic_calls[] = {
     SCMP_SYS(rt_sigreturn),
     SCMP_SYS(sched_getaffinity),
     SCMP_SYS(sched_yield),
+    SCMP_SYS(sendmsg),
     SCMP_SYS(sendto),
+    SCMP_SYS(sysinfo),
     SCMP_SYS(set_robust_list),
     SCMP_SYS(sigaltstack),
     SCMP_SYS(write),

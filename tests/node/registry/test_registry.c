@@ -3,12 +3,16 @@
 
 #include <arpa/inet.h>
 #include <check.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -431,6 +435,53 @@ START_TEST(a_push_asks_for_a_token_that_allows_it)
 }
 END_TEST
 
+/* Responds to every query that the name does not exist. */
+static void *deny_names(void *context)
+{
+    const int fd = (int)(intptr_t)context;
+    while (true) {
+        uint8_t message[512];
+        struct sockaddr_in from;
+        socklen_t from_bytes = sizeof(from);
+        ssize_t size = recvfrom(fd, message, sizeof(message), 0, (void *)&from, &from_bytes);
+        if (size < 4)
+            return NULL;
+        message[2] |= 0x80; /* A response. */
+        message[3] = 0x83;  /* NXDOMAIN. */
+        (void)sendto(fd, message, (size_t)size, 0, (void *)&from, from_bytes);
+    }
+}
+
+START_TEST(the_worker_asks_the_name_server_of_the_host)
+{
+    struct ifreq loopback = {.ifr_name = "lo", .ifr_flags = IFF_UP};
+    const struct sockaddr_in address = {AF_INET, htons(53), {htonl(0x7f000035)}, {0}};
+    struct registry *registry = NULL;
+    struct image_reference reference;
+    pthread_t thread;
+    ck_assert_int_eq(unshare(CLONE_NEWNS | CLONE_NEWNET), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    ck_assert_int_eq(mount("tmpfs", "/etc", "tmpfs", 0, NULL), 0);
+    FILE *file = fopen("/etc/resolv.conf", "w");
+    ck_assert(fputs("nameserver 127.0.0.53\n", file) >= 0 && fclose(file) == 0);
+    int fd = socket(AF_INET, SOCK_DGRAM, 0);
+    ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &loopback), 0);
+    ck_assert_int_eq(bind(fd, (const void *)&address, sizeof(address)), 0);
+    ck_assert_int_eq(pthread_create(&thread, NULL, deny_names, (void *)(intptr_t)fd), 0);
+    ck_assert_int_eq(image_reference_parse("registry.test/web:1", &reference, &error), 0);
+    ck_assert_int_eq(registry_new(&(struct registry_options){.logins = NULL}, "registry.test/web:1",
+                                  &registry, &error),
+                     0);
+    const struct image_source *source = registry_source(registry);
+    ck_assert_int_eq(source->manifest(source->context, &reference, &got, &error), -1);
+    ck_assert_msg(strstr(error.message, "host \"registry.test\" not found") != NULL, "%s",
+                  error.message);
+    registry_free(registry);
+    (void)shutdown(fd, SHUT_RDWR);
+    ck_assert_int_eq(pthread_join(thread, NULL), 0);
+}
+END_TEST
+
 int main(void)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -451,6 +502,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
                         sizeof(unlisted) / sizeof(unlisted[0]));
+    if (geteuid() == 0)
+        tcase_add_test(tcase, the_worker_asks_the_name_server_of_the_host);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -23,7 +23,8 @@ struct registry_options {
 struct registry;
 
 /* Creates a client for the repository in `reference`. Reads the configuration files but does not
- * connect. Fails with ERROR_INVALID if the configuration is invalid. */
+ * connect. Fails with ERROR_INVALID if the configuration is invalid. Free it before the calling
+ * thread exits, because its worker dies then. */
 int registry_new(const struct registry_options *options, const char *reference,
                  struct registry **ret_registry, struct error *error);
 /* Accepts NULL. The registry's image source must no longer be in use. */

@@ -8,6 +8,7 @@
 #define SHOAL_WORKER_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -25,8 +26,9 @@ struct worker_channel {
     int fd;
     /* Makes a waiting call fail within 100 ms, with ERROR_DENIED. May be NULL. */
     const atomic_bool *cancelled;
-    int log_fd;    /* The worker's stderr, which explains a crash, or -1. Not owned. */
-    uint8_t *data; /* The last message. */
+    int log_fd;        /* The worker's stderr, which explains a crash, or -1. Not owned. */
+    bool is_abandoned; /* worker_send() has found the other end closed. */
+    uint8_t *data;     /* The last message. */
     size_t capacity_bytes;
 };
 
@@ -43,6 +45,13 @@ int worker_receive(struct worker_channel *channel, size_t size_bytes_max, struct
                    struct error *error);
 /* Fails with ERROR_INTERNAL, for a message that a correct worker does not send. */
 int worker_reject(struct error *error);
+
+/* Appends a string, which may be NULL, to a message from the parent. */
+void worker_put_string(struct buf *body, const char *string);
+/* These remove the next field from such a message, and return a pointer into it or a copy. They
+ * assert that the field is there, so the parent must not use them. */
+const char *worker_take_string(struct bytes *body);
+void worker_take(struct bytes *body, void *ret_value, size_t size_bytes);
 
 /* ---- In the worker */
 
@@ -82,6 +91,12 @@ struct worker_kind {
 /* Does not return if this process was started as a worker of this kind. */
 void worker_run_if_wanted(const struct worker_kind *kind, int argc, char **argv);
 
+/* Calls `serve` in a new thread for each worker_connect(), and passes its result to
+ * worker_finish(). Returns only on failure. */
+int worker_serve(struct worker_task *task,
+                 int (*serve)(void *state, struct worker_channel *channel, struct error *error),
+                 struct error *error);
+
 /* ---- In the parent */
 
 struct worker_options {
@@ -105,6 +120,9 @@ struct worker_process {
 /* Starts a worker, which is killed if the calling thread exits. */
 int worker_start(const struct worker_options *options, struct worker_process *ret_process,
                  struct error *error);
+/* Opens another channel to a worker that is in worker_serve(). Thread-safe. */
+int worker_connect(const struct worker_process *process, struct worker_channel *ret_channel,
+                   struct error *error);
 /* Kills the worker if it is running, and waits until it is gone. Only then is its directory safe to
  * use. */
 void worker_stop(struct worker_process *process);
