@@ -1,5 +1,5 @@
 repository_inc = include_directories('include')
-repository_libraries = [base_dep, os_dep, dirtree_dep, http_dep, crypto_dep, jansson_dep, sodium_dep, zstd_dep]
+repository_libraries = [base_dep, os_dep, dirtree_dep, http_dep, worker_dep, crypto_dep, jansson_dep, sodium_dep, zstd_dep]
 repository_lib = static_library('repository', combine ? units : files(
     'archiver.c',
     'backup.c',
@@ -27,6 +27,7 @@ repository_lib = static_library('repository', combine ? units : files(
     'storage/directory.c',
     'storage/s3.c',
     'storage/s3_sign.c',
+    'storage/s3_worker.c',
     'storage/s3_xml.c',
     'storage/storage.c',
   ),

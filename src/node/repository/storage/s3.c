@@ -6,130 +6,53 @@
 #include <stdio.h>
 
 #include "base/arena.h"
-#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "format/cipher.h"
 #include "http/client.h"
 #include "repository/s3.h"
 #include "storage/backend.h"
+#include "storage/s3_worker.h"
 
 /* With exponential backoff, the attempts span 4 to 8 s. That bridges a restart of the server. */
-#define ATTEMPTS_MAX   5
-#define BACKOFF_MS_MIN 250
-/* A transfer that is slower than 128 kbit/s times out. */
-#define BYTES_PER_MS_MIN   16
+#define ATTEMPTS_MAX       5
+#define BACKOFF_MS_MIN     250
 #define CLEANUP_TIMEOUT_MS 2000 /* For a removal after cancellation. */
 
 #define PREFIX_BYTES_MAX     255 /* Keeps every key within S3's limit of 1,024 bytes. */
 #define BUCKET_BYTES_MAX     255
 #define CREDENTIAL_BYTES_MAX 8192
-#define ERROR_BYTES_MAX      ((size_t)16 << 10)
 #define PAGE_BYTES_MAX       ((size_t)4 << 20) /* A page has at most 1,000 entries. */
 #define PAGES_MAX            10000
-#define TOKEN_BYTES_MAX      2000
 
 struct s3 {
     struct storage storage;
     struct http_url url;               /* The target is the bucket's path: "/bucket". */
     char prefix[PREFIX_BYTES_MAX + 2]; /* Empty, or ends with "/". */
     struct s3_credentials credentials;
-    struct arena arena; /* Holds the credentials. */
-    struct http_tls *tls;
-    unsigned int scopes;
+    struct arena arena; /* Holds the credentials and the CA certificates. */
+    struct s3_worker worker;
     uint32_t idle_timeout_ms;
     bool is_down; /* The last request ran out of attempts, so the next one gets only one. */
 };
 
 struct request {
     const char *method;
-    const char *path;  /* The file, or the directory that is listed. */
-    const char *query; /* For a request to the bucket; otherwise NULL. */
+    const char *path;           /* The file, or the directory that is listed. */
+    const char *query, *prefix; /* For a listing; otherwise NULL. */
     struct storage_range range;
     struct bytes body;
     struct buf *response; /* May be NULL. */
     bool is_cleanup;
 };
 
-/* ---- Errors */
-
-/* ERROR_UNAVAILABLE means that the request is worth repeating. */
-static enum error_code classify(int status, const char *code)
-{
-    static const char *const transient[] = {"RequestTimeout", "BadDigest", "IncompleteBody",
-                                            "XAmzContentSHA256Mismatch", NULL};
-    if (status == 507 || strstr(code, "Quota") != NULL || strstr(code, "StorageFull") != NULL)
-        return ERROR_NO_SPACE;
-    if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
-        string_in_list(code, transient))
-        return ERROR_UNAVAILABLE;
-    /* Any other 404 comes from a missing bucket or a wrong endpoint. */
-    if (status == 404 && strcmp(code, "NoSuchKey") == 0)
-        return ERROR_NOT_FOUND;
-    if (status == 401 || status == 403)
-        return ERROR_DENIED;
-    return status == 416 ? ERROR_CORRUPT : ERROR_INVALID;
-}
-
-static int fail_with_response(struct http_exchange *exchange, struct error *error)
-{
-    static const char *const advice[ERROR_INTERNAL + 1] = {
-        [ERROR_DENIED] = "; check the credentials, their permissions and this node's clock",
-        [ERROR_INVALID] = "; check the endpoint, the bucket and the region",
-        [ERROR_NO_SPACE] = "; the bucket is full"};
-    char code[64], message[200];
-    buf_auto_t body = BUF_INIT;
-    (void)http_read_all(exchange, ERROR_BYTES_MAX, &body, error);
-    s3_element_text(bytes_of_buf(&body), "Code", code, sizeof(code));
-    s3_element_text(bytes_of_buf(&body), "Message", message, sizeof(message));
-    enum error_code kind = classify(http_status(exchange), code);
-    return error_set(error, kind, "the server responded with %d%s%s%s%s%s%s", http_status(exchange),
-                     code[0] != '\0' ? " " : "", code, message[0] != '\0' ? " (" : "", message,
-                     message[0] != '\0' ? ")" : "", advice[kind] != NULL ? advice[kind] : "");
-}
-
-/* Keeps an unknown host or invalid HTTP from being mistaken for a missing or damaged file. */
-static int fail_with_connection(struct error *error)
-{
-    if (error->code == ERROR_LIMIT)
-        return error_set(error, ERROR_CORRUPT, "the response is too large");
-    if (error->code == ERROR_NOT_FOUND || error->code == ERROR_CORRUPT)
-        error->code = ERROR_UNAVAILABLE;
-    return -1;
-}
-
 /* ---- Requests */
 
-static size_t response_bytes_max(const struct request *request)
-{
-    if (request->response == NULL)
-        return 0;
-    size_t limit_bytes = request->response->limit_bytes;
-    return limit_bytes > 0 ? limit_bytes : BUF_LIMIT_BYTES_DEFAULT;
-}
-
-static int read_response(struct http_exchange *exchange, const struct request *request,
-                         struct error *error)
-{
-    int status = http_status(exchange);
-    if (status < 200 || status > 299)
-        return fail_with_response(exchange, error);
-    if (request->response == NULL)
-        return 0;
-    buf_clear(request->response);
-    if (http_read_all(exchange, response_bytes_max(request), request->response, error) < 0)
-        return fail_with_connection(error);
-    if (request->range.size_bytes > 0 && request->response->size_bytes != request->range.size_bytes)
-        return error_set(error, ERROR_CORRUPT, "the response has the wrong size");
-    return 0;
-}
-
-static int attempt(const struct s3 *s3, const struct request *request, const struct http_url *url,
+static int attempt(struct s3 *s3, const struct request *request, const struct http_url *url,
                    struct error *error)
 {
     char authority[HTTP_AUTHORITY_BYTES_MAX];
     buf_auto_t headers = BUF_INIT;
-    struct http_exchange *exchange = NULL;
     const struct storage_range *range = &request->range;
     const struct s3_signed_request signing = {request->method, http_url_authority(url, authority),
                                               url->target, request->body, time(NULL)};
@@ -137,20 +60,20 @@ static int attempt(const struct s3 *s3, const struct request *request, const str
     if (range->size_bytes > 0)
         buf_printf(&headers, "Range: bytes=%" PRIu64 "-%" PRIu64 "\r\n", range->offset_bytes,
                    range->offset_bytes + range->size_bytes - 1);
-    const struct http_request http = {
-        .url = url,
+    const struct s3_exchange exchange = {
         .method = request->method,
         .headers = buf_text(&headers),
+        .url = url,
         .body = request->body,
-        .tls = s3->tls,
-        .scopes = s3->scopes,
         .idle_timeout_ms = request->is_cleanup ? CLEANUP_TIMEOUT_MS : s3->idle_timeout_ms,
-        .bytes_per_ms_min = BYTES_PER_MS_MIN,
-        .cancelled = request->is_cleanup ? NULL : s3->storage.cancelled};
-    int result = http_begin(&http, &exchange, error) < 0 ? fail_with_connection(error)
-                                                         : read_response(exchange, request, error);
-    http_end(exchange);
-    return result;
+        .cancelled = request->is_cleanup ? NULL : s3->storage.cancelled,
+        .prefix = request->prefix,
+        .response = request->response};
+    if (s3_worker_exchange(&s3->worker, &exchange, error) < 0)
+        return -1;
+    if (range->size_bytes > 0 && request->response->size_bytes != range->size_bytes)
+        return error_set(error, ERROR_CORRUPT, "the response has the wrong size");
+    return 0;
 }
 
 static void back_off(const struct s3 *s3, unsigned int attempts_count)
@@ -226,11 +149,14 @@ static int list_page(struct s3 *s3, const struct storage_listing *listing, const
     struct buf query = BUF_INIT, page;
     buf_init(&page, PAGE_BYTES_MAX);
     s3_append_list_query(&query, prefix, listing->is_nested, token);
-    const struct request request = {
-        .method = "GET", .path = listing->path, .query = buf_text(&query), .response = &page};
+    const struct request request = {.method = "GET",
+                                    .path = listing->path,
+                                    .query = buf_text(&query),
+                                    .prefix = prefix,
+                                    .response = &page};
     int result = perform(s3, &request, error);
     if (result == 0)
-        result = s3_parse_listing(bytes_of_buf(&page), prefix, listing, token, error);
+        result = s3_worker_visit(&page, listing, token, error);
     else if (error->code == ERROR_NOT_FOUND && token->size_bytes == 0)
         result = 0; /* Servers that store objects as files report a missing directory. */
     else if (error->code == ERROR_NOT_FOUND)
@@ -245,7 +171,7 @@ static int s3_list(struct storage *storage, const struct storage_listing *listin
 {
     struct s3 *s3 = (struct s3 *)storage;
     char prefix[sizeof(s3->prefix) + STORAGE_FILE_PATH_BYTES];
-    buf_auto_t token = {.limit_bytes = TOKEN_BYTES_MAX};
+    buf_auto_t token = {.limit_bytes = S3_TOKEN_BYTES_MAX};
     int result = 0;
     (void)snprintf(prefix, sizeof(prefix), "%s%s%s", s3->prefix, listing->path,
                    listing->path[0] != '\0' ? "/" : "");
@@ -259,7 +185,7 @@ static int s3_list(struct storage *storage, const struct storage_listing *listin
 static void s3_close(struct storage *storage)
 {
     struct s3 *s3 = (struct s3 *)storage;
-    http_tls_free(s3->tls);
+    worker_stop(&s3->worker.process);
     arena_fini(&s3->arena);
     mem_free(s3);
 }
@@ -321,18 +247,26 @@ static int set_location(struct s3 *s3, const struct storage_s3_options *options,
     return 0;
 }
 
+static int open_worker(struct s3 *s3, const struct storage_s3_options *options, struct error *error)
+{
+    const char *pem = options->ca_pem;
+    s3->worker = (struct s3_worker){
+        .uses_tls = s3->url.tls,
+        .ca_pem = pem != NULL ? (const char *)arena_copy(&s3->arena, pem, strlen(pem)).data : NULL,
+        .scopes = options->scopes};
+    return s3_worker_start(&s3->worker, error);
+}
+
 int storage_open_s3(const struct storage_s3_options *options, struct storage **ret_storage,
                     struct error *error)
 {
-    const struct http_tls_options tls = {.ca_pem = options->ca_pem};
     struct s3 *s3 = MEM_NEW(struct s3);
     cipher_init();
     arena_init(&s3->arena, 0);
     s3->storage.backend = &backend;
-    s3->scopes = options->scopes;
     s3->idle_timeout_ms = options->idle_timeout_ms;
     if (set_location(s3, options, error) < 0 || copy_credentials(s3, options, error) < 0 ||
-        (s3->url.tls && http_tls_new(&tls, &s3->tls, error) < 0)) {
+        open_worker(s3, options, error) < 0) {
         s3_close(&s3->storage);
         return -1;
     }

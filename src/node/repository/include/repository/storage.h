@@ -1,7 +1,7 @@
 /* The place that holds repositories: a directory, or a prefix in an S3 bucket.
  *
- * All calls block, so make them on a job thread. One thread at a time may use a storage and the
- * repositories in it. The process must ignore SIGPIPE.
+ * All calls block, so make them on a job thread. Use a storage and the repositories in it only on
+ * the thread that opened it, because an S3 storage has a worker that dies with that thread.
  *
  * Calls that reach the storage, including those of repository.h, can fail with:
  *   ERROR_UNAVAILABLE  The server is unreachable or keeps failing, or the call was canceled.
