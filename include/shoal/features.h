@@ -22,6 +22,8 @@
 #define CORE_FEATURE_GANG_ATTEMPTS 13
 /* The successPolicy and managedBy of Jobs (docs/adr/0200). */
 #define CORE_FEATURE_JOB_POLICIES 13
+/* A namespace can require user namespaces (docs/adr/0220). */
+#define CORE_FEATURE_REQUIRED_USER_NAMESPACES 13
 /* The resources hugepages-SIZE, and emptyDirs with huge pages. */
 #define CORE_FEATURE_HUGE_PAGES 13
 /* ES256 service account tokens, and several authority keys at once (docs/adr/0210). */

@@ -282,6 +282,38 @@ static const struct {
     {SIDECAR(",'resources':{'limits':{'example.com/x':'2'}}"), NULL, "exceeded quota"},
 };
 
+#define USER_NAMESPACES "{'metadata':{'labels':{'shoal.dev/user-namespaces':'%s'}}}"
+
+START_TEST(a_namespace_can_require_user_namespaces)
+{
+    call("PATCH", CORE, 422, USER_NAMESPACES, "false");
+    call("PATCH", CORE, 200, USER_NAMESPACES, "required");
+    call("POST", APPS "/deployments", 403, "%s", WORKLOAD(SELECTOR, ""));
+    ck_assert_ptr_nonnull(strstr(response.text, "spec.template.spec.hostUsers"));
+    call("POST", BATCH "/jobs", 403, "%s", WORKLOAD("", NEVER "'hostUsers':true,"));
+    call("POST", CORE "/pods", 403, "%s",
+         "{metadata: {name: p}, spec: {containers: [{name: main, image: web}]}}");
+    POST(APPS "/deployments", WORKLOAD(SELECTOR, "'hostUsers':false,"));
+    call("PATCH", APPS "/deployments/w", 403, "%s",
+         "{'spec':{'template':{'spec':{'hostUsers':null}}}}");
+}
+END_TEST
+
+START_TEST(user_namespaces_cannot_be_required_while_a_node_would_ignore_it)
+{
+    buf_auto_t payload = BUF_INIT;
+    const struct wire_member old = {.node = 0x77,
+                                    .generation = 1,
+                                    .name = {(const uint8_t *)"old", 3},
+                                    .address = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 99}, .port = 1},
+                                    .schema = 12};
+    wire_put_member(&payload, &old);
+    rig_datagram(&rig, old.node, bytes_of_buf(&payload));
+    call("PATCH", CORE, 422, USER_NAMESPACES, "required");
+    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
+}
+END_TEST
+
 START_TEST(the_mutated_pod_is_checked)
 {
     POST("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
@@ -635,6 +667,8 @@ int main(void)
                         (int)(sizeof(mutations) / sizeof(mutations[0])));
     tcase_add_loop_test(tcase, a_gated_pod_waits_and_changes_only_as_a_pod_may, 0, 2);
     tcase_add_test(tcase, an_editor_cannot_choose_the_image_of_a_privileged_gated_pod);
+    tcase_add_test(tcase, a_namespace_can_require_user_namespaces);
+    tcase_add_test(tcase, user_namespaces_cannot_be_required_while_a_node_would_ignore_it);
     tcase_add_test(tcase, no_client_writes_a_record);
     tcase_add_test(tcase, a_record_admits_no_other_template_with_its_hash);
     tcase_add_test(tcase, a_pod_from_before_the_webhook_admits_no_other_template_with_its_hash);

@@ -191,7 +191,16 @@ bool namespace_admit(struct api_request *request, const struct model_object *nam
                                 .security = model_pod_security_of(after, "enforce")};
     struct model_pod_security before =
         model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
-    if (existing.security.level <= before.level)
+    const bool adds_requirement =
+        existing.security.requires_user_namespace && !before.requires_user_namespace;
+    if (adds_requirement &&
+        !core_all_support(api->host.core, CORE_FEATURE_REQUIRED_USER_NAMESPACES)) {
+        respond_error(request, ERROR_UNSUPPORTED,
+                      "the label " MODEL_USER_NAMESPACES_LABEL
+                      " needs a newer agent on every node; finish the upgrade first");
+        return false;
+    }
+    if (existing.security.level <= before.level && !adds_requirement)
         return true;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/resource.h"
+#include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "output/output.h"
@@ -11,10 +12,16 @@
 
 int own_pod_create(struct own_pod *pod, json_t *manifest, struct error *error)
 {
-    json_auto_t *created = NULL;
+    json_auto_t *owned = manifest, *created = NULL;
     buf_auto_t path = BUF_INIT;
     resource_path(&model_kind_pod, pod->namespace_name, NULL, &path);
-    int result = client_call_json(pod->client, "POST", buf_text(&path), manifest, &created, error);
+    int result =
+        client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned), &created, error);
+    if (result < 0 && strstr(error->message, MODEL_USER_NAMESPACES_LABEL) != NULL) {
+        (void)json_object_set_new(json_object_get(owned, "spec"), "hostUsers", json_false());
+        result = client_call_json(pod->client, "POST", buf_text(&path), json_incref(owned),
+                                  &created, error);
+    }
     buf_append_text(&pod->name, field_text(created, "metadata.name"));
     return result;
 }

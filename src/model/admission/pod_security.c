@@ -345,10 +345,26 @@ static void check_pod(struct walk *walk, const json_t *pod, const struct model_p
     }
 }
 
+static void check_user_namespace(struct walk *walk, const json_t *pod,
+                                 const struct model_path *spec_path)
+{
+    static const char problem[] =
+        "must be false, because the namespace has the label " MODEL_USER_NAMESPACES_LABEL;
+    if (!walk->security->requires_user_namespace ||
+        json_is_false(json_object_get(json_object_get(pod, "spec"), "hostUsers")))
+        return;
+    walk->count++;
+    if (walk->warning)
+        model_check_warn(walk->checker, MODEL_PATH_KEY(spec_path, "hostUsers"), "%s", problem);
+    else
+        model_check_report(walk->checker, MODEL_PATH_KEY(spec_path, "hostUsers"),
+                           MODEL_REASON_FORBIDDEN, "%s", problem);
+}
+
 size_t model_pod_security_check(struct bytes canonical, const struct model_pod_security *security,
                                 bool warning, struct model_issues *issues)
 {
-    if (security->level == MODEL_POD_SECURITY_PRIVILEGED)
+    if (security->level == MODEL_POD_SECURITY_PRIVILEGED && !security->requires_user_namespace)
         return 0;
     model_json_prepare();
     json_auto_t *root = slice_parse_hollow(canonical, true);
@@ -361,7 +377,9 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
     model_checker_init(&checker, NULL, NULL, 0, issues);
     if (info != NULL && info->pod_keys != NULL) {
         struct model_path parts[MODEL_POD_KEYS_MAX + 2];
-        check_pod(&walk, model_pod_template(info, root), model_check_pod_path(info, parts));
+        const struct model_path *path = model_check_pod_path(info, parts);
+        check_pod(&walk, model_pod_template(info, root), path);
+        check_user_namespace(&walk, model_pod_template(info, root), path);
     }
     return walk.count;
 }

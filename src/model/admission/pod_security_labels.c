@@ -46,6 +46,10 @@ struct model_pod_security model_pod_security_of(struct bytes canonical_namespace
             security.level = (enum model_pod_security_level)i;
     if (version != NULL)
         (void)parse_version(version, &security.minor);
+    security.requires_user_namespace =
+        strcmp(mode, "enforce") == 0 &&
+        json_object_get(json_object_get(json_object_get(json, "metadata"), "labels"),
+                        MODEL_USER_NAMESPACES_LABEL) != NULL;
     return security;
 }
 
@@ -66,6 +70,10 @@ void model_check_pod_security_labels(struct model_checker *checker, json_t *labe
     JSON_OBJECT_FOREACH (key, value, labels) {
         const char *text = json_string_value(value);
         uint32_t minor;
+        if (strcmp(key, MODEL_USER_NAMESPACES_LABEL) == 0 && text != NULL &&
+            strcmp(text, "required") != 0)
+            model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_NOT_SUPPORTED,
+                               "unsupported value '%s': must be required", text);
         if (strncmp(key, MODEL_POD_SECURITY_PREFIX, prefix_count) != 0 || text == NULL)
             continue;
         const char *mode = key + prefix_count;

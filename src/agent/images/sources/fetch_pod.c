@@ -19,6 +19,7 @@
 #include "images/images_internal.h"
 #include "jobs.h"
 #include "model/admission/limit_range.h"
+#include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
@@ -92,6 +93,16 @@ static json_t *fetch_pod_resources(const struct fetch_pod *pod)
     return model_limitrange_least(items, LIMIT_CPU_MILLI, LIMIT_MEMORY_BYTES);
 }
 
+static bool needs_user_namespace(const struct fetch_pod *pod)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object namespace;
+    return model_key_set(&key, MODEL_KIND_NAMESPACE, "", pod->namespace_name) &&
+           core_object(pod->agent->core, model_key_format(&key, text), &namespace) &&
+           model_pod_security_of(namespace.body, "enforce").requires_user_namespace;
+}
+
 /* The pod meets the restricted Pod Security Standard. */
 static json_t *fetch_pod_manifest(const struct fetch_pod *pod)
 {
@@ -104,6 +115,8 @@ static json_t *fetch_pod_manifest(const struct fetch_pod *pod)
         "{s:s, s:[{s:s}], s:s, s:i, s:b, s:b, s:[o]}", "nodeName", pod->agent->name, "tolerations",
         "operator", "Exists", "restartPolicy", "Never", "terminationGracePeriodSeconds", 0,
         "automountServiceAccountToken", 0, "enableServiceLinks", 0, "containers", container);
+    if (needs_user_namespace(pod))
+        (void)json_object_set_new(spec, "hostUsers", json_false());
     return json_pack("{s:s, s:s, s:{s:s, s:{s:s}}, s:o}", "apiVersion", "v1", "kind", "Pod",
                      "metadata", "name", strchr(pod->key, '/') + 1, "labels",
                      MODEL_SOURCE_POD_LABEL, "true", "spec", spec);

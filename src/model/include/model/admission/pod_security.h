@@ -9,6 +9,8 @@
 #include "model/types.h"
 
 #define MODEL_POD_SECURITY_PREFIX "pod-security.kubernetes.io/"
+/* With this label set to "required", the pods of a namespace must set hostUsers to false. */
+#define MODEL_USER_NAMESPACES_LABEL "shoal.dev/user-namespaces"
 
 enum model_pod_security_level {
     MODEL_POD_SECURITY_PRIVILEGED = 0, /* Allows everything. */
@@ -19,6 +21,7 @@ enum model_pod_security_level {
 struct model_pod_security {
     enum model_pod_security_level level;
     uint32_t minor; /* Use the rules of Kubernetes 1.`minor`; UINT32_MAX for the latest. */
+    bool requires_user_namespace; /* Only for the mode "enforce", at any level. */
 };
 
 /* Returns the level that a namespace's labels set for `mode` ("enforce" or "warn"). Returns
