@@ -160,7 +160,8 @@ START_TEST(a_link_starts_one_session_and_nothing_else)
 }
 END_TEST
 
-/* Whoever has the old key could otherwise forge a session for any open slot. */
+/* Whoever has the old key could otherwise forge a session for any open slot. Fails without
+ * issuer_follow_keys() in credentials_on_step(). */
 START_TEST(a_session_ends_with_its_authority_key)
 {
     static const char *const steps[] = {"install\"", "use\",\"id\":2", "overlap\"", "overlap\""};

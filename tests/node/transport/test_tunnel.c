@@ -172,6 +172,7 @@ static void write_text(struct end *end, const char *text)
     ck_assert_int_eq(net_tunnel_write(end->tunnel, text_bytes(text), &fixture_error), 0);
 }
 
+/* Fails without the check of `by_token` in connection_read.c. */
 START_TEST(a_join_token_opens_no_tunnel)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX];
