@@ -15,7 +15,7 @@ selfsubjectaccessreviews:
 rolebindings:
   - metadata: {name: guest}
     roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
-    subjects: [{kind: ServiceAccount, name: default, namespace: bank}, {kind: Group, name: system:authenticated}]
+    subjects: [{kind: ServiceAccount, name: default, namespace: bank}]
 secrets:
   - metadata: {name: own-token, annotations: {kubernetes.io/service-account.name: default}}
     type: kubernetes.io/service-account-token
