@@ -283,6 +283,8 @@ END_TEST
 START_TEST(a_session_ends_with_the_provider)
 {
     ck_assert_int_eq(as_user("POST", "/shoal/v1/session"), 200);
+    ck_assert_ptr_nonnull(
+        strstr(response.text, "session~_oidc.")); /* Not an administrators' slot. */
     buf_clear(&token);
     buf_append_text(&token, at(&response, "token"));
     ck_assert_int_eq(as_user("POST", WHOAMI), 201);

@@ -174,6 +174,10 @@ static bool choose_slot(struct api_request *request, char ret_key[static KEY_BYT
     const char *tenant = string_has_prefix(user->name, TOKEN_ACCOUNT)
                              ? user->name + strlen(TOKEN_ACCOUNT)
                              : user->namespace_name;
+    /* Anyone may be able to get an account at the provider, and must not lock out administrators.
+     */
+    if (user->groups[0] != '\0' && !access_is_owner(user))
+        tenant = "_oidc";
     (void)snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
     core_each_object(api->host.core, ret_key, consider_slot, &choice);
     size_t length = strlen(ret_key);

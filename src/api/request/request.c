@@ -220,5 +220,7 @@ uint64_t access_tenant(const struct api_request *request)
     const struct access_user *user = &request->user;
     if (request->client.local || user->role == ACCESS_NOBODY || access_is_owner(user))
         return 0;
-    return share_tenant(tenant_of(user));
+    /* A user of the identity provider can have the name of a namespace. */
+    const uint64_t tenant = share_tenant(tenant_of(user));
+    return user->groups[0] != '\0' ? hash64_pair(tenant, 0) | 1 : tenant;
 }
