@@ -18,6 +18,7 @@ compile_sanitize() {
     # shellcheck disable=SC2015
     [[ -f $SHOAL_BUILD_SANITIZE/build.ninja ]] || CC_LD=mold meson setup "$SHOAL_BUILD_SANITIZE" -Doptimization=0 \
         -Ddebug=false -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false || return
+    ninja -C "$SHOAL_BUILD_SANITIZE" build.ninja || return
     ninja -C "$SHOAL_BUILD_SANITIZE" -t inputs all | grep '\.o$' |
         xargs -x -s 1000000 ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs"
 }
