@@ -34,6 +34,7 @@
 #include "jobs.h"
 #include "json_pool.h"
 #include "keys/keys.h"
+#include "listeners/audit_log.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
 #include "network/https.h"
@@ -268,7 +269,7 @@ static int open_all(struct agent *agent, struct error *error)
     /* Check the options and the host before creating or joining a cluster. */
     struct address listen;
     if (subnet_check_given(agent, error) < 0 || parse_listen(agent, &listen, error) < 0 ||
-        node_address_choose(agent, &listen, error) < 0)
+        node_address_choose(agent, &listen, error) < 0 || audit_log_open(agent, error) < 0)
         return -1;
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||

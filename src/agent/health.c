@@ -8,6 +8,7 @@
 #include "disk/disk.h"
 #include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "listeners/audit_log.h"
 #include "network/policies.h"
 #include "os/space.h"
 #include "runtime/log.h"
@@ -107,6 +108,7 @@ static void on_timer(uv_timer_t *timer)
                       ? "the disk for container logs is almost full, so output may be lost; free "
                         "some space, or change --log-dir or --log-file-size"
                       : NULL);
+    audit_log_check(agent);
     check_stalls(agent);
     check_limits(agent);
     peer_file_update(agent);

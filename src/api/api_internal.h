@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "api/api.h"
+#include "api/audit.h"
 #include "auth/roles.h"
 #include "changes/keyset.h"
 #include "model/kind.h"
@@ -33,6 +34,7 @@ struct credentials {
 
 struct api {
     struct api_host host;
+    struct api_audit audit; /* Its policy is NULL if requests are not audited. */
     const struct route_tables *routes;
     LIST_HEAD(, api_connection) connections;
     size_t connections_count;

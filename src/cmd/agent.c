@@ -12,6 +12,7 @@
 #define LOG_RETENTION_DEFAULT "7d"
 #define LOG_BUDGET_DEFAULT    "1Gi"
 #define LOG_FILE_SIZE_DEFAULT "10Mi"
+#define AUDIT_BUDGET_DEFAULT  "200Mi"
 
 const struct cli_option agent_command_options[] = {
     {.name = "name", .value = "NAME", .help = "Name of this node (default: the host name)"},
@@ -57,7 +58,7 @@ const struct cli_option agent_command_options[] = {
      .help = "Directory for the client socket (default: " AGENT_RUN_DIR_DEFAULT ")"},
     {.name = "log-dir",
      .value = "DIR",
-     .help = "Directory for container logs (default: " AGENT_LOG_DIR_DEFAULT
+     .help = "Directory for container and audit logs (default: " AGENT_LOG_DIR_DEFAULT
              ", or DIR/log with --data-dir DIR)"},
     {.name = "log-retention",
      .value = "DURATION",
@@ -69,6 +70,12 @@ const struct cli_option agent_command_options[] = {
     {.name = "log-file-size",
      .value = "SIZE",
      .help = "Size of each of a container's five log files (default: " LOG_FILE_SIZE_DEFAULT ")"},
+    {.name = "audit-policy",
+     .value = "FILE",
+     .help = "Kubernetes audit policy (default: writes, Secrets, exec and denied requests)"},
+    {.name = "audit-budget",
+     .value = "SIZE",
+     .help = "Disk space for the audit log, or 0 to keep none (default: " AUDIT_BUDGET_DEFAULT ")"},
     {.name = "cgroup-parent",
      .value = "NAME",
      .help = "Parent cgroup of all pods (default: shoal)"},
@@ -307,6 +314,21 @@ static int parse_logs(const struct cli_arguments *arguments, struct agent_option
                : 0;
 }
 
+static int parse_audit(const struct cli_arguments *arguments, struct agent_options *agent,
+                       struct error *error)
+{
+    agent->audit_policy_file = cli_value(arguments, "audit-policy");
+    if (parse_size(arguments, "audit-budget", AUDIT_BUDGET_DEFAULT, &agent->audit_budget_bytes,
+                   error) < 0)
+        return -1;
+    if (agent->audit_budget_bytes == 0 && agent->audit_policy_file != NULL)
+        return error_set(error, ERROR_INVALID,
+                         "--audit-policy has no effect with --audit-budget 0");
+    return agent->audit_budget_bytes != 0 && agent->audit_budget_bytes < (10 << 20)
+               ? error_set(error, ERROR_INVALID, "--audit-budget must be 0, or at least 10Mi")
+               : 0;
+}
+
 static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -344,7 +366,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         parse_port(arguments, "https-port", AGENT_HTTPS_PORT_DEFAULT, &agent.https_port, &error) <
             0 ||
         parse_objects_max(cli_value(arguments, "max-objects"), &agent.objects_max, &error) < 0 ||
-        parse_logs(arguments, &agent, &error) < 0 ||
+        parse_logs(arguments, &agent, &error) < 0 || parse_audit(arguments, &agent, &error) < 0 ||
         parse_prefetch_budget(cli_value(arguments, "prefetch-budget"), &agent, &error) < 0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
         add_each(arguments, "trusted-proxies", AGENT_RANGES_MAX, add_trusted_proxies, &agent,

@@ -78,7 +78,7 @@ static int run_uninstall(struct cli *cli, const struct cli_arguments *arguments)
     if (log_dir == NULL && strcmp(installation.data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
         log_dir = AGENT_LOG_DIR_DEFAULT;
     if (log_dir != NULL)
-        buf_printf(&message, " Container logs are still in %s/{pods,containers,shoal}.", log_dir);
+        buf_printf(&message, " Logs are still in %s/{pods,containers,shoal,shoal-audit}.", log_dir);
     cli_print(cli, buf_text(&message));
     return CLI_OK;
 }

@@ -2,14 +2,16 @@
  * The authorization matrix: every route, kind and subresource of the tables, for every role, at
  * port 6443 and through a peer tunnel, also with hostile paths and headers. The requests are
  * generated from the tables. The expectations are written here from docs/reference/roles.md, and
- * never read a rule from the code.
+ * never read a rule from the code. Each request must also leave its records in the audit log.
  */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/audit.h"
 #include "auth/authorize.h"
+#include "base/bytes.h"
 #include "client.h"
 #include "server/route.h"
 
@@ -324,6 +326,72 @@ static void log_in(void)
     response_free(&response);
 }
 
+/* ---- the audit log */
+
+static const char *const stages[] = {"RequestReceived", "ResponseStarted", "ResponseComplete"};
+static size_t omitted_stage; /* COUNT(stages) if the policy selects all. */
+static json_t *policy;
+/* The stages that were recorded for the first request of a connection, as digits, and its ID. */
+static struct buf recorded;
+static char audit_id[37];
+static const char *plain_path; /* The usual spelling of the path under test. */
+static bool is_malformed;
+
+static void take_record(void *context, bool is_authenticated, struct bytes line)
+{
+    const char *text = (const char *)line.data, *stage = strstr(text, "\"stage\":\"") + 9;
+    const char *id = strstr(text, "\"auditID\":\"") + 11;
+    (void)context, (void)is_authenticated;
+    if (strstr(text, CANARY) != NULL)
+        ck_abort_msg("the audit log has the Secret: %s", text);
+    if (strstr(text, "\"userAgent\":\"second\"") != NULL)
+        return;
+    if (recorded.size_bytes == 0)
+        memcpy(audit_id, id, sizeof(audit_id) - 1);
+    for (size_t i = 0; i < COUNT(stages); i++)
+        if (strncmp(stage, stages[i], strlen(stages[i])) == 0)
+            buf_printf(&recorded, "%zu%s", i, strncmp(id, audit_id, 36) == 0 ? "" : "!");
+}
+
+static void start_audit(int cell)
+{
+    buf_auto_t text = BUF_INIT;
+    omitted_stage = (size_t)(cell / 2 + 3) % (COUNT(stages) + 1);
+    buf_printf(&text,
+               "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [%s], "
+               "rules: [{level: RequestResponse}]}",
+               omitted_stage < COUNT(stages) ? stages[omitted_stage] : "");
+    policy = audit_policy_parse(bytes_of_string(buf_text(&text)), &ERROR_INIT);
+    api_start_audit(rig.api, &(struct api_audit){.policy = policy, .write = take_record});
+}
+
+/* A failed authentication has only the second stage, and only streams have all three. A
+ * malformed path names no stream. */
+static void expect_records(const char *method, const char *path, int status)
+{
+    static const char *const streams[] = {"/exec",  "/attach", "/portforward",
+                                          "/build", "/log",    "/proxy"};
+    const bool has_identity = listener == RIG_PEER || role->name != NULL;
+    const char *all = status == 401 && !has_identity ? "1" : "02";
+    /* What follows the path of a proxy is the pod's, however it is spelled. */
+    const bool is_proxied =
+        status != 400 && strncmp(path, plain_path, strlen(plain_path)) == 0 &&
+        strstr(path, "/proxy/") != NULL &&
+        (strstr(path, "/namespaces/") != NULL || strstr(path, "/nodes/") != NULL);
+    char expected[4] = "";
+    if (path[0] != '/') /* The HTTP parser rejects it, so it never becomes a request. */
+        all = "";
+    for (size_t i = 0; i < COUNT(streams) && all[0] == '0'; i++)
+        if (strcmp(strrchr(plain_path, '/'), streams[i]) == 0 && (!is_malformed || is_proxied))
+            all = "012";
+    for (; *all != '\0'; all++)
+        if ((size_t)(*all - '0') != omitted_stage)
+            expected[strlen(expected)] = *all;
+    if (strcmp(buf_text(&recorded), expected) != 0)
+        ck_abort_msg("'%c': %s %s (%d) has records of the stages \"%s\", not \"%s\"", role->letter,
+                     method, path, status, buf_text(&recorded), expected);
+}
+
 #define CELLS_COUNT ((int)(2 * COUNT(roles)))
 
 static void begin(int cell)
@@ -341,12 +409,15 @@ static void begin(int cell)
     populate();
     if (role->name != NULL)
         log_in();
+    start_audit(cell);
 }
 
 static void teardown(void)
 {
     buf_fini(&identity);
     rig_fini(&rig);
+    buf_fini(&recorded);
+    json_decref(policy);
 }
 
 /* ---- requests */
@@ -356,13 +427,14 @@ static void teardown(void)
 static int status_of(const char *method, const char *path, const char *headers)
 {
     static const char second[] = "GET /api/v1/namespaces/other/secrets/vault HTTP/1.1\r\n"
-                                 "Host: x\r\nShoal-User: admin * x\r\n\r\n";
+                                 "Host: x\r\nUser-Agent: second\r\nShoal-User: admin * x\r\n\r\n";
     struct rig_connection connection;
     struct buf text = BUF_INIT;
     bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
     buf_printf(&text, "%s %s%s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: 0\r\n\r\n%s", method,
                path, reads ? "" : "?dryRun=All&timeoutSeconds=-1", buf_text(&identity), headers,
                second);
+    buf_clear(&recorded);
     rig_connect_as(&rig, &connection, listener);
     rig_put(&connection, text.data, text.size_bytes);
     if (connection.output.size_bytes == 0)
@@ -373,6 +445,7 @@ static int status_of(const char *method, const char *path, const char *headers)
     if (!may_see && strstr(output, CANARY) != NULL)
         ck_abort_msg("'%c' has read the Secret by %s %s\n%s", role->letter, method, path, headers);
     rig_hang_up(&connection);
+    expect_records(method, path, status);
     buf_fini(&text);
     return status;
 }
@@ -426,8 +499,10 @@ static void attack(const char *method, const char *path)
     char text[600];
     for (size_t i = 0; i < COUNT(spellings); i++) {
         (void)snprintf(text, sizeof(text), "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
+        is_malformed = strcmp(spellings[i][0], "/") != 0 || strcmp(spellings[i][1], "/") != 0;
         expect_rejected(method, text, "");
     }
+    is_malformed = false;
     for (size_t i = 0, length = 0; path[i] != '\0'; i++)
         length += (size_t)snprintf(text + length, sizeof(text) - length,
                                    path[i] == '/' ? "%c" : "%%%02x", path[i]);
@@ -440,6 +515,7 @@ static void attack(const char *method, const char *path)
 
 static void expect(const char *method, const char *path, bool allowed, bool attacks)
 {
+    plain_path = path;
     int status = status_of(method, path, "");
     judge(allowed == (status != 401 && status != 403), method, path, "", status);
     if (!allowed && attacks)

@@ -10,11 +10,11 @@ reference_get() {
     machine_exec "$1" curl -fsk -m 5 -H "Authorization: Bearer $reference_token" "https://127.0.0.1:6443$2" >/dev/null
 }
 
-# reference_start MACHINE: runs the control plane. It has no scheduler and no nodes, so its pods stay pending.
-reference_start() {
+# reference_start_apiserver MACHINE [FLAG...]: runs etcd and kube-apiserver.
+reference_start_apiserver() {
     local dir=$MACHINES_DIR/shared/reference
     mkdir -p "$dir"
-    cp -- "$reference_programs"/{etcd,kube-apiserver,kube-controller-manager} "$dir/"
+    cp -- "$reference_programs"/{etcd,kube-apiserver} "$dir/"
     openssl genrsa -out "$dir/accounts.key" 2048 2>/dev/null
     printf '%s,admin,,system:masters\n' "$reference_token" >"$dir/tokens.csv"
     cat >"$dir/kubeconfig" <<EOF
@@ -29,8 +29,15 @@ EOF
         --etcd-servers http://127.0.0.1:2379 --cert-dir "$dir/certificates" \
         --advertise-address "$(machine_address "$1")" --service-cluster-ip-range 10.96.0.0/16 --allow-privileged \
         --token-auth-file "$dir/tokens.csv" --authorization-mode RBAC --service-account-issuer https://kubernetes.default.svc \
-        --service-account-key-file "$dir/accounts.key" --service-account-signing-key-file "$dir/accounts.key"
+        --service-account-key-file "$dir/accounts.key" --service-account-signing-key-file "$dir/accounts.key" "${@:2}"
     await 300 reference_get "$1" /readyz
+}
+
+# reference_start MACHINE: runs the control plane. It has no scheduler and no nodes, so its pods stay pending.
+reference_start() {
+    local dir=$MACHINES_DIR/shared/reference
+    reference_start_apiserver "$1"
+    cp -- "$reference_programs/kube-controller-manager" "$dir/"
     machine_spawn "$1" controllers "$dir/kube-controller-manager" --kubeconfig "$dir/kubeconfig" --leader-elect=false \
         --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 --service-account-private-key-file "$dir/accounts.key" \
         --root-ca-file "$dir/certificates/apiserver.crt"

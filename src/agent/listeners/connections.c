@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api_port.h"
+#include "audit_log.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "listeners_internal.h"
@@ -244,6 +245,7 @@ int listeners_open(struct agent *agent, struct error *error)
         return error_set(error, ERROR_INVALID, "--run-dir %s is too long for a socket path",
                          agent->options->run_dir);
     agent->api = api_new(&agent->api_host);
+    audit_log_attach(agent);
     api_port_open(agent);
     /* This agent holds the data directory lock, so any existing socket is stale. */
     (void)unlink(path);
@@ -347,7 +349,6 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
                          const struct address *from)
 {
     struct agent *agent = context;
-    (void)from;
     if (agent->api == NULL || agent->closing)
         return;
     struct remote *remote = MEM_NEW(struct remote);
@@ -355,6 +356,7 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
     remote->tunnel = tunnel;
     const struct api_transport transport = {
         .context = remote,
+        .address = *from,
         .write = remote_write,
         .queued_bytes = remote_queued_bytes,
         .pause = remote_pause,
@@ -410,5 +412,6 @@ void listeners_free(struct agent *agent)
 {
     api_port_free(agent);
     api_free(agent->api);
+    audit_log_free(agent);
     mem_free(agent->listeners);
 }

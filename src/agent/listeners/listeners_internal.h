@@ -9,6 +9,7 @@ struct listeners {
     struct api_port *api_port;   /* Listeners for Kubernetes clients. */
     LIST_HEAD(, local) locals;   /* Connections to the local socket. */
     LIST_HEAD(, remote) remotes; /* Tunnels that carry API requests. */
+    struct audit_log *audit_log; /* NULL if auditing is off. */
     uv_timer_t api_timer;
 };
 

@@ -96,7 +96,8 @@ static void warn(struct admission_chain *chain, const json_t *binding, const cha
     admission_warn(chain, buf_text(&text));
 }
 
-/* Shoal has no audit log of its own, so the record is a line of JSON in the agent's log. */
+/* The record is a line of JSON in the agent's log, because a chain may have no request to annotate.
+ */
 static void audit(const struct admission_chain *chain, const json_t *binding, json_t *failures,
                   json_t *annotations)
 {

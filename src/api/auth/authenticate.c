@@ -354,11 +354,10 @@ static void impersonate(struct api_request *request)
                              (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
     if (!request->impersonating)
         return;
-    const struct access_user caller = *user;
     access_find_name(request->api, buf_text(&request->as_user), user);
     /* The request still ends with the caller's token. */
-    user->ends_wall_ms = caller.ends_wall_ms;
-    user->bound_hash = caller.bound_hash;
+    user->ends_wall_ms = request->caller.ends_wall_ms;
+    user->bound_hash = request->caller.bound_hash;
     if (strcmp(group, "system:masters") == 0)
         user->role = ACCESS_ADMIN;
 }
@@ -412,6 +411,7 @@ void access_authenticate(struct api_request *request)
     else
         set_owner(user, "root");
     access_promote(request->api, user);
+    request->caller = *user;
     if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
         impersonate(request);
     lower_to_editor(request, user);

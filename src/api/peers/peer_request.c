@@ -69,6 +69,8 @@ static void add_client(struct head *head, const struct api_request *request)
     if (groups.size_bytes > 0)
         add_header(head, "Shoal-Groups", buf_text(&groups));
     buf_append_text(&head->text, buf_text(&request->fields));
+    if (request->audit_id.size_bytes > 0)
+        add_header(head, "Audit-ID", buf_text(&request->audit_id));
     if (upgrades)
         add_upgrade(head, request);
     else

@@ -38,6 +38,8 @@ static const struct {
     {"ARPUnavailable", fix_floating},
     {"FloatingAddressFailure", fix_floating},
     {"HostAddressesUnknown", fix_floating},
+    {"AuditLogFailed",
+     "Fix the error in the message, for example by freeing disk space on {name}."},
     {"BackupDamaged", "Check the backup storage, and replace the damaged data with `shoal backup "
                       "run`."},
     {"BackupFailed",

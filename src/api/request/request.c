@@ -15,7 +15,7 @@
 
 void request_clear(struct api_request *request)
 {
-
+    mem_free(request->target);
     mem_free(request->path);
     mem_free(request->tail);
     mem_free(request->subject_name);
@@ -37,6 +37,8 @@ void request_clear(struct api_request *request)
     buf_fini(&request->authorization);
     buf_fini(&request->on_behalf);
     buf_fini(&request->peer_groups);
+    buf_fini(&request->forwarded_for);
+    buf_fini(&request->audit_id);
     buf_fini(&request->as_user);
     buf_fini(&request->as_group);
     buf_fini(&request->user_agent);

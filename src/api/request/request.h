@@ -43,6 +43,7 @@ struct resource_url {
 struct api_client {
     bool local, needs_auth;
     bool from_peer; /* Another agent, whose requests are never forwarded a second time. */
+    struct address address;
     size_t (*queued_bytes)(void *context); /* NULL for a request within this process. */
     void *context;
 };
@@ -125,10 +126,13 @@ struct api_request {
     struct api_response response;
 
     struct api_client client;
-    struct access_user user; /* The authenticated user. */
-    bool impersonating;      /* True if the client is impersonating `user`. */
+    struct access_user user;   /* The authenticated user. */
+    bool impersonating;        /* True if the client is impersonating `user`. */
+    struct access_user caller; /* `user`, before impersonation or ?asEditorOf has changed it. */
+    struct audit *audit;       /* See audit/record.h; NULL if the request is not audited. */
     enum http1_method method;
-    char *path; /* `parts` joined by slashes. */
+    char *target; /* The path and query as the client sent them; NULL without a connection. */
+    char *path;   /* `parts` joined by slashes. */
     /* Decoded path segments. None is empty, "." or "..", or contains a slash or control
      * character. */
     char *parts[PATH_PARTS_MAX];
@@ -150,6 +154,8 @@ struct api_request {
     struct buf authorization; /* The Authorization header. */
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
+    struct buf forwarded_for; /* X-Forwarded-For, which the API proxy sets. */
+    struct buf audit_id;      /* The Audit-ID of the request's audit records, if it has any. */
     struct buf upgrade, websocket_key;
     struct buf subprotocols;            /* The subprotocols that the client offers for `upgrade`. */
     struct websocket_reader *websocket; /* NULL unless the connection has become a WebSocket. */

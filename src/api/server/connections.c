@@ -20,6 +20,7 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
     connection->client = (struct api_client){.local = transport->local,
                                              .needs_auth = transport->needs_auth,
                                              .from_peer = from_peer,
+                                             .address = transport->address,
                                              .queued_bytes = transport->queued_bytes,
                                              .context = transport->context};
     LIST_INSERT_HEAD(&api->connections, connection, link);

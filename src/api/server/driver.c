@@ -1,6 +1,7 @@
 /* Drives requests: calls their handlers, passes on what they produce, and times them out. */
 #include <sys/param.h>
 
+#include "audit/record.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -62,6 +63,7 @@ static void dispatch(struct api_request *request)
 
 void driver_end(struct api_request *request)
 {
+    audit_on_end(request);
     respond_abort(request);
     request_drop_pending(request);
     write_free(request->write);
@@ -139,6 +141,7 @@ static void serve(struct api_connection *connection)
         connection->transport.abort(connection->transport.context);
         return;
     }
+    audit_on_output(request);
     output_flush(connection);
     if (request->state == REQUEST_RESPONDED) {
         finish(connection);

@@ -1,6 +1,7 @@
 /* Parses the HTTP/1.1 requests of a connection. */
 #include <string.h>
 
+#include "audit/record.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -25,6 +26,7 @@ static const struct {
     enum repeat repeat;
 } headers[] = {
     {"accept", offsetof(struct api_request, accept), REPEAT_LISTS},
+    {"audit-id", offsetof(struct api_request, audit_id), REPEAT_REPLACES},
     {"authorization", offsetof(struct api_request, authorization), REPEAT_INVALIDATES},
     {"content-type", offsetof(struct api_request, content_type), REPEAT_REPLACES},
     {"host", offsetof(struct api_request, host), REPEAT_REPLACES},
@@ -37,6 +39,7 @@ static const struct {
     {"shoal-user", offsetof(struct api_request, on_behalf), REPEAT_INVALIDATES},
     {"upgrade", offsetof(struct api_request, upgrade), REPEAT_INVALIDATES},
     {"user-agent", offsetof(struct api_request, user_agent), REPEAT_REPLACES},
+    {"x-forwarded-for", offsetof(struct api_request, forwarded_for), REPEAT_INVALIDATES},
     {"x-stream-protocol-version", offsetof(struct api_request, subprotocols), REPEAT_LISTS},
 };
 
@@ -56,12 +59,13 @@ static void parse_header(struct api_request *request, const struct http1_field *
 
 static void parse_head(struct api_request *request, const struct http1_head *head)
 {
-    char *url = mem_strndup((const char *)head->target.data, head->target.size_bytes);
+    request->target = mem_strndup((const char *)head->target.data, head->target.size_bytes);
     request->keep_alive = !head->closes;
-    request_parse_target(request, url);
-    mem_free(url);
+    request_parse_target(request, request->target);
     for (size_t i = 0; i < head->fields_count; i++)
         parse_header(request, &head->fields[i]);
+    if (!request->client.from_peer) /* A client must not pose as another request. */
+        buf_clear(&request->audit_id);
     if (request->tail != NULL)
         proxy_keep_fields(request, head);
 }
@@ -106,6 +110,7 @@ static void begin_body(struct api_connection *connection, bool expects_continue)
     const bool was_authenticated = connection->is_authenticated;
     limits_enter(connection, PHASE_BODY);
     access_authenticate(request);
+    audit_on_head(request);
     connection->is_authenticated = request->user.role != ACCESS_NOBODY;
     connection->tenant = access_tenant(request);
     if (request->client.needs_auth && !connection->is_authenticated) {

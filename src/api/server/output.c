@@ -39,6 +39,8 @@ static void put_head(struct api_connection *connection, struct buf *text)
         buf_append_text(text, "Transfer-Encoding: chunked\r\n");
     else
         buf_printf(text, "Content-Length: %zu\r\n", response->body.size_bytes);
+    if (request->audit_id.size_bytes > 0)
+        buf_printf(text, "Audit-Id: %s\r\n", buf_text(&request->audit_id));
     buf_printf(text, "%s%s\r\n", buf_text(&response->headers),
                request->keep_alive ? "" : "Connection: close\r\n");
     connection->has_sent_head = true;

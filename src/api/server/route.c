@@ -8,6 +8,7 @@
 #include "admission/admit.h"
 #include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
+#include "audit/record.h"
 #include "auth/authorize.h"
 #include "auth/issuer.h"
 #include "auth/oidc.h"
@@ -463,8 +464,9 @@ void route_headers(struct api_request *request)
 {
     route_resolve(request);
     const struct route *found = request->route;
-    if (found != NULL && found->begin != NULL && access_is_allowed(request) &&
-        !safe_mode_excludes(request) && !bootstrap_excludes(request))
+    if (found != NULL && found->begin != NULL &&
+        audit_on_decision(request, access_is_allowed(request)) && !safe_mode_excludes(request) &&
+        !bootstrap_excludes(request))
         found->begin(request);
 }
 
@@ -496,7 +498,7 @@ void route(struct api_request *request)
         bootstrap_reject(request);
         return;
     }
-    if (!access_allows(request))
+    if (!audit_on_decision(request, access_allows(request)))
         return;
     if (request->too_large)
         respond_failure(request, 413, "RequestEntityTooLarge", NULL,

@@ -56,7 +56,9 @@ struct agent_options {
     const char *log_dir;
     uint64_t log_retention_ms, log_budget_bytes; /* Limits of the log history; 0 disables it. */
     uint64_t log_file_bytes;
-    const char *listen; /* IP[:PORT] to listen on. Default: all addresses, port 7600. */
+    const char *audit_policy_file; /* Default: `audit_policy_default`. */
+    uint64_t audit_budget_bytes;   /* Disk space for the audit log; 0 disables it. */
+    const char *listen;            /* IP[:PORT] to listen on. Default: all addresses, port 7600. */
     /* IP[:PORT] that peers connect to. Default: the local address that reaches the first seed, or
      * else the host's first address. */
     const char *advertise;

@@ -94,8 +94,9 @@ void api_measure_limits(const struct api *api, struct limits *limits);
 
 struct api_transport {
     void *context;
-    bool local;      /* The client is root on this node. */
-    bool needs_auth; /* Anyone can connect, so each request must present a credential. */
+    bool local;             /* The client is root on this node. */
+    bool needs_auth;        /* Anyone can connect, so each request must present a credential. */
+    struct address address; /* The client's; unset for root's socket and for the API proxy. */
     void (*write)(void *context,
                   struct bytes data); /* Copies or queues the data; must not reenter the API. */
     size_t (*queued_bytes)(void *context);

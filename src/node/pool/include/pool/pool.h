@@ -21,6 +21,7 @@ enum pool_queue {
     POOL_DISK,       /* Measures and cleans the agent's directories. */
     POOL_BACKUPS,    /* Copies the cluster state for a backup. One thread. */
     POOL_CRYPTO,     /* Encrypts and decrypts bulk transfers. */
+    POOL_AUDIT,      /* Appends to the audit log. One thread. */
     POOL_QUEUES_COUNT,
 };
 
