@@ -25,6 +25,7 @@ struct budget {
 struct credentials {
     struct access_user *users;
     size_t count, capacity;
+    struct keyset ids;         /* Of all credentials, even expired ones. See auth/creators.h. */
     bool known;                /* False if the table must be reloaded on the next lookup. */
     bool changed;              /* Requests in progress must be authorized again. */
     uint64_t changes_count;    /* Counts changes of credentials, accounts, roles and bindings. */

@@ -95,9 +95,9 @@ static const char symmetric_token[] =
     "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJhdWQiOlsiaHR0cHM6Ly9rdWJlcm5ldGVzLmRlZmF1bHQuc3Z"
     "jLmNsdXN0ZXIubG9jYWwiXSwiZXhwIjo0MDAwMDAwMDAwLCJpYXQiOjEsImlzcyI6Imh0dHBzOi8va3ViZXJuZXR"
     "lcy5kZWZhdWx0LnN2Yy5jbHVzdGVyLmxvY2FsIiwia3ViZXJuZXRlcy5pbyI6eyJuYW1lc3BhY2UiOiJkZWZhdWx"
-    "0Iiwic2VydmljZWFjY291bnQiOnsibmFtZSI6ImRlZmF1bHQiLCJ1aWQiOiIifX0sIm5iZiI6MSwic3ViIjoic3l"
-    "zdGVtOnNlcnZpY2VhY2NvdW50OmRlZmF1bHQ6ZGVmYXVsdCJ9.iJPCOKif2WOxCM5LkGR7dNDuOkD5MzG7mZO9Y2"
-    "5dCoE";
+    "0Iiwic2VydmljZWFjY291bnQiOnsibmFtZSI6ImRlZmF1bHQiLCJ1aWQiOiJiM2ViMzRkNC03OWRmLTY2MzUtMWM"
+    "zNS1mM2ZkNWUzNTRjMzkifX0sIm5iZiI6MSwic3ViIjoic3lzdGVtOnNlcnZpY2VhY2NvdW50OmRlZmF1bHQ6ZGV"
+    "mYXVsdCJ9.UwIZ6VySqcvB3MAHe7RlMtXExWRoDj-hoNxick6OQkE";
 
 static void issue(const char *body, char ret_token[static TOKEN_BYTES])
 {

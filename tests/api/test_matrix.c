@@ -101,6 +101,7 @@ static const struct {
     {"GET /shoal/v1/access", "aO"},
     {"POST /shoal/v1/access", "aO"},
     {"DELETE /shoal/v1/access/{name}", "aO"},
+    {"GET /shoal/v1/access/{name}/dependents", "aO"},
     {"POST /shoal/v1/access/{name}/restore", OWNER},
     {"POST /shoal/v1/access/{name}/token", "aO"},
     {"GET /shoal/v1/alerts", CLUSTER},
@@ -337,11 +338,11 @@ static char audit_id[37];
 static const char *plain_path; /* The usual spelling of the path under test. */
 static bool is_malformed;
 
-static void take_record(void *context, bool is_authenticated, struct bytes line)
+static void take_record(void *context, bool is_rejected, struct bytes line)
 {
     const char *text = (const char *)line.data, *stage = strstr(text, "\"stage\":\"") + 9;
     const char *id = strstr(text, "\"auditID\":\"") + 11;
-    (void)context, (void)is_authenticated;
+    (void)context, (void)is_rejected;
     if (strstr(text, CANARY) != NULL)
         ck_abort_msg("the audit log has the Secret: %s", text);
     if (strstr(text, "\"userAgent\":\"second\"") != NULL)
@@ -435,6 +436,8 @@ static int status_of(const char *method, const char *path, const char *headers)
                path, reads ? "" : "?dryRun=All&timeoutSeconds=-1", buf_text(&identity), headers,
                second);
     buf_clear(&recorded);
+    rig.now.boot_ms += 10; /* Stays below the rate limit of a user. */
+    rig.now.wall_ms += 10;
     rig_connect_as(&rig, &connection, listener);
     rig_put(&connection, text.data, text.size_bytes);
     if (connection.output.size_bytes == 0)

@@ -133,10 +133,11 @@ END_TEST
 START_TEST(a_forwarded_request_is_rebuilt_and_names_its_user)
 {
     get_logs("?container=a%0D%0Ab+%26c", "Shoal-User: admin * x\r\n", "");
-    ck_assert_str_eq(buf_text(&sent),
-                     "GET " PODS "/web/log?container=a%0D%0Ab%20%26c HTTP/1.1\r\nHost: shoal\r\n"
-                     "Shoal-User: view default alice\r\nConnection: close\r\n"
-                     "Content-Type: application/json\r\nContent-Length: 0\r\n\r\n");
+    ck_assert_str_eq(
+        buf_text(&sent),
+        "GET " PODS "/web/log?container=a%0D%0Ab%20%26c HTTP/1.1\r\nHost: shoal\r\n"
+        "Shoal-User: view default alice\r\nShoal-Creators: 202020202020202\r\n"
+        "Connection: close\r\nContent-Type: application/json\r\nContent-Length: 0\r\n\r\n");
 }
 END_TEST
 

@@ -63,6 +63,7 @@ bool credentials_may_manage(const struct access_user *user, const char *namespac
 void credentials_list(struct api_request *request);
 void credentials_create(struct api_request *request);
 void credentials_add_token(struct api_request *request);
+void credentials_dependents(struct api_request *request);
 void credentials_delete(struct api_request *request);
 void credentials_restore(struct api_request *request); /* See entries.h. */
 void servers_handle(struct api_request *request);

@@ -6,9 +6,11 @@
 #include "admin.h"
 #include "api/host/node.h"
 #include "auth/authorize.h"
+#include "auth/creators.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
+#include "base/json_text.h"
 #include "base/share.h"
 #include "entries.h"
 #include "floating/floating.h"
@@ -77,14 +79,33 @@ static const char *text_of(const json_t *json, const char *name)
 
 /* ---- Reading */
 
-static json_t *present(const struct api *api, const char *name, const json_t *credential)
+/* Returns a copy of the credential without the tokens that have lost a creator or their namespace,
+ * or that would with the revocation of `revoked`, which may be NULL. */
+static json_t *without_revoked(struct api *api, json_t *credential,
+                               const struct access_creators *revoked)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role",
-                     text_of(credential, "role"), "namespace", text_of(credential, "namespace"),
-                     "by", text_of(credential, "by"), "tokens",
-                     (int)json_array_size(json_object_get(credential, "tokens")), "expires",
-                     present_time(credentials_expiry(credential)), "expired",
-                     (int)(credentials_expiry(credential) <= api_now(api).wall_ms));
+    json_t *copy = json_copy(credential), *tokens = json_array();
+    const bool has_namespace = credential_has_namespace(api, credential);
+    JSON_ARRAY_FOREACH (token, has_namespace ? json_object_get(credential, "tokens") : NULL) {
+        const struct access_creators creators = creators_parse(field_text(token, "creators"));
+        if (access_creators_exist(api, &creators) &&
+            (revoked == NULL || !creators_overlap(&creators, revoked)))
+            (void)json_array_append(tokens, token);
+    }
+    (void)json_object_set_new(copy, "tokens", tokens);
+    return copy;
+}
+
+static json_t *present(struct api *api, const char *name, json_t *stored)
+{
+    json_auto_t *credential = without_revoked(api, stored, NULL);
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:i, s:o, s:b}", "name", name, "role", text_of(credential, "role"),
+        "namespace", text_of(credential, "namespace"), "by", text_of(credential, "by"), "tokens",
+        (int)json_array_size(json_object_get(credential, "tokens")), "expires",
+        present_time(credentials_expiry(
+            json_array_size(field_at(credential, "tokens")) > 0 ? credential : stored)),
+        "expired", (int)(credentials_expiry(credential) <= api_now(api).wall_ms));
 }
 
 struct listing {
@@ -137,9 +158,10 @@ static void remove_expired_tokens(json_t *tokens, wall_ms_t now_wall_ms)
 }
 
 /* Adds a new token and removes the expired ones. */
-static void add_token(struct api *api, json_t *credential,
+static void add_token(struct api *api, const struct access_creators *creators, json_t *credential,
                       char ret_token[static 2 * TOKEN_BYTES + 1])
 {
+    char creators_text[CREATORS_TEXT_BYTES];
     uint8_t secret[TOKEN_BYTES], hash[SEAL_DIGEST_BYTES];
     char hash_text[2 * SEAL_DIGEST_BYTES + 1];
     json_t *tokens = json_object_get(credential, "tokens");
@@ -151,8 +173,8 @@ static void add_token(struct api *api, json_t *credential,
     seal_digest(bytes_of_string(ret_token), hash);
     hex_encode(hash, sizeof(hash), hash_text);
     (void)json_array_append_new(
-        tokens,
-        json_pack("{s:I, s:s}", "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
+        tokens, json_pack("{s:s, s:I, s:s}", "creators", creators_format(creators, creators_text),
+                          "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
     explicit_bzero(secret, sizeof(secret));
 }
 
@@ -161,7 +183,16 @@ static void issue_token(struct api_request *request, enum core_verb verb, const 
                         json_t *credential)
 {
     char token[2 * TOKEN_BYTES + 1];
-    add_token(request->api, credential, token);
+    const struct access_creators *chain = &request->user.creators;
+    const struct access_creators ids = credential_ids(name, credential);
+    if (chain->count == CREATORS_MAX && !creators_overlap(chain, &ids)) {
+        respond_failure(request, 403, "Forbidden", NULL,
+                        "your token already depends on %d credentials; ask a user with a shorter "
+                        "chain of creators, such as root on a node",
+                        CREATORS_MAX);
+        return;
+    }
+    add_token(request->api, chain, credential, token);
     json_t *response = present(request->api, name, credential);
     (void)json_object_set_new(response, "token", json_string(token));
     submit(request, verb, name, credential, response);
@@ -178,6 +209,18 @@ struct expired {
     struct share_usage share; /* Among the credentials that belong to a namespace. */
 };
 
+/* Returns true if the credential expired long ago, and may be deleted. That ends the tokens that it
+ * has created. The service account tokens among them are not known, so a cluster administrator's
+ * credential always stays. */
+static bool is_obsolete(struct api *api, const char *name, const json_t *credential)
+{
+    const struct access_creators ids = credential_ids(name, credential);
+    const bool is_owner = strcmp(text_of(credential, "role"), "admin") == 0 &&
+                          text_of(credential, "namespace")[0] == '\0';
+    return credentials_expiry(credential) + EXPIRED_MS_MAX < api_now(api).wall_ms && !is_owner &&
+           !access_has_dependents(api, &ids);
+}
+
 static bool note_expired(void *context, const struct core_object *object)
 {
     struct expired *expired = context;
@@ -187,7 +230,7 @@ static bool note_expired(void *context, const struct core_object *object)
     if (namespace_name[0] != '\0')
         share_count(&expired->share, strcmp(namespace_name, expired->namespace_name) == 0);
     if (expired->count < EXPIRED_AT_ONCE && strlen(object->key) < ACCESS_KEY_BYTES &&
-        credentials_expiry(credential) + EXPIRED_MS_MAX < api_now(expired->api).wall_ms)
+        is_obsolete(expired->api, object->key + strlen(ACCESS_PREFIX), credential))
         (void)snprintf(expired->keys[expired->count++], ACCESS_KEY_BYTES, "%s", object->key);
     return true;
 }
@@ -240,6 +283,15 @@ static const char *validate(const struct params *params)
     return NULL;
 }
 
+/* Replacing a credential ends what it has created, which must not reach into another namespace. */
+static bool may_replace(struct api_request *request, const char *name, json_t *credential)
+{
+    json_auto_t *valid = without_revoked(request->api, credential, NULL);
+    return credentials_expiry(valid) <= api_now(request->api).wall_ms &&
+           (credentials_may_manage(&request->user, text_of(credential, "namespace")) ||
+            is_obsolete(request->api, name, credential));
+}
+
 void credentials_create(struct api_request *request)
 {
     struct params params = {"", "", "", TTL_S_DEFAULT};
@@ -259,7 +311,7 @@ void credentials_create(struct api_request *request)
     } else if (!access_is_owner(&request->user) && strcmp(params.name, KUBECONFIG_NAME) == 0) {
         respond_failure(request, 403, "Forbidden", NULL,
                         "the name %s is reserved for cluster administrators", params.name);
-    } else if (before != NULL && credentials_expiry(before) > api_now(request->api).wall_ms) {
+    } else if (before != NULL && !may_replace(request, params.name, before)) {
         respond_failure(request, 409, "AlreadyExists", NULL,
                         "credential %s already exists: revoke it first, or create another "
                         "kubeconfig for it with `shoal kubeconfig --access %s`",
@@ -273,6 +325,14 @@ void credentials_create(struct api_request *request)
         json_auto_t *credential =
             json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", request->user.name, "namespace",
                       params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");
+        struct access_creators ids = {.count = 1};
+        request->api->host.random(request->api->host.context, ids.ids, sizeof(ids.ids[0]));
+        /* Creating an expired credential again is a way to renew it. */
+        if (before != NULL && strcmp(text_of(before, "namespace"), params.namespace_name) == 0 &&
+            credential_has_namespace(request->api, before))
+            ids = credential_ids(params.name, before);
+        credential_set_ids(credential, &ids);
+        credential_bind_namespace(request->api, credential);
         issue_token(request, before != NULL ? CORE_APPLY : CORE_CREATE, params.name, credential);
     }
 }
@@ -294,10 +354,16 @@ static json_t *find_from_path(struct api_request *request)
 
 void credentials_add_token(struct api_request *request)
 {
-    json_auto_t *credential = find_from_path(request);
-    if (credential == NULL)
+    json_auto_t *stored = find_from_path(request);
+    if (stored == NULL)
         return;
-    if (json_array_size(json_object_get(credential, "tokens")) >= TOKENS_MAX)
+    json_auto_t *credential = without_revoked(request->api, stored, NULL);
+    if (!credential_has_namespace(request->api, credential))
+        respond_failure(
+            request, 409, "Conflict", NULL,
+            "the namespace of credential %s has been deleted: create the credential again",
+            request->name);
+    else if (json_array_size(json_object_get(credential, "tokens")) >= TOKENS_MAX)
         respond_failure(
             request, 429, "TooManyRequests", NULL,
             "credential %s has reached the limit of %d tokens: create another credential",
@@ -306,12 +372,74 @@ void credentials_add_token(struct api_request *request)
         issue_token(request, CORE_REPLACE, request->name, credential);
 }
 
-void credentials_delete(struct api_request *request)
+struct revocation {
+    const struct api_request *request;
+    struct access_creators ids;
+    /* The names of the other credentials that lose all tokens, and of those that lose some. */
+    json_t *ended, *reduced;
+    json_t *remaining; /* Those that the user created, and that have only the tokens of others. */
+};
+
+static bool note_dependent(void *context, const struct core_object *object)
+{
+    struct revocation *revocation = context;
+    const struct api_request *request = revocation->request;
+    const char *name = object->key + strlen(ACCESS_PREFIX);
+    json_auto_t *stored = load(object);
+    if (strcmp(name, request->name) == 0 ||
+        !credentials_may_manage(&request->user, text_of(stored, "namespace")))
+        return true;
+    json_auto_t *before = without_revoked(request->api, stored, NULL);
+    json_auto_t *after = without_revoked(request->api, stored, &revocation->ids);
+    if (!json_equal(before, after))
+        (void)json_array_append_new(json_array_size(field_at(after, "tokens")) == 0
+                                        ? revocation->ended
+                                        : revocation->reduced,
+                                    json_string(name));
+    else if (strcmp(text_of(stored, "by"), request->name) == 0)
+        (void)json_array_append_new(revocation->remaining, json_string(name));
+    return true;
+}
+
+/* Returns the credential in the path with the effects of its revocation, or responds with 404 and
+ * returns NULL. */
+static json_t *plan_revocation(struct api_request *request)
 {
     json_auto_t *credential = find_from_path(request);
-    if (credential != NULL)
-        submit(request, CORE_DELETE, request->name, NULL,
-               present(request->api, request->name, credential));
+    if (credential == NULL)
+        return NULL;
+    struct revocation revocation = {request, credential_ids(request->name, credential),
+                                    json_array(), json_array(), json_array()};
+    core_each_object(request->api->host.core, ACCESS_PREFIX, note_dependent, &revocation);
+    json_t *plan = present(request->api, request->name, credential);
+    (void)json_object_update_new(plan,
+                                 json_pack("{s:o, s:o, s:o}", "ended", revocation.ended, "reduced",
+                                           revocation.reduced, "remaining", revocation.remaining));
+    return plan;
+}
+
+void credentials_dependents(struct api_request *request)
+{
+    json_t *plan = plan_revocation(request);
+    if (plan != NULL)
+        respond_json(request, 200, plan);
+}
+
+/* The deletion of one credential ends every token that depends on it. Deleting the credentials that
+ * are left without tokens frees their names, and informs older agents. */
+void credentials_delete(struct api_request *request)
+{
+    struct api *api = request->api;
+    json_auto_t *plan = plan_revocation(request);
+    if (plan == NULL)
+        return;
+    submit(request, CORE_DELETE, request->name, NULL, json_incref(plan));
+    JSON_ARRAY_FOREACH (name, field_at(plan, "ended")) {
+        char key[ACCESS_KEY_BYTES];
+        set_key(json_text(name), key);
+        api->host.submit(api->host.context, &(struct core_request){.verb = CORE_DELETE, .key = key},
+                         pending_ignore_reply, NULL);
+    }
 }
 
 /* ---- Restoring. A token that this cluster has had once and lacks now was revoked. */
@@ -324,19 +452,27 @@ static void on_recorded(struct api_request *request)
     restore_tokens(request, entry, true);
 }
 
-/* Writes the entry's credential with `tokens`. */
-static void write_restored(struct api_request *request, const json_t *entry, bool exists,
+/* Writes the entry's credential with `tokens`. It also keeps the IDs of `current`, which may be
+ * NULL, and belongs to the restored namespace. */
+static void write_restored(struct api_request *request, const json_t *entry, const json_t *current,
                            json_t *tokens)
 {
     char key[ACCESS_KEY_BYTES];
     buf_auto_t text = BUF_INIT;
     json_t *credential = field_at(entry, "value");
     (void)json_object_set(credential, "tokens", tokens);
+    struct access_creators ids = credential_ids(request->name, credential);
+    const struct access_creators others = credential_ids(request->name, current);
+    for (size_t i = 0; i < others.count && model_entry_has_same_role(credential, current); i++)
+        creators_add(&ids, others.ids[i]);
+    credential_set_ids(credential, &ids);
+    credential_bind_namespace(request->api, credential);
     model_json_write(credential, &text);
     set_key(request->name, key);
-    entry_write(request, &(struct core_request){.verb = exists ? CORE_REPLACE : CORE_CREATE,
-                                                .key = key,
-                                                .body = bytes_of_buf(&text)});
+    entry_write(request,
+                &(struct core_request){.verb = current != NULL ? CORE_REPLACE : CORE_CREATE,
+                                       .key = key,
+                                       .body = bytes_of_buf(&text)});
 }
 
 /* `is_recorded` is true once this request has written the record. */
@@ -367,7 +503,7 @@ static void restore_tokens(struct api_request *request, const json_t *entry, boo
     else if (!is_recorded && !field_true(entry, "dryRun"))
         entry_record(request, MODEL_ENTRY_CREDENTIAL, entry, on_recorded);
     else
-        write_restored(request, entry, current != NULL, tokens);
+        write_restored(request, entry, current, tokens);
 }
 
 void credentials_restore(struct api_request *request)

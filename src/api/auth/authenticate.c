@@ -17,7 +17,9 @@
 #include "base/memory.h"
 #include "base/percent.h"
 #include "bearer.h"
+#include "creators.h"
 #include "issuer.h"
+#include "kinds/implicit.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -46,9 +48,9 @@ static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 }
 
 /* Adds one user entry for each token of the credential. */
-static bool add_users(void *context, const struct core_object *object)
+static void add_users(struct api *api, const struct core_object *object,
+                      struct credentials *credentials)
 {
-    struct credentials *credentials = context;
     struct access_user user = {.role = ACCESS_NOBODY};
     const char *name = object->key + strlen(ACCESS_PREFIX);
     const char *role = "", *namespace_name = "";
@@ -59,7 +61,11 @@ static bool add_users(void *context, const struct core_object *object)
                 json_unpack(json, "{s:s, s:s, s:o}", "role", &role, "namespace", &namespace_name,
                             "tokens", &tokens) == 0 &&
                 access_role_find(role, &user.role) && strlen(name) <= ACCESS_NAME_CHARS_MAX &&
-                strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX;
+                strlen(namespace_name) <= MODEL_NAMESPACE_CHARS_MAX &&
+                credential_has_namespace(api, json);
+    const struct access_creators ids = credential_ids(name, json);
+    for (size_t i = 0; i < ids.count && good; i++)
+        keyset_set(&credentials->ids, ids.ids[i], true);
     if (good) {
         memcpy(user.name, name, strlen(name) + 1);
         memcpy(user.namespace_name, namespace_name, strlen(namespace_name) + 1);
@@ -70,9 +76,17 @@ static bool add_users(void *context, const struct core_object *object)
         if (user.ends_wall_ms == 0 ||
             !read_hash(json_text(json_object_get(token, "hash")), user.hash))
             continue;
+        user.creators = creators_parse(field_text(token, "creators"));
+        creators_add(&user.creators, ids.ids[0]);
         MEM_GROW(credentials->users, credentials->count, credentials->capacity);
         credentials->users[credentials->count++] = user;
     }
+}
+
+static bool add_to_table(void *context, const struct core_object *object)
+{
+    struct api *api = context;
+    add_users(api, object, &api->credentials);
     return true;
 }
 
@@ -87,12 +101,32 @@ static const struct credentials *load_credentials(struct api *api)
     struct credentials *credentials = &api->credentials;
     if (!credentials->known) {
         credentials->count = 0;
-        core_each_object(api->host.core, ACCESS_PREFIX, add_users, credentials);
+        keyset_fini(&credentials->ids);
+        core_each_object(api->host.core, ACCESS_PREFIX, add_to_table, api);
         if (credentials->count > 0)
             qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
         credentials->known = true;
     }
     return credentials;
+}
+
+bool access_creators_exist(struct api *api, const struct access_creators *creators)
+{
+    for (size_t i = 0; i < creators->count; i++)
+        if (!keyset_has(&load_credentials(api)->ids, creators->ids[i]))
+            return false;
+    return true;
+}
+
+bool access_has_dependents(struct api *api, const struct access_creators *ids)
+{
+    const struct credentials *credentials = load_credentials(api);
+    const wall_ms_t now_wall_ms = api_now(api).wall_ms;
+    for (size_t i = 0; i < credentials->count; i++)
+        if (creators_overlap(&credentials->users[i].creators, ids) &&
+            credentials->users[i].ends_wall_ms > now_wall_ms)
+            return true;
+    return false;
 }
 
 /* Finds the user whose unexpired token has this hash. Returns false if there is none. */
@@ -106,7 +140,8 @@ static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYT
                                           ? NULL
                                           : bsearch(&wanted, credentials->users, credentials->count,
                                                     sizeof(credentials->users[0]), compare);
-    if (found == NULL || found->ends_wall_ms <= api_now(api).wall_ms)
+    if (found == NULL || found->ends_wall_ms <= api_now(api).wall_ms ||
+        !access_creators_exist(api, &found->creators))
         return false;
     *user = *found;
     return true;
@@ -115,22 +150,23 @@ static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYT
 void credential_table_fini(struct credentials *credentials)
 {
     mem_free(credentials->users);
+    keyset_fini(&credentials->ids);
     *credentials = (struct credentials){.count = 0};
 }
 
 void credentials_on_change(struct api *api, struct bytes key)
 {
     static const char accounts[] = "serviceaccounts/";
-    size_t length = strlen(ACCESS_PREFIX);
-    bool is_credential = key.size_bytes > length && memcmp(key.data, ACCESS_PREFIX, length) == 0;
+    const bool is_credential = bytes_have_prefix(key, ACCESS_PREFIX);
+    const bool is_namespace = bytes_have_prefix(key, "namespaces/");
     bool is_account =
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
-    if (is_credential)
+    if (is_credential || is_namespace)
         api->credentials.known = false;
     oidc_on_change(api, key);
     const bool changes_rights = rbac_index_note(api, key) || is_credential || is_account;
     api->credentials.changes_count += changes_rights;
-    if (changes_rights || bytes_have_prefix(key, SESSION_PREFIX))
+    if (changes_rights || is_namespace || bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     const struct api_request *at = NULL;
@@ -149,30 +185,36 @@ void credentials_on_step(struct api *api)
 
 /* ---- Service accounts */
 
-/* Gets the account's UID, which is "" for the implicit "default" account. Returns false if the
- * account does not exist. */
-static bool account_uid(struct api *api, const char *namespace_name, const char *name,
-                        char uid[static MODEL_UID_TEXT_BYTES])
+/* Returns false if the token's account has been deleted or recreated. The UID of the implicit
+ * "default" account follows from that of its namespace. A pod's token is bound to the pod instead.
+ */
+static bool has_current_account(struct api *api, const json_t *about)
 {
+    const struct resource_path path = {&model_kind_serviceaccount, field_text(about, "namespace"),
+                                       field_text(about, "serviceaccount.name"), NULL};
+    const char *uid = field_text(about, "serviceaccount.uid");
+    char text[MODEL_UID_TEXT_BYTES];
     struct core_object object;
-    struct model_key key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    uid[0] = '\0';
-    if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name))
+    if (lookup_object(api->host.core, path.kind, path.namespace_name, path.name, &object))
+        return strcmp(model_uid_format(object.uid, text), uid) == 0;
+    if (!implicit_exists(api, &path))
         return false;
-    if (!core_object(api->host.core, model_key_format(&key, text), &object))
-        return strcmp(name, "default") == 0 && namespace_exists(api, namespace_name);
-    (void)model_uid_format(object.uid, uid);
-    return true;
+    if (field_text(about, "pod.uid")[0] != '\0')
+        return true;
+    json_auto_t *metadata = implicit_metadata(api, &path);
+    return strcmp(field_text(metadata, "uid"), uid) == 0;
 }
 
-/* Returns false if the token's account has been deleted or recreated. */
-static bool is_current(struct api *api, const json_t *about)
+static struct access_creators token_creators(const json_t *claims)
 {
-    char uid[MODEL_UID_TEXT_BYTES];
-    return account_uid(api, field_text(about, "namespace"),
-                       field_text(about, "serviceaccount.name"), uid) &&
-           (uid[0] == '\0' || strcmp(uid, field_text(about, "serviceaccount.uid")) == 0);
+    return creators_parse(json_text(json_object_get(claims, TOKEN_CREATORS)));
+}
+
+static bool is_current(struct api *api, const json_t *claims)
+{
+    const struct access_creators creators = token_creators(claims);
+    return has_current_account(api, json_object_get(claims, "kubernetes.io")) &&
+           access_creators_exist(api, &creators);
 }
 
 /* Returns false if the token is bound to a pod that no longer exists. */
@@ -203,7 +245,7 @@ json_t *access_token_claims(struct api *api, const char *token)
     json_int_t now_wall_s = (json_int_t)(api_now(api).wall_ms / 1000);
     json_t *claims = keys != NULL ? token_open(keys, token, &is_old) : NULL;
     const json_t *about = json_object_get(claims, "kubernetes.io");
-    if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, about) &&
+    if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, claims) &&
         has_pod(api, about) && secret_holds_token(api, claims)) {
         issuer_note_client(api, claims, is_old);
         return claims;
@@ -230,6 +272,7 @@ bool access_user_of_claims(const json_t *claims, struct access_user *ret_user)
         (struct access_user){.role = ACCESS_NONE,
                              .bound_hash = bound_hash_of(about),
                              .ends_wall_ms = (wall_ms_t)field_number(claims, "exp", 0) * 1000};
+    ret_user->creators = token_creators(claims);
     memcpy(ret_user->name, subject, strlen(subject) + 1);
     if (json_is_true(json_object_get(claims, TOKEN_CONFINED)))
         (void)snprintf(ret_user->namespace_name, sizeof(ret_user->namespace_name), "%s",
@@ -305,7 +348,7 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
         (size_t)snprintf(key, sizeof(key), ACCESS_PREFIX "%s", colon != NULL ? colon + 1 : name) <
             sizeof(key) &&
         core_object(api->host.core, key, &object))
-        (void)add_users(&tokens, &object);
+        add_users(api, &object, &tokens);
     if (tokens.count > 0 && has_name(&tokens.users[0], name))
         *user = tokens.users[0];
     credential_table_fini(&tokens);
@@ -358,6 +401,7 @@ static void impersonate(struct api_request *request)
     /* The request still ends with the caller's token. */
     user->ends_wall_ms = request->caller.ends_wall_ms;
     user->bound_hash = request->caller.bound_hash;
+    user->creators = request->caller.creators;
     if (strcmp(group, "system:masters") == 0)
         user->role = ACCESS_ADMIN;
 }
@@ -397,6 +441,7 @@ static void authenticate_peer(struct api_request *request)
         request->user = (struct access_user){.name = "system:anonymous", .is_node = true};
     else if (parse_user(buf_text(&request->on_behalf), &request->user))
         parse_groups(buf_text(&request->peer_groups), &request->user);
+    request->user.creators = creators_parse(buf_text(&request->creators));
 }
 
 void access_authenticate(struct api_request *request)

@@ -13,6 +13,10 @@
 void access_authenticate(struct api_request *request);
 /* Finds the user of a bearer token. Returns false if the token is not valid. */
 bool access_find_token(struct api *api, const char *token, struct access_user *user);
+/* Returns false if one of the credentials has been revoked, or has lost its namespace. */
+bool access_creators_exist(struct api *api, const struct access_creators *creators);
+/* Returns true if an unexpired token of a credential depends on one of the IDs. O(tokens). */
+bool access_has_dependents(struct api *api, const struct access_creators *ids);
 /* Returns true if any credential is confined to this namespace. */
 bool access_has_tenants(struct api *api, const char *namespace_name);
 /* Appends the name under which other programs learn of the user. That of a confined credential

@@ -1,5 +1,8 @@
 #include "roles.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* The level that an action requires: a role, or cluster administrator. */
@@ -190,4 +193,49 @@ bool access_add_group(struct access_user *user, const char *name)
         return name[0] == '\0';
     memcpy(user->groups + size_bytes, name, strlen(name) + 1);
     return true;
+}
+
+/* ---- Creators */
+
+static bool creators_have(const struct access_creators *creators, uint64_t id)
+{
+    for (size_t i = 0; i < creators->count; i++)
+        if (creators->ids[i] == id)
+            return true;
+    return false;
+}
+
+void creators_add(struct access_creators *creators, uint64_t id)
+{
+    if (creators->count < CREATORS_MAX && !creators_have(creators, id))
+        creators->ids[creators->count++] = id;
+}
+
+bool creators_overlap(const struct access_creators *a, const struct access_creators *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        if (creators_have(b, a->ids[i]))
+            return true;
+    return false;
+}
+
+const char *creators_format(const struct access_creators *creators,
+                            char text[static CREATORS_TEXT_BYTES])
+{
+    text[0] = '\0';
+    for (size_t i = 0, length = 0; i < creators->count; i++)
+        length += (size_t)snprintf(text + length, CREATORS_TEXT_BYTES - length, "%s%" PRIx64,
+                                   i > 0 ? "," : "", creators->ids[i]);
+    return text;
+}
+
+struct access_creators creators_parse(const char *text)
+{
+    struct access_creators creators = {.count = 0};
+    while (*text != '\0') {
+        creators_add(&creators, strtoull(text, NULL, 16));
+        text += strcspn(text, ",");
+        text += *text == ',';
+    }
+    return creators;
 }

@@ -33,6 +33,24 @@ enum access_role {
     ACCESS_ADMIN,
 };
 
+#define CREATORS_MAX        8
+#define CREATORS_TEXT_BYTES (CREATORS_MAX * sizeof("0123456789abcdef"))
+
+/* The IDs of credentials, without duplicates. See creators.h. */
+struct access_creators {
+    uint64_t ids[CREATORS_MAX];
+    size_t count;
+};
+
+/* Does nothing if the list is full. */
+void creators_add(struct access_creators *creators, uint64_t id);
+/* Returns true if the lists have an ID in common. */
+bool creators_overlap(const struct access_creators *a, const struct access_creators *b);
+/* The text has hexadecimal IDs and commas. Returns `text`. */
+const char *creators_format(const struct access_creators *creators,
+                            char text[static CREATORS_TEXT_BYTES]);
+struct access_creators creators_parse(const char *text);
+
 struct access_user {
     char name[ACCESS_USER_CHARS_MAX + 1];
     enum access_role role;
@@ -49,6 +67,9 @@ struct access_user {
     wall_ms_t ends_wall_ms;
     /* The groups from the identity provider, as consecutive strings. An empty one ends them. */
     char groups[ACCESS_GROUPS_BYTES_MAX + 1];
+    /* The credentials that the token depends on, including its own. The tokens that the user
+     * creates inherit them. */
+    struct access_creators creators;
 };
 
 #define ACCESS_GROUPS_FOREACH(group, user)                                                         \

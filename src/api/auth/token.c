@@ -23,6 +23,8 @@ static json_t *payload_of(const struct token_claims *claims, const char *issuer)
                   "exp", (json_int_t)claims->expires_wall_s, "sub",
                   json_sprintf(TOKEN_ACCOUNT "%s:%s", claims->namespace_name, claims->account),
                   "kubernetes.io", about);
+    if (claims->creators != NULL && claims->creators[0] != '\0')
+        (void)json_object_set_new(payload, TOKEN_CREATORS, json_string(claims->creators));
     if (claims->confined)
         (void)json_object_set_new(payload, TOKEN_CONFINED, json_true());
     return payload;

@@ -61,6 +61,7 @@ static void add_own_headers(struct head *head, const struct api_request *request
 static void add_client(struct head *head, const struct api_request *request)
 {
     const bool upgrades = peer_request_upgrades(request);
+    char creators[CREATORS_TEXT_BYTES];
     buf_auto_t user = BUF_INIT, groups = BUF_INIT;
     access_format(&request->user, &user);
     add_header(head, "Shoal-User", buf_text(&user));
@@ -68,6 +69,8 @@ static void add_client(struct head *head, const struct api_request *request)
         percent_append(&groups, groups.size_bytes > 0 ? "," : "", group);
     if (groups.size_bytes > 0)
         add_header(head, "Shoal-Groups", buf_text(&groups));
+    if (request->user.creators.count > 0 && request->tail == NULL)
+        add_header(head, "Shoal-Creators", creators_format(&request->user.creators, creators));
     buf_append_text(&head->text, buf_text(&request->fields));
     if (request->audit_id.size_bytes > 0)
         add_header(head, "Audit-ID", buf_text(&request->audit_id));

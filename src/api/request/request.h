@@ -154,6 +154,7 @@ struct api_request {
     struct buf authorization; /* The Authorization header. */
     struct buf peer_groups;   /* The groups of `on_behalf`, escaped and separated by commas. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
+    struct buf creators;      /* Those of that user. See auth/creators.h. */
     struct buf forwarded_for; /* X-Forwarded-For, which the API proxy sets. */
     struct buf audit_id;      /* The Audit-ID of the request's audit records, if it has any. */
     struct buf upgrade, websocket_key;

@@ -90,6 +90,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/access", credentials_list, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
     {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
+    {HTTP1_GET, "/shoal/v1/access/{name}/dependents", credentials_dependents, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access/{name}/restore", credentials_restore, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
     {HTTP1_GET, "/shoal/v1/alerts", receivers_list, NULL, RULE_CLUSTER_VIEWER},

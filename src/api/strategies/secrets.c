@@ -41,12 +41,15 @@ static bool create_token(struct api_request *request, const json_t *secret, cons
 {
     const char *namespace_name = field_text(secret, "metadata.namespace");
     const struct api_host *host = &request->api->host;
+    char creators[CREATORS_TEXT_BYTES];
     buf_auto_t token = BUF_INIT, authority = BUF_INIT;
     uint64_t now_wall_s = request->arrived_wall_ms / 1000;
     const struct token_claims claims = {.namespace_name = namespace_name,
                                         .account = account_of(secret),
                                         .account_uid = field_text(account, "metadata.uid"),
                                         .secret_name = field_text(secret, "metadata.name"),
+                                        .creators =
+                                            creators_format(&request->user.creators, creators),
                                         .confined = confined,
                                         .issued_wall_s = now_wall_s,
                                         .expires_wall_s = now_wall_s + TTL_S};

@@ -83,6 +83,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
                         json_t *account, json_t *document)
 {
     const struct api_host *host = &request->api->host;
+    char creators[CREATORS_TEXT_BYTES];
     buf_auto_t token = BUF_INIT;
     json_t *spec = json_object_get(document, "spec");
     json_t *audiences = json_object_get(spec, "audiences");
@@ -98,6 +99,7 @@ static void issue_token(struct api_request *request, const struct resource_path 
         .account_uid = field_text(account, "metadata.uid"),
         .pod_name = pod_of(spec),
         .pod_uid = field_text(spec, "boundObjectRef.uid"),
+        .creators = creators_format(&request->user.creators, creators),
         .audiences = json_array_size(audiences) > 0 ? audiences : NULL,
         .confined = escalation_confines_token(request, path->namespace_name, path->name),
         .issued_wall_s = now_wall_ms / 1000,

@@ -3,6 +3,7 @@
 
 #include "api/vault.h"
 #include "auth/authorize.h"
+#include "auth/creators.h"
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "custom/conversion.h"
@@ -261,12 +262,23 @@ static bool commit(struct write *write)
     return outcome->code == ERROR_NONE;
 }
 
+/* Credentials that are older than their namespace are not bound to its UID, and older agents ignore
+ * that binding. Deleting them comes last, because it steps the core. */
+static bool conclude_write(struct write *write)
+{
+    const bool is_done = respond_committed(write);
+    if (write->path.kind->defines_namespace && write->core_request.verb == CORE_DELETE &&
+        !write->core_request.dry_run)
+        credentials_delete_namespace(write->api, strrchr(write->key, '/') + 1);
+    return is_done;
+}
+
 const struct write_stage write_submit_stages[] = {
     {WRITE_REVIEWING, admit_submission},
     {WRITE_REVIEWING, quota_coordinator_admits},
     {WRITE_COMMITTING, seal_body},
     {WRITE_COMMITTING, record_base},
     {WRITE_COMMITTING, commit},
-    {WRITE_RESPONDING, respond_committed},
+    {WRITE_RESPONDING, conclude_write},
     WRITE_STAGES_END,
 };

@@ -14,13 +14,15 @@ struct api;
 #define TOKEN_MIN_S    600
 #define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
 #define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */
+#define TOKEN_CREATORS "shoal.dev/creators"     /* A JWT claim; see auth/creators.h. */
 #define TOKEN_NO_KEY   "the cluster has no token signing key yet"
 
 struct token_claims {
     const char *namespace_name, *account;
-    const char *account_uid;        /* "" for the implicit "default" account. */
+    const char *account_uid;        /* "" in a pod's token for the implicit "default" account. */
     const char *pod_name, *pod_uid; /* NULL if the token is not bound to a pod. */
     const char *secret_name;        /* The Secret that the token is bound to, or NULL. */
+    const char *creators;           /* The credentials that the token depends on; may be NULL. */
     const json_t *audiences;        /* Array of strings; NULL means the API only. */
     bool confined;                  /* The account's bindings apply only in its own namespace. */
     uint64_t issued_wall_s, expires_wall_s;

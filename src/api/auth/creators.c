@@ -1,0 +1,79 @@
+#include "creators.h"
+
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/json_foreach.h"
+#include "base/json_text.h"
+#include "lookup/lookup.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/backup_entry.h"
+#include "model/object/namespace.h"
+#include "request/pending.h"
+
+struct access_creators credential_ids(const char *name, const json_t *credential)
+{
+    struct access_creators ids = creators_parse(field_text(credential, "ids"));
+    if (ids.count == 0) /* Version 0.2.0 has created it. */
+        creators_add(&ids, hash64(name, strlen(name), 0));
+    return ids;
+}
+
+void credential_set_ids(json_t *credential, const struct access_creators *ids)
+{
+    char text[CREATORS_TEXT_BYTES];
+    (void)json_object_set_new(credential, "ids", json_string(creators_format(ids, text)));
+}
+
+/* Returns "" for a namespace that is missing, or that is built in and so cannot be deleted. */
+static const char *namespace_uid_of(struct api *api, const json_t *credential,
+                                    char text[static MODEL_UID_TEXT_BYTES])
+{
+    const char *name = field_text(credential, "namespace");
+    struct core_object object;
+    return !namespace_is_builtin(name) &&
+                   lookup_object(api->host.core, &model_kind_namespace, "", name, &object)
+               ? model_uid_format(object.uid, text)
+               : "";
+}
+
+void credential_bind_namespace(struct api *api, json_t *credential)
+{
+    char text[MODEL_UID_TEXT_BYTES];
+    (void)json_object_set_new(credential, "namespaceUID",
+                              json_string(namespace_uid_of(api, credential, text)));
+}
+
+bool credential_has_namespace(struct api *api, const json_t *credential)
+{
+    char text[MODEL_UID_TEXT_BYTES];
+    const char *bound = field_text(credential, "namespaceUID");
+    return bound[0] == '\0' || strcmp(bound, namespace_uid_of(api, credential, text)) == 0;
+}
+
+struct confined_search {
+    const char *namespace_name;
+    json_t *keys;
+};
+
+static bool note_confined(void *context, const struct core_object *object)
+{
+    struct confined_search *search = context;
+    json_auto_t *credential = model_body_parse(object->body);
+    if (strcmp(field_text(credential, "namespace"), search->namespace_name) == 0)
+        (void)json_array_append_new(search->keys, json_string(object->key));
+    return true;
+}
+
+void credentials_delete_namespace(struct api *api, const char *namespace_name)
+{
+    json_auto_t *keys = json_array();
+    core_each_object(api->host.core, ACCESS_PREFIX, note_confined,
+                     &(struct confined_search){namespace_name, keys});
+    JSON_ARRAY_FOREACH (key, keys)
+        api->host.submit(api->host.context,
+                         &(struct core_request){.verb = CORE_DELETE, .key = json_text(key)},
+                         pending_ignore_reply, NULL);
+}
