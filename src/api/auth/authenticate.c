@@ -329,6 +329,22 @@ void access_public_name(const struct access_user *user, struct buf *text)
     buf_append_text(text, user->name);
 }
 
+static uint64_t last_creator(const struct access_user *user)
+{
+    return user->creators.ids[user->creators.count - 1];
+}
+
+const char *access_person(struct api *api, const struct access_user *user)
+{
+    if (user->creators.count == 0 || !string_has_prefix(user->name, TOKEN_ACCOUNT))
+        return user->name;
+    const struct credentials *credentials = load_credentials(api);
+    for (size_t i = 0; i < credentials->count; i++)
+        if (last_creator(&credentials->users[i]) == last_creator(user))
+            return credentials->users[i].name;
+    return user->name;
+}
+
 static bool has_name(const struct access_user *user, const char *name)
 {
     buf_auto_t public_name = BUF_INIT;

@@ -1,5 +1,6 @@
 /* The stages that take a document from mutation to validation, whichever request it comes from. */
 #include "auth/authorize.h"
+#include "authors.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kinds/implicit.h"
@@ -179,6 +180,7 @@ static const struct write_stage validation_stages[] = {
     {WRITE_VALIDATING, complete_deletion},
     {WRITE_VALIDATING, write_validate},
     {WRITE_VALIDATING, grant_credentials},
+    {WRITE_VALIDATING, authors_record},
     {WRITE_VALIDATING, record_object_managers},
     {WRITE_VALIDATING, finish_object},
     {WRITE_VALIDATING, set_body},

@@ -117,10 +117,11 @@ struct write {
         json_t *written; /* The validated status of `body`. */
         json_t *next;    /* The body to store. */
     } status;
-    bool is_unnamed;         /* The client has left the name to the server. */
-    bool is_mutated;         /* A webhook has changed `document`. */
-    bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
-    bool is_admitted;        /* Admission has seen `body`, and need not see the object. */
+    bool is_unnamed;            /* The client has left the name to the server. */
+    bool is_mutated;            /* A webhook has changed `document`. */
+    bool has_checked_fields;    /* The client's unknown and duplicate fields have been reported. */
+    bool has_replaced_template; /* An apply has dropped the stored pod template. */
+    bool is_admitted;           /* Admission has seen `body`, and need not see the object. */
     struct preconditions preconditions;
     struct core_request core_request; /* Points only into this structure. */
     /* Optional. Takes ownership of the written object, and returns the body of the response. */

@@ -1,4 +1,4 @@
-/* Implements `shoal access create`, `list` and `revoke`, which manage API credentials. */
+/* Implements `shoal access create` and `list`, which manage API credentials. */
 #include "access.h"
 
 #include "base/json_foreach.h"
@@ -121,31 +121,4 @@ const struct cli_command command_access_list = {
     .options = list_options,
     .remote = true,
     .run = run_list,
-};
-
-static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
-{
-    struct error error = ERROR_INIT;
-    struct client *client = NULL;
-    json_auto_t *reply = NULL;
-    buf_auto_t path = BUF_INIT;
-    if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
-    percent_append(&path, ACCESS_PATH "/", cli_operand(arguments, 0));
-    if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        client_call_json(client, "DELETE", buf_text(&path), NULL, &reply, &error) < 0)
-        return cli_fail(cli, &error);
-    cli_print(cli, "revoked; all nodes will reject it within a few seconds");
-    return CLI_OK;
-}
-
-const struct cli_command command_access_revoke = {
-    .name = "access revoke",
-    .synopsis = "NAME",
-    .summary = "Revoke a credential and all its tokens",
-    .description = "Open requests, including watches, are aborted. A partitioned node applies the\n"
-                   "revocation when it reconnects.",
-    .operands = CLI_OPERANDS_OTHER,
-    .remote = true,
-    .run = run_revoke,
 };

@@ -248,6 +248,7 @@ static const struct known table[] = {
     {PREFIX "leased-name", FLAG},
     {PREFIX "written-by-tenant", FLAG},
     {PREFIX "granted-by-tenant", FLAG},
+    {.name = PREFIX "written-by"},
     {.name = PREFIX "pending-owners"},
     {.name = PREFIX "delete-when-scaled"},
     {.name = PREFIX "delete-when-scaled-version"},

@@ -1,0 +1,142 @@
+/* Implements `shoal access revoke`, which removes a user and lists what they leave behind. */
+#include <string.h>
+
+#include "access.h"
+#include "base/json_foreach.h"
+#include "base/json_list.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/object/authors.h"
+#include "output/table.h"
+
+static void add_leftover(struct table *table, const char *namespace_name, const char *title,
+                         const char *reason, const char *user)
+{
+    table_cell(table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "-");
+    table_cell(table, TONE_BOLD, "%s", title);
+    table_cell(table, TONE_NONE, "%s %s", reason, user);
+}
+
+/* Returns how the object concerns the user, or NULL if it does not. */
+static const char *leftover_reason(const json_t *object, const char *user)
+{
+    const char *authors = json_text(
+        json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_AUTHORS));
+    JSON_ARRAY_FOREACH (subject, field_at(object, "subjects"))
+        if (strcmp(field_text(subject, "kind"), "User") == 0 &&
+            strcmp(field_text(subject, "name"), user) == 0)
+            return "applies to any future user named";
+    if (model_authors_have(authors, user))
+        return "written by";
+    return model_authors_have(authors, MODEL_AUTHORS_OTHERS) ? "possibly written by" : NULL;
+}
+
+static void add_objects_of(struct table *table, const struct model_kind_info *kind,
+                           const json_t *objects, const json_t *users)
+{
+    JSON_ARRAY_FOREACH (object, objects)
+        JSON_ARRAY_FOREACH (user, users) {
+            buf_auto_t title = BUF_INIT;
+            const char *reason = leftover_reason(object, json_text(user));
+            if (reason == NULL)
+                continue;
+            resource_title(kind, field_text(object, "metadata.name"), &title);
+            add_leftover(table, field_text(object, "metadata.namespace"), buf_text(&title), reason,
+                         json_text(user));
+        }
+}
+
+/* Finds what the users of a revocation leave behind. A confined credential has neither written nor
+ * been granted anything outside its namespace, except through a ClusterRoleBinding, which the
+ * namespace's administrator cannot read. */
+static int find_leftovers(struct client *client, const json_t *revocation, struct table *table,
+                          struct error *error)
+{
+    const char *name = field_text(revocation, "name"), *scope = field_text(revocation, "namespace");
+    json_auto_t *users = json_pack("[s]", name);
+    (void)json_array_extend(users, field_at(revocation, "ended"));
+    JSON_ARRAY_FOREACH (credential, field_at(revocation, "remaining")) {
+        buf_auto_t title = BUF_INIT;
+        buf_printf(&title, "credential/%s", json_text(credential));
+        add_leftover(table, "", buf_text(&title), "still valid, and created by", name);
+    }
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        json_auto_t *objects = NULL;
+        if (!model_kind_has_authors(kind))
+            continue;
+        if (resource_list(client, kind, kind->namespaced && scope[0] != '\0' ? scope : NULL,
+                          &objects, error) == 0)
+            add_objects_of(table, kind, objects, users);
+        else if (error->code == ERROR_DENIED && scope[0] != '\0' && !kind->namespaced)
+            *error = ERROR_INIT;
+        else
+            return -1;
+    }
+    return 0;
+}
+
+static void print_names(struct cli *cli, const char *heading, const json_t *names)
+{
+    buf_auto_t text = BUF_INIT;
+    buf_append_text(&text, heading);
+    json_list_join(names, NULL, ", ", &text);
+    if (json_array_size(names) > 0)
+        cli_print(cli, buf_text(&text));
+}
+
+/* Lists first, because the revocation may end the client's own token. A failed list must not
+ * prevent the revocation. */
+static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT, listing = ERROR_INIT;
+    struct client *client = NULL;
+    json_auto_t *plan = NULL, *reply = NULL;
+    buf_auto_t path = BUF_INIT, plan_path = BUF_INIT;
+    table_auto_t table = TABLE_INIT;
+    if (cli_operands_count(arguments) != 1)
+        return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
+    percent_append(&path, ACCESS_PATH "/", cli_operand(arguments, 0));
+    buf_printf(&plan_path, "%s/dependents", buf_text(&path));
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    TABLE_COLUMNS(&table, "NAMESPACE", "LEFT BEHIND", "REASON");
+    if (client_get(client, buf_text(&plan_path), &plan, &listing) == 0)
+        (void)find_leftovers(client, plan, &table, &listing);
+    const bool is_dry_run = cli_flag(arguments, "dry-run", false);
+    if (!is_dry_run &&
+        client_call_json(client, "DELETE", buf_text(&path), NULL, &reply, &error) < 0)
+        return cli_fail(cli, &error);
+    if (!is_dry_run)
+        cli_print(cli, "revoked; all nodes will reject it within a few seconds");
+    print_names(cli, "Credentials that end with it: ", field_at(plan, "ended"));
+    print_names(cli, "Credentials that lose some tokens: ", field_at(plan, "reduced"));
+    if (listing.code != ERROR_NONE) {
+        (void)error_prefix(&listing, "cannot list what the user leaves behind");
+        return cli_fail(cli, &listing);
+    }
+    table_print_or(&table, cli, cli->io.out, "No workload or binding names this user.");
+    if (strcmp(field_text(plan, "role"), "view") != 0)
+        cli_print(cli,
+                  "The user may know the values of Secrets; the audit log shows which they read.");
+    return CLI_OK;
+}
+
+static const struct cli_option revoke_options[] = {
+    {.name = "dry-run", .help = "Only show what would end, and what would be left behind"},
+    {.name = NULL},
+};
+
+const struct cli_command command_access_revoke = {
+    .name = "access revoke",
+    .synopsis = "NAME",
+    .summary = "Remove a user, and list what they leave behind",
+    .description =
+        "Revokes the credential, and all credentials and service account tokens that were created\n"
+        "with it. Open requests, including watches, are aborted. A partitioned node applies the\n"
+        "revocation when it reconnects. Workloads and role bindings are listed, but not changed.",
+    .options = revoke_options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_revoke,
+};
