@@ -115,6 +115,7 @@
         COMMAND(access_list) \
         COMMAND(access_revoke) \
         COMMAND(access_provider) \
+        COMMAND(access_grant) \
         COMMAND(key_list) \
         COMMAND(key_rotate) \
         COMMAND(key_retire) \

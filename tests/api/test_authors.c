@@ -124,6 +124,18 @@ START_TEST(a_patch_does_not_lend_privileges_before_a_review)
 }
 END_TEST
 
+START_TEST(a_tenant_cannot_make_an_apply_skip_the_review)
+{
+#define DROPS                                                                                      \
+    "'metadata':{'annotations':{'shoal.dev/written-by':null,'kubectl.kubernetes.io/"               \
+    "last-applied-configuration':'{}'}}"
+    call(tenant, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", "")), 201);
+    call(owner, MERGE, "PATCH", WEB, "{" DROPS "}", 200);
+    ck_assert_str_eq(authors(), "tenant");
+    call(owner, MERGE, "PATCH", WEB, "{" DROPS ",'spec':{" TEMPLATE("'hostPID':true") "}}", 403);
+}
+END_TEST
+
 START_TEST(replacing_the_template_needs_no_review)
 {
     call(tenant, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", "")), 201);
@@ -156,6 +168,79 @@ START_TEST(only_those_who_shape_the_pods_are_authors)
 }
 END_TEST
 
+/* ---- Grants */
+
+static void grant(const char *bindings, const char *subject)
+{
+    buf_auto_t binding = BUF_INIT;
+    call(NULL, "", "POST", RBAC "/clusterroles",
+         "{'metadata':{'name':'g'},'rules':["
+         "{'apiGroups':['security.shoal.dev'],'resources':['hostpaths'],'verbs':['use'],"
+         "'resourceNames':['/var/log']},"
+         "{'apiGroups':['security.shoal.dev'],'resources':['capabilities'],'verbs':['use'],"
+         "'resourceNames':['NET_ADMIN']}]}",
+         201);
+    buf_printf(&binding, BINDING("g", "%s"), subject);
+    call(NULL, "", "POST", bindings, buf_text(&binding), 201);
+}
+
+#define LOGGER                                                                                     \
+    WORKLOAD("Deployment", HOST_PATH("/var/log") "," CONTAINER("main", ADDS("'NET_ADMIN'")))
+
+START_TEST(a_grant_allows_exactly_what_it_names)
+{
+    static const struct {
+        const char *patch, *remedy;
+    } others[] = {
+        {PATCH(HOST_PATH("/var")), "--host-path /var`"},
+        {PATCH(HOST_PATH("/var/log/link")), "--host-path /var/log/link`"},
+        {PATCH(HOST_PATH("/$(reboot)")), "--host-path PATH`"},
+        {PATCH(CONTAINER("main", ADDS("'NET_ADMIN','ALL'"))), "robot --capability ALL`"},
+        {PATCH("'hostNetwork':true"), NULL},
+        {PATCH(CONTAINER("main", "'securityContext':{'privileged':true},")), NULL},
+    };
+    call(robot, "", "POST", DEPLOYMENTS, LOGGER, 403);
+    ck_assert_msg(strstr(response.text, "`shoal access grant default:robot --host-path /var/log "
+                                        "--capability NET_ADMIN`") != NULL,
+                  "%s", response.text);
+    grant(RBAC "/clusterrolebindings", ROBOT);
+    call(robot, "", "POST", DEPLOYMENTS, LOGGER, 201);
+    for (int i = 0; i < COUNT(others); i++) {
+        call(robot, MERGE, "PATCH", WEB, others[i].patch, 403);
+        ck_assert_msg(others[i].remedy != NULL ? strstr(response.text, others[i].remedy) != NULL
+                                               : strstr(response.text, "grant") == NULL,
+                      "%s", response.text);
+    }
+    call(tenant, MERGE, "PATCH", WEB, PATCH("'hostname':'a'"), 403);
+    call(robot, "", "GET", "/shoal/v1/access", "", 403);
+    call(NULL, "", "DELETE", RBAC "/clusterrolebindings/g", "", 200);
+    call(robot, MERGE, "PATCH", WEB, PATCH("'hostname':'a'"), 403);
+}
+END_TEST
+
+START_TEST(a_tenant_can_neither_grant_nor_borrow)
+{
+    char borrowed[2048];
+    obtain(editor, ACCOUNTS "/robot/token", "{}", borrowed);
+    grant(RBAC "/namespaces/default/rolebindings", "{'kind':'User','name':'tenant'}," ROBOT);
+    call(tenant, "", "POST", DEPLOYMENTS, LOGGER, 403);
+    call(robot, "", "POST", DEPLOYMENTS, LOGGER, 403);
+    call(NULL, "", "POST", RBAC "/clusterrolebindings",
+         BINDING("g", "{'kind':'User','name':'tenant'}," ROBOT), 201);
+    call(tenant, "", "POST", DEPLOYMENTS, LOGGER, 403);
+    call(borrowed, "", "POST", DEPLOYMENTS, LOGGER, 403);
+}
+END_TEST
+
+START_TEST(a_granted_author_gets_no_further_privileges)
+{
+    grant(RBAC "/clusterrolebindings", "{'kind':'User','name':'editor'}");
+    call(editor, "", "POST", DEPLOYMENTS, LOGGER, 201);
+    call(editor, MERGE, "PATCH", WEB, PATCH("'hostname':'a'"), 200);
+    call(owner, MERGE, "PATCH", WEB, PATCH("'hostPID':true"), 403);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/authors");
@@ -163,7 +248,11 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges_before_a_review, 0, COUNT(loans));
     tcase_add_loop_test(tcase, replacing_the_template_needs_no_review, 0, 2);
+    tcase_add_test(tcase, a_tenant_cannot_make_an_apply_skip_the_review);
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
+    tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
+    tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);
+    tcase_add_test(tcase, a_granted_author_gets_no_further_privileges);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

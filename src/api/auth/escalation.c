@@ -7,10 +7,12 @@
 #include "api/tenants.h"
 #include "api/token.h"
 #include "authorize.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "kinds/kinds.h"
+#include "model/admission/grants.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
@@ -22,6 +24,8 @@
 #include "model/pod/user.h"
 #include "pods/pod_status.h"
 #include "rbac.h"
+
+#define GRANT_OPTIONS_BYTES_MAX 512
 
 /* ---- Service accounts */
 
@@ -81,21 +85,86 @@ bool escalation_confines_token(const struct api_request *request, const char *na
 
 /* ---- Pods */
 
-/* Rejects pods with privileges that only an administrator may use. Host ports are not such a
- * privilege. */
+struct grant_check {
+    struct api_request *request;
+    uint64_t began_work_count;
+    struct buf options; /* Of `shoal access grant`, for the first of what is missing. */
+};
+
+/* An administrator pastes the command, so a name that a shell would interpret is left out. */
+static void note_missing(struct grant_check *check, const char *resource, const char *name)
+{
+    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    const bool is_path = strcmp(resource, MODEL_GRANT_HOST_PATHS) == 0;
+    buf_auto_t option = BUF_INIT;
+    buf_printf(&option, " --%s %s", is_path ? "host-path" : "capability",
+               name[strspn(name, safe)] == '\0' ? name
+               : is_path                        ? "PATH"
+                                                : "NAME");
+    if (check->options.size_bytes + option.size_bytes <= GRANT_OPTIONS_BYTES_MAX)
+        buf_append_bytes(&check->options, bytes_of_buf(&option));
+}
+
+/* The resource has no namespace, so only a ClusterRoleBinding can grant it. */
+static bool user_has_grant(void *context, const char *resource, const char *name)
+{
+    struct grant_check *check = context;
+    struct api *api = check->request->api;
+    const struct access_attrs attrs = {.verb = MODEL_GRANT_VERB,
+                                       .group = MODEL_GRANT_GROUP,
+                                       .resource = resource,
+                                       .subresource = "",
+                                       .namespace_name = "",
+                                       .name = name};
+    const bool has = rbac_index_charge(api, 0) - check->began_work_count <= RBAC_WORK_MAX &&
+                     access_may(api, &check->request->user, &attrs);
+    if (!has)
+        note_missing(check, resource, name);
+    return has;
+}
+
+static bool grant_anything(void *context, const char *resource, const char *name)
+{
+    (void)context, (void)resource, (void)name;
+    return true;
+}
+
+/* Appends how to allow the pods, if grants are enough for that. */
+static void describe_remedy(const struct grant_check *check, struct bytes body, struct buf *text)
+{
+    const struct access_user *user = &check->request->user;
+    buf_auto_t ignored = BUF_INIT;
+    if (model_exceeds_grants(body, &(struct model_grants){.allows = grant_anything}, &ignored))
+        return;
+    const bool is_account =
+        string_has_prefix(user->name, TOKEN_ACCOUNT) && user->namespace_name[0] == '\0';
+    buf_printf(text,
+               "; a cluster administrator can allow this for %s with `shoal access grant %s%s`",
+               is_account ? "the account" : "a service account",
+               is_account ? user->name + strlen(TOKEN_ACCOUNT) : "NAMESPACE:ACCOUNT",
+               buf_text(&check->options));
+}
+
+/* Rejects pods with privileges that only an administrator may use, unless the user has been granted
+ * them. Host ports are not such a privilege. */
 static bool allows_privileges(struct api_request *request, const struct model_key *key,
                               struct bytes body)
 {
     const struct access_user *user = &request->user;
-    buf_auto_t reason = BUF_INIT;
-    bool forbidden = model_needs_administrator(body, &reason);
-    if (forbidden)
+    struct grant_check check = {request, rbac_index_charge(request->api, 0), BUF_INIT};
+    buf_auto_t reason = BUF_INIT, remedy = BUF_INIT;
+    const bool forbidden =
+        model_exceeds_grants(body, &(struct model_grants){user_has_grant, &check}, &reason);
+    if (forbidden) {
+        describe_remedy(&check, body, &remedy);
         respond_failure(request, 403, "Forbidden", NULL,
-                        "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s",
+                        "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s%s",
                         model_kind_info(key->kind)->plural, key->name, buf_text(&reason),
                         user->name, access_role_name(user->role),
                         user->namespace_name[0] != '\0' ? " in the namespace " : "",
-                        user->namespace_name);
+                        user->namespace_name, buf_text(&remedy));
+    }
+    buf_fini(&check.options);
     return !forbidden;
 }
 

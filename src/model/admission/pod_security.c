@@ -6,6 +6,7 @@
 #include "base/json_foreach.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
+#include "model/admission/grants.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/volume_type.h"
@@ -98,7 +99,14 @@ struct walk {
     bool warning;
     size_t count;
     model_privileges_t privileges;
+    const struct model_grants *grants; /* May be NULL. */
 };
+
+static bool is_granted(const struct walk *walk, const char *resource, const char *name)
+{
+    return walk->grants != NULL && name != NULL &&
+           walk->grants->allows(walk->grants->context, resource, name);
+}
 
 static void violate(struct walk *walk, enum rule rule, const struct model_path *path)
 {
@@ -167,7 +175,8 @@ static void check_added(struct walk *walk, enum rule rule, const json_t *capabil
     const json_t *added = json_object_get(capabilities, "add");
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
-        if (name != NULL && !string_in_list(name, allowed))
+        if (name != NULL && !string_in_list(name, allowed) &&
+            (rule != RULE_CAPABILITIES || !is_granted(walk, MODEL_GRANT_CAPABILITIES, name)))
             violate(walk, rule, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "add"), i));
     }
 }
@@ -276,7 +285,8 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct mo
         const struct model_path *at = MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "volumes"), i);
         JSON_OBJECT_FOREACH (kind, source, json_array_get(volumes, i)) {
             const struct model_volume_type *type = model_volume_type_find(kind);
-            if (type != NULL && type->kind == MODEL_VOLUME_HOST_PATH)
+            if (type != NULL && type->kind == MODEL_VOLUME_HOST_PATH &&
+                !is_granted(walk, MODEL_GRANT_HOST_PATHS, model_json_text(source, "path")))
                 violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
             if (!string_in_list(kind, kinds))
                 violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
@@ -386,7 +396,7 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
 
 /* ---- Privileges */
 
-model_privileges_t model_pod_privileges(const json_t *pod)
+static model_privileges_t privileges_beyond(const json_t *pod, const struct model_grants *grants)
 {
     /* Requesting the first privilege of a pair implies the second. */
     static const struct {
@@ -394,12 +404,17 @@ model_privileges_t model_pod_privileges(const json_t *pod)
     } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},
                         {RULE_PRIVILEGED, RULE_CAPABILITIES},
                         {RULE_PRIVILEGED, RULE_SECCOMP}};
-    struct walk walk = {.checker = NULL};
+    struct walk walk = {.checker = NULL, .grants = grants};
     check_pod(&walk, pod, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
     for (size_t i = 0; i < MODEL_COUNT(implications); i++)
         if ((walk.privileges >> implications[i].requested & 1) != 0)
             walk.privileges |= (model_privileges_t)1 << implications[i].implied;
     return walk.privileges;
+}
+
+model_privileges_t model_pod_privileges(const json_t *pod)
+{
+    return privileges_beyond(pod, NULL);
 }
 
 /* Returns the pod or pod template of an object of any kind, or NULL. */
@@ -428,13 +443,15 @@ static const struct model_volume_type *find_remote_volume(const json_t *spec)
     return type;
 }
 
-bool model_needs_administrator(struct bytes canonical, struct buf *reason)
+bool model_exceeds_grants(struct bytes canonical, const struct model_grants *grants,
+                          struct buf *reason)
 {
     json_auto_t *root = slice_parse_hollow(canonical, true);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
     const char *priority = model_json_text(spec, "priorityClassName");
     model_privileges_t privileges =
-        pod != NULL ? model_pod_privileges(pod) & ~((model_privileges_t)1 << RULE_HOST_PORT) : 0;
+        pod != NULL ? privileges_beyond(pod, grants) & ~((model_privileges_t)1 << RULE_HOST_PORT)
+                    : 0;
     const struct model_volume_type *remote = find_remote_volume(spec);
     bool needs = true;
     if (privileges != 0)
@@ -452,6 +469,11 @@ bool model_needs_administrator(struct bytes canonical, struct buf *reason)
     else
         needs = false;
     return needs;
+}
+
+bool model_needs_administrator(struct bytes canonical, struct buf *reason)
+{
+    return model_exceeds_grants(canonical, NULL, reason);
 }
 
 model_privileges_t model_privilege_find(const char *name)
