@@ -19,11 +19,11 @@ WORDS = ["bank", "default", "kube-system", "operator", "teller", "web", "data", 
 
 def from_table(source):
     """Returns the fixed routes and the subresources of src/api/server/route.c."""
-    macros = dict(re.findall(r'#define (\w+) +("[^"]*")\n', source), SESSION_PATH='"/shoal/v1/session"')
+    macros = dict(re.findall(r'#define (\w+) +("[^"]*")\n', source))
     table = source[source.index("routes[] = {"):source.index("/* ---- Subresources")]
     rows = re.findall(r'\{HTTP1_(\w+),\s+((?:\w+|"[^"]*"| )+),', table)
     assert len(rows) == table.count("{HTTP1_"), "a row of the route table was not understood"
-    routes = [Operation(method, re.sub(r'"([^"]*)" ?|(\w+) ?', lambda m: m[1] or macros.get(m[2], m[2]).strip('"'), path), "")
+    routes = [Operation(method, re.sub(r'"([^"]*)" ?|(\w+) ?', lambda m: m[1] or macros[m[2]].strip('"'), path), "")
               for method, path in rows]
     table = source[source.index("subresources[] = {"):source.index("route_tables =")]
     rows = re.findall(r'\{"(\w+)",\s+(?:&model_kind_(\w+)|NULL),(.*?)RULE_', table, re.S)
