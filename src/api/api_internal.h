@@ -23,7 +23,7 @@ struct budget {
 
 /* All issued credentials, indexed by token hash. */
 struct credentials {
-    struct access_user *users;
+    struct token_owner *users; /* See auth/authenticate.c. */
     size_t count, capacity;
     struct keyset ids;         /* Of all credentials, even expired ones. See auth/creators.h. */
     bool known;                /* False if the table must be reloaded on the next lookup. */

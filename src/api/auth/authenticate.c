@@ -33,6 +33,24 @@
 
 /* ---- The credential table */
 
+/* What `struct access_user` needs for the token of a credential, in a fraction of its size. */
+struct token_owner {
+    char name[ACCESS_NAME_CHARS_MAX + 1], namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    enum access_role role;
+    uint8_t hash[ACCESS_HASH_BYTES];
+    wall_ms_t ends_wall_ms;
+    struct access_creators creators;
+};
+
+static void user_of_owner(const struct token_owner *owner, struct access_user *ret_user)
+{
+    *ret_user = (struct access_user){
+        .role = owner->role, .ends_wall_ms = owner->ends_wall_ms, .creators = owner->creators};
+    memcpy(ret_user->name, owner->name, sizeof(owner->name));
+    memcpy(ret_user->namespace_name, owner->namespace_name, sizeof(owner->namespace_name));
+    memcpy(ret_user->hash, owner->hash, sizeof(owner->hash));
+}
+
 static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 {
     if (text == NULL || strlen(text) != 2 * ACCESS_HASH_BYTES)
@@ -51,7 +69,7 @@ static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 static void add_users(struct api *api, const struct core_object *object,
                       struct credentials *credentials)
 {
-    struct access_user user = {.role = ACCESS_NOBODY};
+    struct token_owner user = {.role = ACCESS_NOBODY};
     const char *name = object->key + strlen(ACCESS_PREFIX);
     const char *role = "", *namespace_name = "";
     const json_t *tokens = NULL;
@@ -92,7 +110,7 @@ static bool add_to_table(void *context, const struct core_object *object)
 
 static int compare(const void *a, const void *b)
 {
-    return memcmp(((const struct access_user *)a)->hash, ((const struct access_user *)b)->hash,
+    return memcmp(((const struct token_owner *)a)->hash, ((const struct token_owner *)b)->hash,
                   ACCESS_HASH_BYTES);
 }
 
@@ -134,16 +152,16 @@ static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYT
                       struct access_user *user)
 {
     const struct credentials *credentials = load_credentials(api);
-    struct access_user wanted = {.role = ACCESS_NOBODY};
+    struct token_owner wanted = {.role = ACCESS_NOBODY};
     memcpy(wanted.hash, hash, ACCESS_HASH_BYTES);
-    const struct access_user *found = credentials->count == 0
+    const struct token_owner *found = credentials->count == 0
                                           ? NULL
                                           : bsearch(&wanted, credentials->users, credentials->count,
                                                     sizeof(credentials->users[0]), compare);
     if (found == NULL || found->ends_wall_ms <= api_now(api).wall_ms ||
         !access_creators_exist(api, &found->creators))
         return false;
-    *user = *found;
+    user_of_owner(found, user);
     return true;
 }
 
@@ -329,9 +347,9 @@ void access_public_name(const struct access_user *user, struct buf *text)
     buf_append_text(text, user->name);
 }
 
-static uint64_t last_creator(const struct access_user *user)
+static uint64_t last_creator(const struct access_creators *creators)
 {
-    return user->creators.ids[user->creators.count - 1];
+    return creators->ids[creators->count - 1];
 }
 
 const char *access_person(struct api *api, const struct access_user *user)
@@ -340,7 +358,7 @@ const char *access_person(struct api *api, const struct access_user *user)
         return user->name;
     const struct credentials *credentials = load_credentials(api);
     for (size_t i = 0; i < credentials->count; i++)
-        if (last_creator(&credentials->users[i]) == last_creator(user))
+        if (last_creator(&credentials->users[i].creators) == last_creator(&user->creators))
             return credentials->users[i].name;
     return user->name;
 }
@@ -365,8 +383,11 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
             sizeof(key) &&
         core_object(api->host.core, key, &object))
         add_users(api, &object, &tokens);
-    if (tokens.count > 0 && has_name(&tokens.users[0], name))
-        *user = tokens.users[0];
+    struct access_user credential;
+    if (tokens.count > 0)
+        user_of_owner(&tokens.users[0], &credential);
+    if (tokens.count > 0 && has_name(&credential, name))
+        *user = credential;
     credential_table_fini(&tokens);
     access_promote(api, user);
 }
