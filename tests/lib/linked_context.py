@@ -31,5 +31,5 @@ with contextlib.suppress(BrokenPipeError):  # The node may reject the build at o
     session.send_binary(CLOSE + STDIN)
 while message := session.recv():
     print(message[1:].decode(), end="")
-    if message[:1] == STATUS:
+    if message[:1] == STATUS and len(message) > 1:  # An empty message only announces the session.
         break
