@@ -171,16 +171,16 @@ enum core_verb {
     /* Deletes an object, or one pod ("pods/ns/name") of a workload, which is then replaced. */
     CORE_DELETE,
     /* The steps of a key rotation (proto/keys.md 4). */
-    /* Installs `ring_key`. Fails with ERROR_CONFLICT if another key is being installed. An
-     * authority or data key is used immediately, and fails with ERROR_EXISTS if there already is
-     * one, unless `force` is set. A new authority key replaces the old ones. */
+    /* Installs `ring_key`. Fails with ERROR_CONFLICT if another key is being installed. A data key
+     * is used immediately, and fails with ERROR_EXISTS if there already is one, unless `force` is
+     * set. For authority keys, see shoal/authority_keys.h. */
     CORE_KEY_INSTALL,
     /* Makes `key_id` the sealing key. Fails with ERROR_UNAVAILABLE while a live member lacks it. */
     CORE_KEY_USE,
     /* Removes `key_id`. Fails with ERROR_UNAVAILABLE while a live member seals with it. Fails with
      * ERROR_CONFLICT if an unreachable member would be locked out, unless `force` is set. To remove
-     * an authority or data key, set the purpose and fingerprint in `ring_key`; removing the active
-     * one fails with ERROR_CONFLICT. */
+     * a data key, set the purpose and fingerprint in `ring_key`; removing the active one
+     * fails with ERROR_CONFLICT. */
     CORE_KEY_REMOVE,
     /* Leaves the cluster. Waits up to `ack_timeout_ms` for this node's pods to start elsewhere,
      * then stops any that remain and notifies the peers. The reply is sent when all of this is
@@ -522,7 +522,7 @@ const char *core_route_request(struct core *core, const struct tenant_request *r
 int core_keys_decode(struct bytes ring, struct wire_ring_key ret_keys[CORE_KEYS_MAX],
                      size_t *ret_count, struct error *error);
 
-/* Decodes the ring's authority or data keys (proto/keys.md 8) that are or were in use, with the
+/* Decodes the ring's authority or data keys (proto/keys.md 8) that are not removed, with the
  * active key first. Returns their number. */
 size_t core_keys_of_purpose(struct bytes ring, enum wire_key_purpose purpose,
                             struct wire_ring_key ret_keys[CORE_KEYS_MAX]);
