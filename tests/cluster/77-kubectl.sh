@@ -62,7 +62,8 @@ case_access_has_roles_and_can_be_revoked() {
     for name in $(cluster_names); do expect_soon 2 "$name refuses it" _is_refused viewer "$name"; done
     expect_soon 2 "the watch has ended" _has_ended m6 watch
     k m1 delete namespace shop
-    machine_exec m1 shoal access revoke shop
+    for name in $(cluster_names); do expect_soon 10 "$name refuses the namespace's user" _is_refused shop "$name"; done
+    expect_soon 10 "its credential is gone" eval '[[ $(machine_exec m1 shoal access list) != *shop* ]]'
     then_clean
 }
 
