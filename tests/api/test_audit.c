@@ -168,6 +168,17 @@ START_TEST(levels_add_the_objects)
 }
 END_TEST
 
+START_TEST(a_uri_that_is_cut_off_is_marked)
+{
+    buf_auto_t url = BUF_INIT;
+    start(POLICY "omitStages: [RequestReceived]\nrules: [{level: Metadata}]");
+    buf_printf(&url, CONFIGMAPS "?padding=%03000d", 0);
+    send_as_root("GET", buf_text(&url), NULL);
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'allow',"
+                  "'audit.k8s.io/truncated':'true'}}");
+}
+END_TEST
+
 START_TEST(a_watch_is_recorded_when_it_starts_and_when_it_ends)
 {
     struct rig_connection connection;
@@ -323,6 +334,7 @@ int main(void)
     tcase_add_test(tcase, the_caller_cannot_hide_behind_another_name_or_id);
     tcase_add_test(tcase, any_method_and_any_length_yields_a_short_record);
     tcase_add_loop_test(tcase, rules_match_as_in_kubernetes, 0, COUNT(rules));
+    tcase_add_test(tcase, a_uri_that_is_cut_off_is_marked);
     tcase_add_test(tcase, a_faulty_policy_is_rejected);
     tcase_add_test(tcase, the_documentation_shows_the_default);
     suite_add_tcase(suite, tcase);

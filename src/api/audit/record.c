@@ -103,6 +103,13 @@ static json_t *source_ips(const struct api_request *request)
     return json_pack("[s]", address_format_ip(address.ip, text));
 }
 
+static void annotate_event(json_t *event, const char *name, const char *value)
+{
+    if (json_object_get(event, "annotations") == NULL)
+        (void)json_object_set_new(event, "annotations", json_object());
+    (void)json_object_set_new(json_object_get(event, "annotations"), name, json_string(value));
+}
+
 /* Returns NULL for "". The client chooses these strings, and must not fill the log with them. */
 static json_t *cut_text(const char *text, size_t bytes_max)
 {
@@ -171,6 +178,8 @@ static void apply_audit_policy(struct api_request *request, bool is_denied)
         cut_text(buf_text(&request->user_agent), AUDIT_TEXT_BYTES_MAX), "objectRef",
         object_ref(request, &attrs), "requestReceivedTimestamp",
         micro_time(audit->received_wall_ms));
+    if (uri_bytes > AUDIT_URI_BYTES_MAX)
+        annotate_event(audit->event, "audit.k8s.io/truncated", "true");
 }
 
 static void write_stage_record(const struct api_request *request, enum audit_stage stage)
@@ -188,13 +197,6 @@ static void write_stage_record(const struct api_request *request, enum audit_sta
     model_json_write(audit->event, &line);
     buf_append_byte(&line, '\n');
     sink->write(sink->context, audit->is_rejected, bytes_of_buf(&line));
-}
-
-static void annotate_event(json_t *event, const char *name, const char *value)
-{
-    if (json_object_get(event, "annotations") == NULL)
-        (void)json_object_set_new(event, "annotations", json_object());
-    (void)json_object_set_new(json_object_get(event, "annotations"), name, json_string(value));
 }
 
 /* ---- Bodies */
