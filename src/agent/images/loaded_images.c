@@ -233,7 +233,8 @@ static json_t *metadata_of(struct agent *agent, const char *name, const char *ke
     return metadata;
 }
 
-static void write_object(struct announcement *announcement, const struct loaded_image *image)
+static void write_object(struct announcement *announcement, const struct loaded_image *image,
+                         bool is_local_only)
 {
     struct agent *agent = announcement->agent;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -246,7 +247,7 @@ static void write_object(struct announcement *announcement, const struct loaded_
         image->digest, "node", node, "architecture", ARCHITECTURE);
     if (image->size_bytes > 0)
         (void)json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
-    if (string_has_prefix(image->name, IMAGE_NAMESPACE_PREFIX))
+    if (is_local_only)
         (void)json_object_set_new(json, "localOnly", json_true());
     MEM_AUTO char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
@@ -271,10 +272,13 @@ static void announce(struct announcement *announcement, const struct loaded_imag
     struct error ignored = ERROR_INIT;
     if (!image->is_tag)
         image_strings_add(&announcement->digests, image->digest);
-    if (image_reference_parse(image->name, &reference, &ignored) == 0 &&
-        (!loaded_find(announcement->agent, &reference, &before) ||
-         strcmp(before.digest, image->digest) != 0))
-        write_object(announcement, image);
+    if (image_reference_parse(image->name, &reference, &ignored) < 0)
+        return;
+    /* A tag from 0.2.0 keeps its meaning. Its pods would otherwise pull a stranger's image. */
+    if (!loaded_find(announcement->agent, &reference, &before))
+        write_object(announcement, image, string_has_prefix(image->name, IMAGE_NAMESPACE_PREFIX));
+    else if (strcmp(before.digest, image->digest) != 0)
+        write_object(announcement, image, before.is_local_only);
 }
 
 void loaded_announce(struct agent *agent, struct image_strings *references, loaded_done *done,
