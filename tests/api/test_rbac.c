@@ -252,11 +252,10 @@ START_TEST(a_modified_token_is_rejected)
     char token[4096];
     (void)snprintf(token, sizeof(token), "%s", token_of("default"));
     ck_assert_int_eq(as(token, "GET", "/api", NULL), 200);
-    for (size_t i = 0; token[i] != '\0'; i += 7) {
+    for (size_t i = 0; i < strlen(token); i += 7) {
         char before = token[i];
         token[i] = before == 'A' ? 'B' : 'A';
-        if (token[i + 1] != '\0') /* The last character contains unused bits. */
-            ck_assert_msg(as(token, "GET", "/api", NULL) == 401, "letter %zu of %s", i, token);
+        ck_assert_msg(as(token, "GET", "/api", NULL) == 401, "letter %zu of %s", i, token);
         token[i] = before;
     }
     ck_assert_int_eq(as("..", "GET", "/api", NULL), 401);
