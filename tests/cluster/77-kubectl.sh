@@ -38,6 +38,7 @@ case_kubectl_works_at_any_agent() {
 
 _has_ended() { ! machine_spawned "$1" "$2"; }
 _is_refused() { [[ $(k_as "$1" "$2" get pods) == *"must be logged in"* ]]; }
+_is_not_listed() { [[ $(machine_exec m1 shoal access list) != *"$1"* ]]; }
 
 case_access_has_roles_and_can_be_revoked() {
     local name
@@ -63,7 +64,7 @@ case_access_has_roles_and_can_be_revoked() {
     expect_soon 2 "the watch has ended" _has_ended m6 watch
     k m1 delete namespace shop
     for name in $(cluster_names); do expect_soon 10 "$name refuses the namespace's user" _is_refused shop "$name"; done
-    expect_soon 10 "its credential is gone" eval '[[ $(machine_exec m1 shoal access list) != *shop* ]]'
+    expect_soon 10 "its credential is gone" _is_not_listed shop
     then_clean
 }
 
