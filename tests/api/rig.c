@@ -393,7 +393,8 @@ static void host_mark(void *context, const json_t *node)
 static void host_random(void *context, void *ret_data, size_t size_bytes)
 {
     struct rig *rig = context;
-    memset(ret_data, ++rig->secrets_made_count, size_bytes);
+    memset(ret_data, (uint8_t)++rig->secrets_made_count, size_bytes);
+    *(uint8_t *)ret_data ^= (uint8_t)(rig->secrets_made_count >> 8); /* No secret may repeat. */
 }
 
 static bool host_await_last_requests(void *context, void (*done)(void *user), void *user)

@@ -88,7 +88,8 @@ struct rig {
     bool pods_linger;          /* While true, stopped pods do not exit. */
     bool disk_is_slow;         /* While true, writes do not complete. */
     uint64_t sequence;
-    uint8_t keys_made_count, secrets_made_count;
+    uint8_t keys_made_count;
+    uint16_t secrets_made_count;
     json_t *marked;                    /* The Node object from the most recent update. */
     char logged[512];                  /* The most recent log message. */
     uint64_t data_key_first, data_key; /* 0 if no key exists yet. */
