@@ -274,7 +274,7 @@ static void announce(struct announcement *announcement, const struct loaded_imag
         image_strings_add(&announcement->digests, image->digest);
     if (image_reference_parse(image->name, &reference, &ignored) < 0)
         return;
-    /* A tag from 0.2.0 keeps its meaning. Its pods would otherwise pull a stranger's image. */
+    /* A tag from 0.2.0 keeps its meaning. Its pods would otherwise pull from a registry. */
     if (!loaded_find(announcement->agent, &reference, &before))
         write_object(announcement, image, string_has_prefix(image->name, IMAGE_NAMESPACE_PREFIX));
     else if (strcmp(before.digest, image->digest) != 0)
