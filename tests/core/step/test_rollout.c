@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
+#include "model/object/annotation.h"
+#include "model/object/revision.h"
 #include "model/validation/canonical.h"
 
 #define DEPLOYMENT       "deployments.apps/default/web"
@@ -15,7 +17,8 @@
 
 static struct cluster c;
 
-static void put(int number, bool undo)
+/* `padding_bytes` go into an annotation that revisions do not copy. */
+static void submit(size_t peer, int number, bool undo, int padding_bytes)
 {
     struct error error = ERROR_INIT;
     char *body = NULL;
@@ -29,11 +32,17 @@ static void put(int number, bool undo)
                   "matchLabels", "app", "web", "template", "metadata", "labels", "app", "web",
                   "spec", "containers", "name", "web", "image", json_sprintf("web:%d", number));
     ck_assert_ptr_nonnull(json);
+    model_annotate(json, MODEL_ANNOTATION_APPLIED, json_sprintf("{%*s}", padding_bytes, ""));
     ck_assert_msg(model_canonicalize(json, &body, &size_bytes, &error) == 0, "%s", error.message);
-    (void)cluster_write(&c, 0, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
-    cluster_run(&c, 50);
+    (void)cluster_write(&c, peer, CORE_APPLY, DEPLOYMENT, body, CORE_ACK_LOCAL, 0);
     mem_free(body);
     json_decref(json);
+}
+
+static void put(int number, bool undo)
+{
+    submit(0, number, undo, 0);
+    cluster_run(&c, 50);
 }
 
 static void setup(void)
@@ -141,6 +150,33 @@ START_TEST(any_node_can_roll_back)
 }
 END_TEST
 
+static void run_with_slow_streams(uint64_t duration_ms)
+{
+    for (uint64_t end_ms = c.now_ms + duration_ms; c.now_ms < end_ms; cluster_run(&c, 1))
+        for (size_t i = 0; i < c.packets_count; i++)
+            if (c.packets[i].stream && c.packets[i].due_ms < end_ms)
+                c.packets[i].due_ms = end_ms;
+}
+
+/* A revision fits in a datagram, and overtakes a workload that needs a stream. A node must not take
+ * that for a rollback to the template that it still has. */
+START_TEST(each_update_takes_one_revision_number)
+{
+    for (int update = 1; update <= 12; update++) {
+        submit((size_t)update % 3, _i == 0 ? 1 + update : 1 + update % 2, false, 2000);
+        run_with_slow_streams(1500); /* Long enough for other nodes to reconcile. */
+        cluster_run(&c, 200);
+    }
+    cluster_run(&c, 10000);
+    for (size_t i = 0; i < 3; i++) {
+        struct core_object object;
+        ck_assert(core_object(c.peers[i].core, DEPLOYMENT, &object));
+        json_auto_t *status = core_workload_status(c.peers[i].core, object.uid);
+        ck_assert_int_eq(field_number(status, "revision", 0), 13);
+    }
+}
+END_TEST
+
 /* ---- Scaling during a rollout, and pods that their node rejects */
 
 /* Applies a Deployment. `container` and `pod` are further fields, with single quotes. */
@@ -219,6 +255,7 @@ int main(void)
     tcase_add_test(tcase, a_failed_rollout_is_reported);
     tcase_add_test(tcase, a_failed_rollout_is_rolled_back);
     tcase_add_loop_test(tcase, any_node_can_roll_back, 0, 2);
+    tcase_add_loop_test(tcase, each_update_takes_one_revision_number, 0, 2);
     tcase_add_loop_test(tcase, added_replicas_are_divided_between_the_templates, 0, 2);
     tcase_add_loop_test(tcase, a_full_node_fails_only_the_pods_that_name_it, 0, 2);
     suite_add_tcase(suite, tcase);

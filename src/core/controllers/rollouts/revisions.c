@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "base/memory_auto.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
@@ -23,6 +24,8 @@
 #define REVISIONS_MAX 100
 /* Interval for retrying the deletion of surplus revisions that pods still run. */
 #define TRIM_AGAIN_MS 30000
+/* How long a change of a workload may arrive after the revision that it caused. */
+#define CHANGE_LAG_MS 5000
 
 struct revision {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -313,6 +316,27 @@ static void record(const struct object_view *view, const struct object_writer *w
     json_decref(subject.workload);
 }
 
+/* Returns how long to wait for a change of the workload that this node may have missed, or 0. A
+ * revision can overtake that change, which is larger and may need a stream. Numbering the template
+ * that this node still has would then record a rollback that never happened. The wait is bounded,
+ * because a revision is also written for other reasons, and the change may have been lost. */
+static uint64_t wait_for_change_ms(const struct object_view *view,
+                                   const struct revisions *revisions, const char *hash)
+{
+    if (revisions->count == 0 || strcmp(revisions->items[0].hash, hash) == 0)
+        return 0;
+    const struct store_object *newest = store_object(view->store, revisions->items[0].key);
+    /* An automatic rollback marks the revision as failed after it has changed the workload. */
+    json_auto_t *rollout = slice_parse(slice_annotation(newest->body, MODEL_ANNOTATION_ROLLOUT));
+    if (newest->version.hlc < view->object->version.hlc ||
+        strcmp(json_text(rollout), ROLLOUT_FAILED) == 0 ||
+        !model_is_revision(newest->key, newest->body))
+        return 0;
+    wall_ms_t due_wall_ms =
+        store_written_wall_ms(view->store, view->now, newest->version.hlc) + CHANGE_LAG_MS;
+    return due_wall_ms > view->now.wall_ms ? due_wall_ms - view->now.wall_ms : 0;
+}
+
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;
@@ -329,6 +353,11 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     revisions->owner_uid = uid;
     object_each_owned(writer, note_revision, revisions);
     (void)model_revision_hash(revisions->workload, spec.template_hash, hash);
+    const uint64_t wait_ms = wait_for_change_ms(view, revisions, hash);
+    if (wait_ms > 0) {
+        model_workload_fini(&spec);
+        return view->now.boot_ms + wait_ms;
+    }
     if (revision_find(view->store, view->object, spec.template_hash) != NULL ||
         !record_adopted(view, writer, revisions, hash))
         record(view, writer, &spec, revisions, hash);
