@@ -104,6 +104,7 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
     struct peer *peer = &cluster->peers[index];
     bool watched = index == cluster->watched;
     effects_clear(&cluster->effects);
+    peer->due_ms = 0;
     peer->wakes += peer->woken_ms != cluster->now_ms;
     peer->woken_ms = cluster->now_ms;
     if (watched && cluster->step_begins != NULL)
@@ -274,13 +275,17 @@ static void tick(struct cluster *cluster)
             cluster_step(cluster, i,
                          &(struct event){.kind = EVENT_PERSISTED, .sequence = peer->persisted});
         }
-        if (core_deadline(peer->core) <= cluster->now_ms)
+        if (peer->due_ms <= cluster->now_ms)
+            peer->due_ms = core_deadline(peer->core);
+        if (peer->due_ms <= cluster->now_ms)
             cluster_step(cluster, i, &(struct event){.kind = EVENT_TIMER});
     }
 }
 
 void cluster_run(struct cluster *cluster, uint64_t duration_ms)
 {
+    for (size_t i = 0; i < cluster->peers_count; i++)
+        cluster->peers[i].due_ms = 0; /* The test may have called the core directly. */
     for (uint64_t i = 0; i < duration_ms; i++) {
         cluster->now_ms++;
         tick(cluster);

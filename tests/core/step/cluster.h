@@ -43,6 +43,7 @@ struct peer {
     bool unsynchronized;          /* The only disk state that survives a restart. */
     uint64_t written, persisted;  /* Disk sequence numbers. */
     uint64_t persisted_due_ms;    /* 0 if no commit is pending. */
+    uint64_t due_ms;              /* The core's deadline since its last step; 0 if unknown. */
     uint64_t datagram_bytes, stream_bytes, records_written;
     uint64_t pods_started, pods_stopped, traces_fine;
     struct running_pod pods[RUNNING_PODS_MAX];
