@@ -29,15 +29,15 @@ build_sanitize() {
     compile_sanitize && ninja -C "$SHOAL_BUILD_SANITIZE" -j "$jobs" && sync -f "$SHOAL_BUILD_SANITIZE"
 }
 
-# meson_suites LOG_NAME OPTION...: runs `meson test` and takes the results from its log, not from its exit status. It
-# uses one process more than there are CPUs, because the tests of the runtime mostly wait.
+# meson_suites BUILD_DIRECTORY LOG_NAME OPTION...: runs `meson test` and takes the results from its log, not from its exit
+# status. It uses one process more than there are CPUs, because the tests of the runtime mostly wait.
 meson_suites() {
-    local log=$1
-    shift
-    rm -f -- "$SHOAL_BUILD_SANITIZE/meson-logs/$log.json"
-    meson test -C "$SHOAL_BUILD_SANITIZE" --no-rebuild --quiet --num-processes $((jobs + 1)) --timeout-multiplier 3 \
+    local build=$1 log=$2
+    shift 2
+    rm -f -- "$build/meson-logs/$log.json"
+    meson test -C "$build" --no-rebuild --quiet --num-processes $((jobs + 1)) --timeout-multiplier 3 \
         --logbase "$log" "$@" >/dev/null 2>&1 || true
-    results_meson "$SHOAL_BUILD_SANITIZE" "$log"
+    results_meson "$build" "$log"
 }
 
 # sim_seeds FIRST COUNT COMMAND...: runs COUNT seeds of the simulator, divided among one process per CPU.

@@ -19,6 +19,7 @@ foreach nodes : ['2', '3', '5']
   test('sim/history-' + nodes, sim_run, args: ['--history', '--nodes', nodes, '--duration', '60', '--faults', 'all', '--first-seed', '1', '--seeds', '3', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 endforeach
 # Seeds that once violated an invariant. Each cause also has a unit test, because a seed's course changes with the code.
+# scripts/test runs these and the scenarios in the release build, which is five times as fast. scripts/nightly adds the sanitizers.
 foreach name, options : {
   'stale-cluster-time': '--no-api --nodes 2 --seed 105 --duration 60 --faults duplicate,reorder,partition,one-way,stall,clock,drift,slow-disk,lost-disk,restart',
   'stale-cluster-time-after-restart': '--no-api --nodes 2 --seed 7700012 --duration 60 --faults bridge,flap,clock,drift,crash,power',
@@ -46,7 +47,7 @@ foreach name, options : {
   'loser-of-a-deleted-winner': '--nodes 2 --seed 8000988 --duration 60 --history --faults all',
   'success-before-its-assignment': '--nodes 4 --seed 8000601 --duration 150 --run-once',
 }
-  test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'sim', timeout: 300)
+  test('sim/regression-' + name, sim_run, args: options.split() + ['--no-shrink', '--quiet'], suite: 'replay', timeout: 300)
 endforeach
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
@@ -56,5 +57,5 @@ test('sim/shrink', executable('test_sim_shrink', 'test_shrink.c', dependencies: 
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)
 foreach name : ['absences', 'full-restart', 'healing', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers', 'turnover']
-  test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'sim', timeout: 600)
+  test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'scenario', timeout: 600)
 endforeach
