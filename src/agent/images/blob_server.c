@@ -42,7 +42,7 @@ struct fetch {
     TAILQ_ENTRY(fetch) entry;
     struct blobs *blobs;
     char *image, *secrets;
-    char digest[IMAGE_DIGEST_BYTES_MAX];
+    char digest[IMAGE_DIGEST_BYTES_MAX], origin[IMAGE_REFERENCE_BYTES_MAX];
     uint64_t size_bytes;
     size_t readers_count;
     struct image_progress progress;
@@ -55,8 +55,9 @@ struct reader {
     TAILQ_ENTRY(reader) entry;
     struct agent *agent;
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    struct fetch *fetch; /* NULL if no fetch was started for this reader. */
-    int fd;              /* -1 until data arrives. */
+    char origin[IMAGE_REFERENCE_BYTES_MAX]; /* It does not wait for downloads from others. */
+    struct fetch *fetch;                    /* NULL if no fetch was started for this reader. */
+    int fd;                                 /* -1 until data arrives. */
     uint64_t offset_bytes;
     uint64_t stride, sent_bytes;
     uint64_t ahead_bytes; /* The offset at which the next read-ahead is due. */
@@ -145,19 +146,21 @@ static void on_ended(void *context)
     release(fetch);
 }
 
-static struct fetch *find(struct blobs *blobs, const char *digest)
+static struct fetch *find(struct blobs *blobs, const char *origin, const char *digest)
 {
     struct fetch *fetch = NULL;
     TAILQ_FOREACH (fetch, &blobs->fetches, entry)
-        if (!fetch->ended && strcmp(fetch->digest, digest) == 0)
+        if (!fetch->ended && strcmp(fetch->digest, digest) == 0 &&
+            strcmp(fetch->origin, origin) == 0)
             return fetch;
     return NULL;
 }
 
-static int begin_fetch(struct blobs *blobs, const struct api_blob_request *request,
-                       struct fetch **ret_fetch, struct error *error)
+static int begin_fetch(struct blobs *blobs, const char *origin,
+                       const struct api_blob_request *request, struct fetch **ret_fetch,
+                       struct error *error)
 {
-    struct fetch *fetch = find(blobs, request->digest);
+    struct fetch *fetch = find(blobs, origin, request->digest);
     if (fetch == NULL && blobs->running_count == FETCHES_MAX)
         return error_set(error, ERROR_UNAVAILABLE,
                          "this node is already fetching %d blobs; try again later", FETCHES_MAX);
@@ -168,6 +171,7 @@ static int begin_fetch(struct blobs *blobs, const struct api_blob_request *reque
         fetch->secrets = mem_strdup(request->secrets != NULL ? request->secrets : "");
         fetch->size_bytes = request->size_bytes;
         memcpy(fetch->digest, request->digest, strlen(request->digest) + 1);
+        memcpy(fetch->origin, origin, strlen(origin) + 1);
         TAILQ_INSERT_TAIL(&blobs->fetches, fetch, entry);
         if (!jobs_start(blobs->agent->jobs, run, on_ended, fetch)) {
             fetch->ended = true;
@@ -272,7 +276,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     int fd = -1;
     struct api_blob_request wanted = *given;
     const struct api_blob_request *request = &wanted;
-    char digest[IMAGE_DIGEST_BYTES_MAX];
+    char digest[IMAGE_DIGEST_BYTES_MAX], origin[IMAGE_REFERENCE_BYTES_MAX];
     if ((given->namespace_name != NULL ? find_digest_in(agent, given, digest, error)
                                        : find_digest(agent, given->digest, digest, error)) < 0)
         return -1;
@@ -280,7 +284,9 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     if (agent->images->blobs == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE,
                          "images are unavailable while the agent is starting or stopping");
-    enum image_blob_state state = image_store_blob(agent->image_store, request->digest, &fd);
+    peers_origin(request->image, request->secrets, origin);
+    enum image_blob_state state =
+        image_store_blob_from(agent->image_store, origin, request->digest, &fd);
     if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
         (void)close(fd);
         return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node yet",
@@ -290,7 +296,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
         if (request->image == NULL)
             return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node",
                              request->digest);
-        if (begin_fetch(agent->images->blobs, request, &fetch, error) < 0)
+        if (begin_fetch(agent->images->blobs, origin, request, &fetch, error) < 0)
             return -1;
     }
     struct reader *reader = MEM_NEW(struct reader);
@@ -302,6 +308,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
                               .on_more = on_more,
                               .user = user};
     memcpy(reader->digest, request->digest, strlen(request->digest) + 1);
+    memcpy(reader->origin, origin, strlen(origin) + 1);
     TAILQ_INSERT_TAIL(&agent->images->blobs->readers, reader, entry);
     *ret_blob = reader;
     return 0;
@@ -367,8 +374,8 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
     reader->waits = false;
     /* Get the blob's state before reading. If it is complete at this point, the read cannot miss
      * any bytes. */
-    enum image_blob_state state =
-        image_store_blob(agent->image_store, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
+    enum image_blob_state state = image_store_blob_from(
+        agent->image_store, reader->origin, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
         return at_end(reader, state, ret_state, error);
     uint64_t stripe_left_bytes = API_BLOB_STRIPE_BYTES - reader->sent_bytes % API_BLOB_STRIPE_BYTES;

@@ -2,9 +2,11 @@
 
 #include <jansson.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
+#include "api/host/images.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "blob_proofs.h"
@@ -33,6 +35,7 @@ enum { STRIPES_UNUSED, STRIPES_USED, STRIPES_DISTRUSTED };
 struct peers {
     struct peers_options options;
     struct image_source source;
+    char origin[IMAGE_REFERENCE_BYTES_MAX];
     atomic_int stripes;
     pthread_mutex_t lock; /* Guards the following fields; layers download in parallel. */
     /* Digest of the index or manifest as it appears in assignments, or "" until it is known. */
@@ -149,9 +152,10 @@ static bool ask_about_blob(struct jobs *jobs, uint64_t node, const char *digest,
     peer_target_segment(&target, digest);
     if (proven_to != NULL)
         peer_target_query(&target, "provenTo", proven_to);
-    bool has = peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
-    if (has)
-        http_end(exchange);
+    const bool has =
+        peer_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0 &&
+        (proven_to == NULL || http_header(exchange, API_BLOB_PROVEN_HEADER, 0) != NULL);
+    http_end(exchange);
     return has;
 }
 
@@ -404,18 +408,23 @@ static bool has_peer_with_proof(struct peers *peers, const char *digest)
     return false;
 }
 
+static bool is_blob_relayed(void *context, const char *digest)
+{
+    struct peers *peers = context;
+    pthread_mutex_lock(&peers->lock);
+    const bool is_relayed = image_strings_contain(&peers->relayed, digest);
+    pthread_mutex_unlock(&peers->lock);
+    return is_relayed;
+}
+
 static int authorize_blob(void *context, const struct image_reference *reference,
                           const struct image_verified_blob *verified, struct error *error)
 {
     struct peers *peers = context;
     const struct peers_options *options = &peers->options;
-    pthread_mutex_lock(&peers->lock);
-    const bool is_from_registry =
-        verified->is_received && !image_strings_contain(&peers->relayed, verified->digest);
-    pthread_mutex_unlock(&peers->lock);
-    if (!is_from_registry && !options->authorizes)
+    if (!verified->is_received && !options->authorizes)
         return 0;
-    if (!is_from_registry &&
+    if (!verified->is_received &&
         !blob_proofs_have(options->proofs, options->secrets, verified->digest, NULL) &&
         !has_peer_with_proof(peers, verified->digest) &&
         blob_proofs_download(options->registry, reference, verified, error) < 0)
@@ -425,6 +434,18 @@ static int authorize_blob(void *context, const struct image_reference *reference
 }
 
 /* ---- Lifecycle */
+
+void peers_origin(const char *image, const char *secrets,
+                  char ret_origin[static IMAGE_REFERENCE_BYTES_MAX])
+{
+    struct image_reference reference;
+    const char *list = secrets != NULL ? secrets : "";
+    ret_origin[0] = '\0';
+    if (image != NULL && image_reference_parse(image, &reference, &ERROR_INIT) == 0)
+        (void)snprintf(ret_origin, IMAGE_REFERENCE_BYTES_MAX, "%.*s/%.*s",
+                       (int)strcspn(reference.name, "/"), reference.name, (int)strcspn(list, "/"),
+                       list);
+}
 
 struct peers *peers_new(const struct peers_options *options)
 {
@@ -437,6 +458,9 @@ struct peers *peers_new(const struct peers_options *options)
                                           .report_corrupt = distrust,
                                           .authorizes = options->authorizes};
     if (options->registry != NULL) {
+        peers_origin(options->image, options->secrets, peers->origin);
+        peers->source.origin = peers->origin;
+        peers->source.is_relayed = is_blob_relayed;
         peers->source.may_reuse = may_reuse_layer;
         peers->source.authorize = authorize_blob;
     }

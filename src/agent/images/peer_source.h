@@ -34,7 +34,12 @@ struct peers_options {
 
 struct peers;
 
-/* All functions in this file must be called from a job's thread. */
+/* Gets the origin (image/source.h) of a pull from a registry: its host, and the namespace of the
+ * secrets. It is "" if `image` is NULL or invalid. Both `image` and `secrets` may be NULL. */
+void peers_origin(const char *image, const char *secrets,
+                  char ret_origin[static IMAGE_REFERENCE_BYTES_MAX]);
+
+/* The following functions must be called from a job's thread. */
 struct peers *peers_new(const struct peers_options *options);
 void peers_free(struct peers *peers);
 const struct image_source *peers_source(struct peers *peers);

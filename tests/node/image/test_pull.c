@@ -551,6 +551,113 @@ START_TEST(concurrent_pulls_share_downloads)
 }
 END_TEST
 
+/* A download that stops before its last byte, runs `meanwhile`, and then times out. */
+static struct {
+    void (*meanwhile)(struct image_store *store);
+    bool is_relayed;
+    struct image_progress *progress;
+} stall;
+
+static int get_blob_and_stall(void *context, const struct image_reference *reference,
+                              const char *digest, uint64_t size_bytes, uint64_t offset_bytes,
+                              const struct image_sink *sink, struct error *error)
+{
+    (void)reference, (void)offset_bytes;
+    ck_assert_int_eq(sink->write(sink->context, find_blob(digest)->data, size_bytes - 1, error), 0);
+    if (stall.meanwhile != NULL)
+        stall.meanwhile(context);
+    atomic_store(&stall.progress->cancelled, true); /* Saves the retries. */
+    return error_set(error, ERROR_TIMEOUT, "stalled");
+}
+
+static bool is_stall_relayed(void *context, const char *digest)
+{
+    (void)context, (void)digest;
+    return stall.is_relayed;
+}
+
+static void fetch_and_stall(struct image_store *store)
+{
+    const struct image_source slow = {.context = store,
+                                      .origin = "slow.example",
+                                      .blob = get_blob_and_stall,
+                                      .is_relayed = is_stall_relayed};
+    struct image_progress progress = {.total_bytes = 0};
+    const char *digest = registry.made.layer_blob;
+    stall.progress = &progress;
+    expect_error(image_store_fetch(store, NAME, digest, find_blob(digest)->size_bytes, &slow,
+                                   &progress, &fixture_error),
+                 ERROR_TIMEOUT, "stalled");
+}
+
+static void pull_past_the_stall(struct image_store *store)
+{
+    const char *digest = registry.made.layer_blob;
+    ck_assert_int_eq(image_store_blob_from(store, "slow.example", digest, NULL),
+                     IMAGE_BLOB_DOWNLOADING);
+    ck_assert_int_eq(image_store_blob_from(store, "other.example", digest, NULL), IMAGE_BLOB_NONE);
+    ck_assert_int_eq(pull(store, NAME), 0);
+}
+
+START_TEST(a_stalled_download_does_not_delay_a_pull_from_another_origin)
+{
+    struct image_store *store = fixture_store();
+    publish(PACK_GZIP);
+    stall.meanwhile = pull_past_the_stall;
+    fetch_and_stall(store);
+    ck_assert_int_eq(image_store_clean(store, &fixture_error), 0);
+    expect_objects(5, 3);
+    image_store_close(store);
+}
+END_TEST
+
+static const struct {
+    const char *origin;
+    bool is_relayed, resumes;
+} resumptions[] = {
+    {"slow.example", false, true},
+    {"evil.example", false, false},
+    {"slow.example", true, false},
+};
+
+/* Otherwise a registry could prove a blob by guessing its last byte. */
+START_TEST(a_download_resumes_only_what_its_origin_has_sent)
+{
+    struct image_store *store = fixture_store();
+    struct image_progress progress = {.total_bytes = 0};
+    struct image_source second = source;
+    publish(PACK_GZIP);
+    const uint64_t size_bytes = find_blob(registry.made.layer_blob)->size_bytes;
+    stall.is_relayed = resumptions[_i].is_relayed;
+    fetch_and_stall(store);
+    second.origin = resumptions[_i].origin;
+    second.authorize = guard_blob;
+    ck_assert_int_eq(image_store_fetch(store, NAME, registry.made.layer_blob, size_bytes, &second,
+                                       &progress, &fixture_error),
+                     0);
+    ck_assert_int_eq(guard.received_count, 1);
+    ck_assert_uint_eq(registry.sent_bytes, resumptions[_i].resumes ? 1 : size_bytes);
+    image_store_close(store);
+}
+END_TEST
+
+START_TEST(a_relayed_blob_does_not_count_as_received)
+{
+    struct image_store *store = fixture_store();
+    struct image_progress progress = {.total_bytes = 0};
+    struct image_source relaying = source;
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    publish(PACK_GZIP);
+    stall.is_relayed = true;
+    relaying.is_relayed = is_stall_relayed;
+    relaying.authorize = guard_blob;
+    ck_assert_int_eq(
+        image_store_pull(store, NAME, &relaying, NULL, &progress, digest, &fixture_error), 0);
+    ck_assert(guard.received_count == 0 && guard.stored_count == 4);
+    image_store_close(store);
+}
+END_TEST
+
 START_TEST(a_corrupt_source_is_replaced_by_another)
 {
     const struct image_source members = {
@@ -709,6 +816,10 @@ int main(void)
     tcase_add_test(cases, a_layer_that_was_being_unpacked_during_a_failed_sync_is_discarded);
     tcase_add_test(cases, an_older_index_does_not_delete_the_files_of_a_running_pod);
     tcase_add_test(cases, concurrent_pulls_share_downloads);
+    tcase_add_test(cases, a_stalled_download_does_not_delay_a_pull_from_another_origin);
+    tcase_add_loop_test(cases, a_download_resumes_only_what_its_origin_has_sent, 0,
+                        COUNT(resumptions));
+    tcase_add_test(cases, a_relayed_blob_does_not_count_as_received);
     tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
     tcase_add_test(cases, a_blob_can_be_served_to_peers);
     tcase_add_test(cases, a_pull_can_be_canceled);

@@ -373,6 +373,9 @@ static int add_to_index(struct pull *pull, struct error *error)
 static void hold(struct pull *pull, void (*change)(struct holds *holds, const char *digest))
 {
     for (size_t i = 0; i < pull->layers_count; i++) {
+        char id[IMAGE_DIGEST_BYTES_MAX];
+        pull_download_id(pull->source->origin, pull->layers[i].blob->digest, id);
+        change(&pull->store->holds, id);
         change(&pull->store->holds, pull->layers[i].blob->digest);
         change(&pull->store->holds, pull->layers[i].diff_id);
     }
@@ -410,32 +413,42 @@ int image_store_fetch(struct image_store *store, const char *reference, const ch
             "cannot fetch the image blob: its digest is invalid or its size exceeds the limit");
     memcpy(blob.digest, digest, strlen(digest) + 1);
     atomic_store(&progress->total_bytes, size_bytes);
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    pull_download_id(source->origin, digest, id);
+    pull_hold(store, id);
     pull_hold(store, digest);
     int result = pull_blob(&pull, &blob, error);
     holds_drop(&store->holds, digest);
+    holds_drop(&store->holds, id);
     return result;
 }
 
-enum image_blob_state image_store_blob(struct image_store *store, const char *digest, int *ret_fd)
+enum image_blob_state image_store_blob_from(struct image_store *store, const char *origin,
+                                            const char *digest, int *ret_fd)
 {
-    char name[80];
-    const char *hex = digest_hex(digest);
+    char name[80], id[IMAGE_DIGEST_BYTES_MAX];
     enum image_blob_state state = IMAGE_BLOB_DOWNLOADING;
     int fd = -1;
-    (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
-    if (holds_is_busy(&store->holds, hex))
+    pull_download_id(origin, digest, id);
+    (void)snprintf(name, sizeof(name), PART_PREFIX "%s", digest_hex(id));
+    if (holds_is_busy(&store->holds, digest_hex(id)))
         fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
     /* Check blobs/ only after tmp/, because a finished download may move from tmp/ to blobs/ at any
      * moment. */
     if (fd < 0) {
         state = IMAGE_BLOB_COMPLETE;
-        fd = files_open_beneath(store->blobs_fd, hex, O_RDONLY, 0);
+        fd = files_open_beneath(store->blobs_fd, digest_hex(digest), O_RDONLY, 0);
     }
     if (ret_fd != NULL)
         *ret_fd = fd;
     else
         fd_close(fd);
     return fd < 0 ? IMAGE_BLOB_NONE : state;
+}
+
+enum image_blob_state image_store_blob(struct image_store *store, const char *digest, int *ret_fd)
+{
+    return image_store_blob_from(store, "", digest, ret_fd);
 }
 
 int image_store_pull(struct image_store *store, const char *reference,

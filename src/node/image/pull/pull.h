@@ -51,9 +51,13 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
 /* Receives and unpacks `pull->stream`. If the digest of the blob has changed, even after a failure,
  * the caller has a hold on the new one. */
 int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
+/* Identifies the download of a blob from an origin, which may be NULL. The ID names the partial
+ * blob, and the hold that gives the right to write it. */
+void pull_download_id(const char *origin, const char *digest,
+                      char ret_id[static IMAGE_DIGEST_BYTES_MAX]);
 /* Takes a hold on a digest. */
 void pull_hold(struct image_store *store, const char *digest);
-/* Downloads a blob without unpacking it. The caller must have a hold on its digest. */
+/* Downloads a blob without unpacking it. The caller must hold its digest and its download ID. */
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error);
 /* Fails with ERROR_NO_SPACE, because a prefetch needs more space than it was given. */
 int pull_exceeds_room(const struct pull *pull, struct error *error);
@@ -65,6 +69,7 @@ bool pull_try_other_origin(const struct pull *pull, const char *digest, const st
  * interruptions. */
 int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t offset_bytes,
                   const struct image_sink *sink, struct error *error);
+bool pull_is_relayed(const struct pull *pull, const char *digest);
 /* Calls `image_source.authorize`, if the pull has a source with that callback. */
 int pull_authorize(const struct pull *pull, const struct descriptor *blob, const char *diff_id,
                    bool is_received, struct error *error);

@@ -45,6 +45,14 @@ bool pull_has_blob(const struct image_store *store, const struct descriptor *blo
            S_ISREG(status.st_mode) && (uint64_t)status.st_size == blob->size_bytes;
 }
 
+void pull_download_id(const char *origin, const char *digest,
+                      char ret_id[static IMAGE_DIGEST_BYTES_MAX])
+{
+    buf_auto_t text = BUF_INIT;
+    buf_printf(&text, "%s%s", digest, origin != NULL ? origin : "");
+    digest_of(text.data, text.size_bytes, ret_id);
+}
+
 void pull_hold(struct image_store *store, const char *digest)
 {
     pthread_mutex_lock(&store->slow);
@@ -245,8 +253,11 @@ static int publish(struct fetch *fetch, bool has_part, struct error *error)
     if (has_part && fdatasync(fetch->part_fd) < 0)
         return error_set_errno(error, errno, "cannot sync the image store");
     pthread_mutex_lock(&store->slow);
-    if (has_part && renameat(store->tmp_fd, fetch->part_name, store->blobs_fd,
-                             digest_hex(fetch->blob->digest)) < 0)
+    /* Keep a blob that has arrived from another origin, because peers may be reading it. */
+    if (has_part && pull_has_blob(store, fetch->blob))
+        (void)unlinkat(store->tmp_fd, fetch->part_name, 0);
+    else if (has_part && renameat(store->tmp_fd, fetch->part_name, store->blobs_fd,
+                                  digest_hex(fetch->blob->digest)) < 0)
         result = error_set_errno(error, errno, "cannot store the blob");
     if (result == 0 && fetch->layer != NULL)
         result = publish_layer(fetch, error);
@@ -265,10 +276,12 @@ static int unpack_blob(struct fetch *fetch, struct error *error)
 }
 
 /* Returns true if the partial blob should be kept for a retry. That is so only if the download was
- * interrupted; after other errors it may be corrupt. */
-static bool is_worth_keeping(const struct error *error)
+ * interrupted; after other errors it may be corrupt. The retry would credit relayed bytes to the
+ * origin. */
+static bool is_worth_keeping(const struct fetch *fetch, const struct error *error)
 {
-    return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;
+    return (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT) &&
+           fetch->pull->stream == NULL && !pull_is_relayed(fetch->pull, fetch->blob->digest);
 }
 
 static int get(struct pull *pull, const struct descriptor *blob, struct pull_layer *layer,
@@ -279,8 +292,9 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
         .pull = pull, .blob = blob, .layer = layer, .part_fd = -1, .to_fd = -1, .from_fd = -1};
     fetch.sync_failures_count = atomic_load(&store->sync_failures_count);
     bool has_blob = pull_has_blob(store, blob);
-    (void)snprintf(fetch.part_name, sizeof(fetch.part_name), PART_PREFIX "%s",
-                   digest_hex(blob->digest));
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    pull_download_id(pull->source != NULL ? pull->source->origin : NULL, blob->digest, id);
+    (void)snprintf(fetch.part_name, sizeof(fetch.part_name), PART_PREFIX "%s", digest_hex(id));
     store_tmp_name(store, "layer", fetch.dir_name);
     int result = has_blob ? unpack_blob(&fetch, error) : download(&fetch, error);
     if (result == 0)
@@ -291,7 +305,7 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     fd_close(fetch.to_fd);
     fd_close(fetch.from_fd);
     fd_close(fetch.part_fd);
-    if (result < 0 && (pull->stream != NULL || !is_worth_keeping(error)))
+    if (result < 0 && !is_worth_keeping(&fetch, error))
         (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
     if (result < 0)
         atomic_fetch_sub(&pull->progress->done_bytes,
@@ -332,7 +346,9 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
 {
     struct holds *holds = &pull->store->holds;
     struct error ignored = ERROR_INIT;
-    if (!holds_begin(holds, layer->blob->digest, &pull->progress->cancelled))
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    pull_download_id(pull->source->origin, layer->blob->digest, id);
+    if (!holds_begin(holds, id, &pull->progress->cancelled))
         return error_set(error, ERROR_DENIED, "canceled");
     int result = 0;
     if (!is_reusable(pull, layer))
@@ -341,7 +357,7 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
     else if (!pull_needs_blob(pull, layer) ||
              get_from_anywhere(pull, layer->blob, NULL, &ignored) < 0)
         atomic_fetch_add(&pull->progress->done_bytes, layer->blob->size_bytes);
-    holds_end(holds, layer->blob->digest);
+    holds_end(holds, id);
     return result < 0 ? error_prefix(error, "layer %s", layer->blob->digest) : 0;
 }
 
@@ -353,9 +369,11 @@ int pull_streamed_layer(struct pull *pull, struct pull_layer *layer, struct erro
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error)
 {
     struct holds *holds = &pull->store->holds;
-    if (!holds_begin(holds, blob->digest, &pull->progress->cancelled))
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    pull_download_id(pull->source->origin, blob->digest, id);
+    if (!holds_begin(holds, id, &pull->progress->cancelled))
         return error_set(error, ERROR_DENIED, "canceled");
     int result = pull_has_blob(pull->store, blob) ? 0 : get_from_anywhere(pull, blob, NULL, error);
-    holds_end(holds, blob->digest);
+    holds_end(holds, id);
     return result;
 }

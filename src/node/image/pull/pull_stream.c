@@ -77,11 +77,13 @@ int image_store_receive(struct image_store *store, const struct image_stream *st
                         .stream = stream,
                         .streamed = &blob};
     (void)snprintf(blob.digest, sizeof(blob.digest), "%s", temporary);
-    pull_hold(store, temporary);
-    (void)holds_begin(&store->holds, temporary, &progress->cancelled); /* Nobody else has it. */
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    pull_download_id(NULL, temporary, id);
+    pull_hold(store, id);
+    (void)holds_begin(&store->holds, id, &progress->cancelled); /* Nobody else has it. */
     int result = pull_streamed_layer(&pull, &layer, error);
-    holds_end(&store->holds, temporary);
-    holds_drop(&store->holds, temporary);
+    holds_end(&store->holds, id);
+    holds_drop(&store->holds, id);
     if (result == 0)
         result = add_stream_image(&pull, &blob, error);
     if (strcmp(blob.digest, temporary) != 0)

@@ -87,12 +87,20 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
     return 0;
 }
 
+bool pull_is_relayed(const struct pull *pull, const char *digest)
+{
+    const struct image_source *source = pull->source;
+    return source != NULL && source->is_relayed != NULL &&
+           source->is_relayed(source->context, digest);
+}
+
 int pull_authorize(const struct pull *pull, const struct descriptor *blob, const char *diff_id,
                    bool is_received, struct error *error)
 {
     const struct image_source *source = pull->source;
     const struct image_verified_blob verified = {blob->digest, diff_id, blob->size_bytes,
-                                                 is_received};
+                                                 is_received &&
+                                                     !pull_is_relayed(pull, blob->digest)};
     if (source == NULL || source->authorize == NULL)
         return 0;
     return source->authorize(source->context, &pull->reference, &verified, error);

@@ -12,7 +12,7 @@
 #include "layer/layer.h"
 #include "load/plan.h"
 
-#define PART_PREFIX      "part-" /* tmp/part-<hex> is a partially downloaded blob. */
+#define PART_PREFIX      "part-" /* tmp/part-<download ID> is a partial blob. */
 #define LAYER_FILE       "layer.json"
 #define LAYER_FILE_BYTES ((size_t)4096)
 #define LAYER_EMPTY                                                                                \

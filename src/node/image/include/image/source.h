@@ -27,7 +27,9 @@ struct image_verified_blob {
     const char *digest;
     const char *diff_id; /* What it unpacks to, or NULL if it was not unpacked. */
     uint64_t size_bytes;
-    bool is_received; /* The source has just sent it, or its end. Otherwise the store had it. */
+    /* The origin has just sent it, or the rest of what it sent before. Otherwise the store had it,
+     * or it was relayed. */
+    bool is_received;
 };
 
 /* The callbacks block and are called from several threads at once. ERROR_UNAVAILABLE, ERROR_TIMEOUT
@@ -35,6 +37,9 @@ struct image_verified_blob {
  * the image does not exist, and ERROR_DENIED that access is denied. */
 struct image_source {
     void *context;
+    /* Names who controls the speed and the contents of the downloads. Pulls wait for each other's
+     * downloads, and resume them, only if they have the same origin. NULL is the same as "". */
+    const char *origin;
     /* Appends the manifest or index for the reference's digest, or else for its tag. The size is at
      * most IMAGE_MANIFEST_BYTES_MAX. */
     int (*manifest)(void *context, const struct image_reference *reference, struct buf *text,
@@ -47,6 +52,8 @@ struct image_source {
     /* Reports that a blob failed verification. Returns true, at most twice per digest, if a retry
      * will download from another server. The callback is NULL if the source has only one server. */
     bool (*report_corrupt)(void *context, const char *digest);
+    /* Returns true if a server other than the origin has sent a part of the blob. May be NULL. */
+    bool (*is_relayed)(void *context, const char *digest);
     /* True if the source controls access to the image. The store then requests every manifest from
      * the source, even one that it already has. */
     bool authorizes;
@@ -75,8 +82,9 @@ struct image_progress {
  * With `options->prefetch`, layers are downloaded one at a time, and the pull fails with
  * ERROR_NO_SPACE before it exceeds the given space.
  *
- * SLOW, but does not block other calls. Concurrent pulls download shared blobs once. Fails with
- * ERROR_DENIED if canceled; see image_store_load_fd() and `struct image_source` for other errors.
+ * SLOW, but does not block other calls. Pulls from one origin download shared blobs once. Fails
+ * with ERROR_DENIED if canceled; see image_store_load_fd() and `struct image_source` for other
+ * errors.
  */
 int image_store_pull(struct image_store *store, const char *reference,
                      const struct image_source *source, const struct image_load_options *options,
@@ -96,7 +104,10 @@ enum image_blob_state {
 };
 
 /* Returns the state of a blob without blocking. If `ret_fd` is not NULL, it receives a descriptor
- * that the caller owns, or -1. The file grows while the blob is downloading. */
+ * that the caller owns, or -1. The file grows while the blob is downloading from `origin`. */
+enum image_blob_state image_store_blob_from(struct image_store *store, const char *origin,
+                                            const char *digest, int *ret_fd);
+/* The same for the origin "". */
 enum image_blob_state image_store_blob(struct image_store *store, const char *digest, int *ret_fd);
 
 /* Deletes the leftovers of failed pulls without affecting running pulls. SLOW. */
