@@ -28,6 +28,7 @@
 #include "dispatch.h"
 #include "health.h"
 #include "host_info.h"
+#include "image_api.h"
 #include "images/images.h"
 #include "ingress_proxy/drain.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -324,6 +325,7 @@ static void close_all(struct agent *agent)
     if (agent->runtime != NULL)
         containers_close(agent);
     backups_close(agent);
+    image_api_close(agent);
     images_close(agent);
     snapshots_close(agent);
     volumes_close(agent);

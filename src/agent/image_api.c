@@ -31,6 +31,7 @@ struct upload {
     struct buf references; /* The names of the loaded images, one per line. */
     struct error error;
     bool failed;
+    atomic_bool cancelled;
     /* NULL unless the client has sent the whole archive. */
     void (*done)(void *user, const char *references, const struct error *error);
     void *user;
@@ -66,10 +67,10 @@ static int host_image_begin(void *context, const char *namespace_name, void **re
                             struct error *error)
 {
     struct agent *agent = context;
-    struct image_load_options options = {.name = NULL};
     if (namespace_name != NULL && admit(agent, namespace_name, error) < 0)
         return -1;
     struct upload *upload = MEM_NEW(struct upload);
+    struct image_load_options options = {.cancelled = &upload->cancelled};
     upload->agent = agent;
     LIST_INSERT_HEAD(&agent->images->uploads, upload, entry);
     if (namespace_name != NULL) {
@@ -179,6 +180,7 @@ static void on_pipe_closed(uv_handle_t *pipe)
     struct agent *agent = upload->agent;
     if (!agent->closing && jobs_start(agent->jobs, finish_in_job, finish_done, upload))
         return;
+    atomic_store(&upload->cancelled, true);
     image_load_abort(upload->load);
     upload->failed = true;
     (void)error_set(&upload->error, ERROR_UNAVAILABLE,
@@ -211,7 +213,15 @@ static void host_image_abort(void *context, void *load)
     struct upload *upload = load;
     (void)context;
     upload->on_writable = NULL;
+    atomic_store(&upload->cancelled, true);
     uv_close((uv_handle_t *)&upload->pipe, on_pipe_closed);
+}
+
+void image_api_close(struct agent *agent)
+{
+    struct upload *upload = NULL;
+    LIST_FOREACH (upload, &agent->images->uploads, entry)
+        atomic_store(&upload->cancelled, true);
 }
 
 static void host_image_each(void *context, void (*each)(void *user, const struct api_image *image),

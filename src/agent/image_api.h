@@ -6,4 +6,8 @@
 
 extern const struct api_host_images host_images;
 
+struct agent;
+/* Cancels the loads of uploaded archives. Call it before `jobs_close`. */
+void image_api_close(struct agent *agent);
+
 #endif

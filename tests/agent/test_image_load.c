@@ -12,6 +12,7 @@
 #include "pool/pool.h"
 
 static _Thread_local bool is_needed_for_commits;
+static const atomic_bool *cancelled;
 static int calls_count, blocking_calls_count;
 
 __typeof__(image_load_begin) __wrap_image_load_begin;
@@ -21,7 +22,8 @@ __typeof__(image_load_abort) __wrap_image_load_abort;
 int __wrap_image_load_begin(struct image_store *store, const struct image_load_options *options,
                             struct image_load **ret_load, int *ret_fd, struct error *error)
 {
-    (void)store, (void)options, (void)ret_load, (void)error;
+    (void)store, (void)ret_load, (void)error;
+    cancelled = options->cancelled;
     int fds[2];
     ck_assert_int_eq(pipe(fds), 0);
     *ret_fd = fds[1];
@@ -66,10 +68,13 @@ START_TEST(a_load_blocks_neither_the_loop_nor_the_pool)
     pool_wait(pool_start(POOL_STORE, mark_thread, NULL));
 
     ck_assert_int_eq(host_images.load_begin(&agent, NULL, &load, &ERROR_INIT), 0);
-    if (_i == 0)
+    if (_i != 1)
         host_images.load_finish(&agent, load, on_done, NULL);
     else
         host_images.load_abort(&agent, load);
+    if (_i == 2)
+        image_api_close(&agent);
+    ck_assert_int_eq(atomic_load(cancelled), _i != 0);
     while (!LIST_EMPTY(&images.uploads))
         (void)uv_run(agent.loop, UV_RUN_ONCE);
     ck_assert_int_eq(calls_count, 1);
@@ -85,7 +90,7 @@ int main(void)
 {
     Suite *suite = suite_create("agent/image_load");
     TCase *tcase = tcase_create("image_load");
-    tcase_add_loop_test(tcase, a_load_blocks_neither_the_loop_nor_the_pool, 0, 2);
+    tcase_add_loop_test(tcase, a_load_blocks_neither_the_loop_nor_the_pool, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -280,7 +280,7 @@ static void unpack_layer(const uint8_t *data, size_t size_bytes)
     int dir_fd = files_open_dir(root_fd, "layer", 0755);
     digest_of(data, size_bytes, digest);
     struct layer_directories directories = {.below_count = 0};
-    if (layer_unpack(fd, digest, dir_fd, &directories, &options.limits, &bytes_left, &info,
+    if (layer_unpack(fd, digest, dir_fd, &directories, &options.limits, NULL, &bytes_left, &info,
                      &warnings, &error) == 0)
         ASSERT(image_digest_is_valid(info.diff_id));
     buf_fini(&directories.implied);

@@ -221,7 +221,8 @@ static json_t *load(struct agent_build *build, struct error *error)
     const struct image_load_options options = {.limits.unpacked_bytes_max =
                                                    unpacked_bytes_max(build),
                                                .namespace_name = build->namespace_name,
-                                               .is_trusted = true};
+                                               .is_trusted = true,
+                                               .cancelled = &build->progress.cancelled};
     struct result result = {.build = build};
     int fd = open_result(build, error);
     if (fd < 0)

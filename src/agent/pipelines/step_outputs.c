@@ -106,6 +106,7 @@ static int create_image(struct save_job *save_job, struct error *error)
 {
     struct image_archive archive;
     struct image_load_result loaded = {.references = {.items = NULL}};
+    const struct image_load_options options = {.cancelled = jobs_closing(save_job->agent->jobs)};
     char directory[64];
     (void)snprintf(directory, sizeof(directory), "/proc/self/fd/%d/data", save_job->fd);
 
@@ -116,7 +117,7 @@ static int create_image(struct save_job *save_job, struct error *error)
         result = image_archive_finish(&archive, error);
     if (result == 0)
         result =
-            image_store_load_fd(save_job->agent->image_store, archive.fd, NULL, &loaded, error);
+            image_store_load_fd(save_job->agent->image_store, archive.fd, &options, &loaded, error);
     image_archive_close(&archive);
     if (result < 0)
         return -1;

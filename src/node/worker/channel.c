@@ -31,14 +31,26 @@ int worker_reject(struct error *error)
     return error_set(error, ERROR_INTERNAL, "a worker process sent an invalid message");
 }
 
-static int wait_for(const struct worker_channel *channel, short events, struct error *error)
+static int check_cancelled(const struct worker_channel *channel, struct error *error)
 {
-    struct pollfd polled = {.fd = channel->fd, .events = events};
-    if (channel->cancelled != NULL && atomic_load(channel->cancelled))
-        return error_set(error, ERROR_DENIED, "canceled");
-    return poll(&polled, 1, channel->cancelled != NULL ? CANCEL_MS : -1) < 0 && errno != EINTR
+    return channel->cancelled != NULL && atomic_load(channel->cancelled)
+               ? error_set(error, ERROR_DENIED, "canceled")
+               : 0;
+}
+
+int worker_poll(const struct worker_channel *channel, struct pollfd *polled, size_t count,
+                struct error *error)
+{
+    if (check_cancelled(channel, error) < 0)
+        return -1;
+    return poll(polled, count, channel->cancelled != NULL ? CANCEL_MS : -1) < 0 && errno != EINTR
                ? error_set_errno(error, errno, "cannot wait for a worker process")
                : 0;
+}
+
+static int wait_for(const struct worker_channel *channel, short events, struct error *error)
+{
+    return worker_poll(channel, &(struct pollfd){.fd = channel->fd, .events = events}, 1, error);
 }
 
 /* ---- Sending */
@@ -134,7 +146,9 @@ int worker_receive(struct worker_channel *channel, size_t size_bytes_max, struct
                    struct error *error)
 {
     struct frame frame;
-    if (receive_all(channel, (uint8_t *)&frame, sizeof(frame), error) < 0)
+    /* A worker that never stops sending causes no wait. */
+    if (check_cancelled(channel, error) < 0 ||
+        receive_all(channel, (uint8_t *)&frame, sizeof(frame), error) < 0)
         return -1;
     if (frame.type == FAILED && frame.size_bytes == sizeof(*error))
         return receive_failure(channel, error);

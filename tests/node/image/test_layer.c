@@ -38,7 +38,7 @@ static int unpack(struct buf tar)
     char digest[IMAGE_DIGEST_BYTES_MAX];
     digest_of(tar.data, tar.size_bytes, digest);
     struct layer_directories directories = {.below_count = 0};
-    int result = layer_unpack(fd, digest, dir_fd, &directories, &limits, &bytes_left, &info,
+    int result = layer_unpack(fd, digest, dir_fd, &directories, &limits, NULL, &bytes_left, &info,
                               &warnings, &fixture_error);
     buf_fini(&directories.implied);
     (void)close(dir_fd);

@@ -113,7 +113,7 @@ START_TEST(the_same_tree_is_the_same_layer)
     ck_assert_str_eq(layers[0].diff_id, layers[1].diff_id);
     ck_assert_str_eq(layers[0].digest, layers[1].digest);
     ck_assert_int_eq(lseek(fds[0], 0, SEEK_SET), 0);
-    ck_assert_int_eq(layer_diff_id(fds[0], &limits, diff_id, &fixture_error), 0);
+    ck_assert_int_eq(layer_diff_id(fds[0], &limits, NULL, diff_id, &fixture_error), 0);
     ck_assert_str_eq(diff_id, layers[0].diff_id);
     (void)close(fds[0]);
     (void)close(fds[1]);

@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/memory_auto.h"
+#include "image/source.h"
 #include "image_fixture.h"
 #include "load/bundle_internal.h"
 #include "worker/worker.h"
 
 /* Message types of decompress.c and layer_worker.c. */
-enum { CHUNK = 1, SET_OPAQUE = 2, TOTALS = 5 };
+enum { CHUNK = 1, SET_OPAQUE = 2, WARNING = 3, TOTALS = 5 };
 
 static int send_other_tar(struct worker_task *task, struct error *error)
 {
@@ -52,6 +54,24 @@ static int crash(struct worker_task *task, struct error *error)
     _exit(0);
 }
 
+static int hang(struct worker_task *task, struct error *error)
+{
+    struct bytes never;
+    return worker_receive(&task->channel, 0, &never, error);
+}
+
+static int hang_in_directory(struct worker_task *task, struct error *error)
+{
+    return hang(task, error);
+}
+
+static int chatter(struct worker_task *task, struct error *error)
+{
+    while (worker_send(&task->channel, WARNING, "", 0, error) == 0)
+        continue;
+    return -1;
+}
+
 #define PLANT(function, access)                                                                    \
     static const struct worker_kind function##_kind = {#function, access, NULL, function};         \
     WORKER_REGISTER(function##_kind)
@@ -61,6 +81,9 @@ PLANT(mark_parent, WORKER_ACCESS_DIRECTORY)
 PLANT(mark_through_link, WORKER_ACCESS_DIRECTORY)
 PLANT(exceed_budget, WORKER_ACCESS_DIRECTORY)
 PLANT(crash, WORKER_ACCESS_DIRECTORY)
+PLANT(hang, WORKER_ACCESS_NONE)
+PLANT(hang_in_directory, WORKER_ACCESS_DIRECTORY)
+PLANT(chatter, WORKER_ACCESS_DIRECTORY)
 
 static const struct plant {
     const char *replaced;
@@ -75,7 +98,16 @@ static const struct plant {
     {"unpack", &exceed_budget_kind, ERROR_INTERNAL, "invalid message"},
     {"unpack", &crash_kind, ERROR_INTERNAL, "exited unexpectedly"},
 };
+static const struct plant stuck_plants[] = {
+    {"decompress", &hang_kind, ERROR_DENIED, "canceled"},
+    {"unpack", &hang_in_directory_kind, ERROR_DENIED, "canceled"},
+    {"unpack", &chatter_kind, ERROR_DENIED, "canceled"},
+    {"archive", &hang_kind, ERROR_DENIED, "canceled"}, /* Last, because a pull has none. */
+};
 static const struct plant *plant;
+static struct image_progress progress;
+static struct parcel parcel;
+static struct made made;
 
 int __real_worker_start(const struct worker_options *options, struct worker_process *ret_process,
                         struct error *error);
@@ -89,12 +121,14 @@ int __wrap_worker_start(const struct worker_options *options, struct worker_proc
         ck_assert_int_eq(options->kind->access, plant->kind->access);
         changed.kind = plant->kind;
     }
-    return __real_worker_start(&changed, ret_process, error);
+    int result = __real_worker_start(&changed, ret_process, error);
+    if (changed.kind == plant->kind && plant->code == ERROR_DENIED)
+        atomic_store(&progress.cancelled, true);
+    return result;
 }
 
 START_TEST(a_hostile_worker_fails_the_load_and_leaves_nothing)
 {
-    struct parcel parcel = {.count = 0};
     struct image_load_result result;
     buf_auto_t layer = MAKE_TAR(FILE_OF("file", "genuine"));
     (void)oci_layout(
@@ -110,10 +144,75 @@ START_TEST(a_hostile_worker_fails_the_load_and_leaves_nothing)
 }
 END_TEST
 
+/* The layer is larger than the buffers of the sockets. */
+static void make_large_image(enum pack pack)
+{
+    const size_t size_bytes = (size_t)4 << 20;
+    MEM_AUTO char *text = memset(mem_alloc(size_bytes + 1, 1), 'x', size_bytes);
+    buf_auto_t layer = MAKE_TAR(FILE_OF("file", text));
+    made = oci_layout(
+        &parcel,
+        &(struct recipe){.layers = &layer, .layers_count = 1, .pack = pack, .ref_name = "web:1"});
+}
+
+START_TEST(a_load_with_a_stuck_worker_can_be_canceled)
+{
+    const struct image_load_options options = {.cancelled = &progress.cancelled};
+    struct image_load_result result;
+    struct image_store *store = fixture_store();
+    plant = &stuck_plants[_i];
+    make_large_image(plant->kind == &hang_kind ? PACK_GZIP : PACK_PLAIN);
+    buf_auto_t archive = parcel_tar(&parcel);
+    expect_error(load_bytes(store, &archive, &options, &result), plant->code, plant->message);
+    expect_objects(0, 0);
+    image_store_close(store);
+}
+END_TEST
+
+static const struct buf *blob_of(const char *digest)
+{
+    char name[96];
+    blob_name(digest, name);
+    return parcel_find(&parcel, name);
+}
+
+static int get_manifest(void *context, const struct image_reference *reference, struct buf *text,
+                        struct error *error)
+{
+    (void)context, (void)reference, (void)error;
+    buf_append(text, blob_of(made.manifest)->data, made.manifest_bytes);
+    return 0;
+}
+
+static int get_blob(void *context, const struct image_reference *reference, const char *digest,
+                    uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
+                    struct error *error)
+{
+    (void)context, (void)reference, (void)offset_bytes;
+    return sink->write(sink->context, blob_of(digest)->data, size_bytes, error);
+}
+
+START_TEST(a_pull_with_a_stuck_worker_can_be_canceled)
+{
+    const struct image_source source = {.manifest = get_manifest, .blob = get_blob};
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    struct image_store *store = fixture_store();
+    plant = &stuck_plants[_i];
+    make_large_image(plant->kind == &hang_kind ? PACK_GZIP : PACK_PLAIN);
+    expect_error(image_store_pull(store, "web:1", &source, NULL, &progress, digest, &fixture_error),
+                 plant->code, plant->message);
+    expect_objects(0, 0);
+    image_store_close(store);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("planted");
     tcase_add_loop_test(cases, a_hostile_worker_fails_the_load_and_leaves_nothing, 0,
                         COUNT(plants));
+    tcase_add_loop_test(cases, a_load_with_a_stuck_worker_can_be_canceled, 0, COUNT(stuck_plants));
+    tcase_add_loop_test(cases, a_pull_with_a_stuck_worker_can_be_canceled, 0,
+                        COUNT(stuck_plants) - 1);
     return fixture_run(cases, "node/image/planted");
 }

@@ -45,6 +45,7 @@ struct stream {
     struct ring *ring;
     pthread_t thread;
     struct worker_process worker; /* If it is running, it decompresses instead. */
+    const atomic_bool *cancelled;
 };
 
 /* The request of a worker: the state of a stream whose format has been detected. */
@@ -456,16 +457,20 @@ WORKER_REGISTER(decompressor)
 static int start_decompressor(struct stream *stream)
 {
     struct stream_request request = {stream->format, stream->limits, {0}, stream->input_end};
-    const struct worker_options options = {
-        .kind = &decompressor, .request = WORKER_BYTES_OF(request), .input_fd = stream->fd};
+    const struct worker_options options = {.kind = &decompressor,
+                                           .request = WORKER_BYTES_OF(request),
+                                           .input_fd = stream->fd,
+                                           .cancelled = stream->cancelled};
     memcpy(request.magic, stream->input, request.magic_bytes);
     return stream->format == STREAM_PLAIN
                ? 0
                : worker_start(&options, &stream->worker, &stream->failure);
 }
 
-int stream_new_sandboxed(int fd, const struct stream_limits *limits, struct stream **ret_stream,
-                         struct error *error)
+int stream_new_sandboxed(int fd, const struct stream_limits *limits, const atomic_bool *cancelled,
+                         struct stream **ret_stream, struct error *error)
 {
-    return create(allocate(fd, limits), true, start_decompressor, ret_stream, error);
+    struct stream *stream = allocate(fd, limits);
+    stream->cancelled = cancelled;
+    return create(stream, true, start_decompressor, ret_stream, error);
 }

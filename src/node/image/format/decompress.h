@@ -4,6 +4,7 @@
 #ifndef SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 #define SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -38,9 +39,9 @@ int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_s
 int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                            struct error *error);
 /* Like stream_new(), but a worker decompresses. Use the other two only inside a sandbox. Use and
- * free the stream on the calling thread. */
-int stream_new_sandboxed(int fd, const struct stream_limits *limits, struct stream **ret_stream,
-                         struct error *error);
+ * free the stream on the calling thread. `cancelled`, which may be NULL, stops waiting for it. */
+int stream_new_sandboxed(int fd, const struct stream_limits *limits, const atomic_bool *cancelled,
+                         struct stream **ret_stream, struct error *error);
 /* Returns a stream that neither decompresses nor has limits. */
 struct stream *stream_new_plain(int fd);
 /* Accepts NULL. Before EOF, it may wait for one more read from the descriptor. */

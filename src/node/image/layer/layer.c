@@ -108,12 +108,12 @@ int layer_unpack_archive(int fd, int dir_fd, struct buf *implied, const struct i
     return result;
 }
 
-int layer_diff_id(int fd, const struct image_limits *limits,
+int layer_diff_id(int fd, const struct image_limits *limits, const atomic_bool *cancelled,
                   char ret_diff_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     struct stream *stream = NULL;
     struct stream_limits stream_limits = layer_stream_limits(limits);
-    if (stream_new_sandboxed(fd, &stream_limits, &stream, error) < 0)
+    if (stream_new_sandboxed(fd, &stream_limits, cancelled, &stream, error) < 0)
         return -1;
     struct digest *digest = digest_new();
     const uint8_t *data = NULL;

@@ -36,15 +36,15 @@ struct layer_directories {
 /* Unpacks the tar (plain, gzip or zstd) in `fd` into the empty directory `dir_fd`. `file_digest` is
  * the known digest of `fd`, which for a plain tar serves as the diff ID without rehashing.
  * `bytes_left` is the load's remaining size budget and is decremented. On failure the caller must
- * remove the directory's contents. Workers do the parsing (docs/adr/0219).
+ * remove the directory's contents. Workers do the parsing (docs/adr/0219). `cancelled` may be NULL.
  *
- * Fails with ERROR_DENIED if an entry escapes the directory or passes through a file,
- * ERROR_UNSUPPORTED if the file system lacks extended attributes, ERROR_CORRUPT, ERROR_LIMIT or
- * ERROR_NO_SPACE. */
+ * Fails with ERROR_DENIED if canceled, or if an entry escapes the directory or passes through a
+ * file, ERROR_UNSUPPORTED if the file system lacks extended attributes, ERROR_CORRUPT, ERROR_LIMIT
+ * or ERROR_NO_SPACE. */
 int layer_unpack(int fd, const char *file_digest, int dir_fd,
                  struct layer_directories *implied_context, const struct image_limits *limits,
-                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
-                 struct error *error);
+                 const atomic_bool *cancelled, uint64_t *bytes_left, struct layer_info *ret_info,
+                 struct image_strings *warnings, struct error *error);
 
 /* Like layer_unpack(), but in this process, for an archive in a build. It may also use xz or bzip2.
  * Appends the implied directories to `implied`. */
@@ -52,7 +52,7 @@ int layer_unpack_archive(int fd, int dir_fd, struct buf *implied, const struct i
                          struct error *error);
 
 /* Computes a layer's diff ID without unpacking it. */
-int layer_diff_id(int fd, const struct image_limits *limits,
+int layer_diff_id(int fd, const struct image_limits *limits, const atomic_bool *cancelled,
                   char ret_diff_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 
 #endif

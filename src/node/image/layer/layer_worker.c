@@ -125,6 +125,7 @@ struct unpacking {
     int root_fd;
     struct layer_directories *directories;
     struct image_strings *warnings;
+    const atomic_bool *cancelled;
     struct layer_totals totals;
     struct worker_process worker;
     int tar_fd; /* The socket that carries the tar to the worker. */
@@ -188,8 +189,8 @@ static int feed_tar(struct unpacking *unpacking, struct bytes piece, struct erro
         struct pollfd polled[] = {{.fd = unpacking->worker.channel.fd, .events = POLLIN},
                                   {.fd = unpacking->tar_fd, .events = POLLOUT}};
         ssize_t size = 0;
-        if (poll(polled, 2, -1) < 0 && errno != EINTR)
-            return error_set_errno(error, errno, "cannot wait for a worker process");
+        if (worker_poll(&unpacking->worker.channel, polled, 2, error) < 0)
+            return -1;
         if (polled[0].revents == 0)
             size = send(polled[1].fd, piece.data, piece.size_bytes, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (size > 0) {
@@ -251,7 +252,8 @@ static int unpack_in_worker(struct unpacking *unpacking, const struct layer_requ
     const struct worker_options options = {.kind = &unpacker,
                                            .request = WORKER_BYTES_OF(*request),
                                            .input_fd = fds[1],
-                                           .directory_fd = unpacking->root_fd};
+                                           .directory_fd = unpacking->root_fd,
+                                           .cancelled = unpacking->cancelled};
     int result = worker_start(&options, &unpacking->worker, error);
     fd_close(fds[1]);
     if (result == 0)
@@ -266,16 +268,18 @@ static int unpack_in_worker(struct unpacking *unpacking, const struct layer_requ
 
 int layer_unpack(int fd, const char *file_digest, int dir_fd,
                  struct layer_directories *implied_context, const struct image_limits *limits,
-                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
-                 struct error *error)
+                 const atomic_bool *cancelled, uint64_t *bytes_left, struct layer_info *ret_info,
+                 struct image_strings *warnings, struct error *error)
 {
     const struct layer_request request = {*limits, *bytes_left, implied_context->below_count > 0};
     const struct stream_limits stream_limits = layer_stream_limits(limits);
-    struct unpacking unpacking = {
-        .root_fd = dir_fd, .directories = implied_context, .warnings = warnings};
+    struct unpacking unpacking = {.root_fd = dir_fd,
+                                  .directories = implied_context,
+                                  .warnings = warnings,
+                                  .cancelled = cancelled};
     struct stream *stream = NULL;
     if (set_root_metadata(&unpacking, error) < 0 ||
-        stream_new_sandboxed(fd, &stream_limits, &stream, error) < 0)
+        stream_new_sandboxed(fd, &stream_limits, cancelled, &stream, error) < 0)
         return -1;
     struct digest *digest = stream_format_of(stream) == STREAM_PLAIN ? NULL : digest_new();
     int result = unpack_in_worker(&unpacking, &request, stream, digest, error);

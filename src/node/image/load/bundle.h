@@ -46,7 +46,7 @@ void bundle_fini(struct bundle *bundle);
 /* Reads the whole archive from `fd` and verifies each `blobs/sha256/<hex>` file against its
  * name. */
 int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
-                       struct error *error);
+                       const atomic_bool *cancelled, struct error *error);
 
 /* Finds a file, following up to 8 links. Returns NULL if there is none. */
 const struct bundle_file *bundle_find(const struct bundle *bundle, const char *name);

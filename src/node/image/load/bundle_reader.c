@@ -166,11 +166,13 @@ static int add_entries(struct bundle *bundle, struct worker_channel *channel, st
 }
 
 int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
-                       struct error *error)
+                       const atomic_bool *cancelled, struct error *error)
 {
     struct worker_process worker = {.pid = 0};
-    const struct worker_options options = {
-        .kind = &bundle_worker, .request = WORKER_BYTES_OF(*limits), .input_fd = fd};
+    const struct worker_options options = {.kind = &bundle_worker,
+                                           .request = WORKER_BYTES_OF(*limits),
+                                           .input_fd = fd,
+                                           .cancelled = cancelled};
     int result = worker_start(&options, &worker, error);
     if (result == 0)
         result = add_entries(bundle, &worker.channel, error);

@@ -72,8 +72,8 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
         return -1;
     const struct unpacked_source source = {
         .fd = fd, .digest = layer->digest, .diff_id = layer->diff_id};
-    return unpacked_create(commit->dir_fd, name, &source, &commit->options->limits,
-                           &commit->bytes_left, ret_info, commit->warnings, error);
+    return unpacked_create(commit->dir_fd, name, &source, commit->options, &commit->bytes_left,
+                           ret_info, commit->warnings, error);
 }
 
 /* Returns true if a stored image already pairs this blob with this diff ID. */
@@ -103,7 +103,9 @@ static int verify_layer(const struct commit *commit, const struct plan_layer *la
     if (fd < 0)
         return -1;
     bool is_known = layer->file == NULL && is_known_pair(commit, layer);
-    int result = is_known ? 0 : layer_diff_id(fd, &commit->options->limits, diff_id, error);
+    int result = is_known ? 0
+                          : layer_diff_id(fd, &commit->options->limits, commit->options->cancelled,
+                                          diff_id, error);
     fd_close(fd);
     return result < 0 || is_known ? result : unpacked_check_diff_id(layer->diff_id, diff_id, error);
 }
@@ -258,8 +260,8 @@ static int extend_index(struct commit *commit, struct index *ret_index, struct e
         struct index_image entry;
         struct opener opener = {.commit = commit, .image = &commit->plan->items[i]};
         fill_entry(commit, opener.image, &entry);
-        result = store_fix_up_layers(commit->store, &entry, &commit->options->limits, open_layer,
-                                     &opener, error);
+        result =
+            store_fix_up_layers(commit->store, &entry, commit->options, open_layer, &opener, error);
         if (result == 0)
             image_index_add(ret_index, &entry);
         else

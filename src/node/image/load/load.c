@@ -72,8 +72,8 @@ static void load_free(struct image_load *load)
 
 static void extract(struct image_load *load, int fd)
 {
-    load->extract_result =
-        bundle_add_archive(&load->bundle, fd, &load->options.limits, &load->extract_error);
+    load->extract_result = bundle_add_archive(&load->bundle, fd, &load->options.limits,
+                                              load->options.cancelled, &load->extract_error);
 }
 
 static int add_images(struct image_load *load, struct image_load_result *ret_result,

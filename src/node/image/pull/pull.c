@@ -355,7 +355,7 @@ static int add_to_index(struct pull *pull, struct error *error)
         result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0) {
         fill_entry(pull, &entry);
-        result = store_fix_up_layers(store, &entry, &pull->options.limits, open_layer, pull, error);
+        result = store_fix_up_layers(store, &entry, &pull->options, open_layer, pull, error);
         if (result < 0)
             index_image_fini(&entry);
     }
@@ -463,6 +463,7 @@ int image_store_pull(struct image_store *store, const char *reference,
         return error_set(error, ERROR_INVALID,
                          "cannot pull by digest alone: the image name is missing");
     pull.options = store_options(options);
+    pull.options.cancelled = &progress->cancelled;
     pull.name = pull.reference;
     if (pull.options.name != NULL &&
         image_reference_parse(pull.options.name, &pull.name, error) < 0)

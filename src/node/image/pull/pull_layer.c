@@ -73,9 +73,8 @@ static int unpack(struct fetch *fetch, int fd, struct error *error)
     uint64_t bytes_max = bytes_left;
     const struct unpacked_source source = {
         .fd = fd, .digest = fetch->blob->digest, .diff_id = fetch->layer->diff_id};
-    int result =
-        unpacked_create(pull->store->tmp_fd, fetch->dir_name, &source, &pull->options.limits,
-                        &bytes_left, &fetch->layer->info, &warnings, error);
+    int result = unpacked_create(pull->store->tmp_fd, fetch->dir_name, &source, &pull->options,
+                                 &bytes_left, &fetch->layer->info, &warnings, error);
     image_strings_fini(&warnings);
     if (is_prefetch && result == 0)
         pull->spare_bytes -= bytes_max - bytes_left;

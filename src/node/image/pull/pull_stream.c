@@ -68,6 +68,7 @@ int image_store_receive(struct image_store *store, const struct image_stream *st
     const char *temporary = stream->temporary_digest;
     const struct image_load_options options = {
         .name = stream->name,
+        .cancelled = &progress->cancelled,
         .limits = {.archive_bytes_max = max, .unpacked_bytes_max = max, .file_bytes_max = max}};
     struct descriptor blob = {.size_bytes = 0};
     struct pull_layer layer = {.blob = &blob, .diff_id = blob.digest};

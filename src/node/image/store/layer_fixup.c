@@ -16,7 +16,7 @@
 struct fixup {
     struct image_store *store;
     struct index_image *entry;
-    const struct image_limits *limits;
+    const struct image_load_options *options;
     fixup_open *open_layer;
     void *context;
     struct buf chain; /* The diff IDs up to the current layer. */
@@ -52,7 +52,7 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
     struct image_strings warnings = {.items = NULL};
     struct layer_info info;
     char tmp_name[48];
-    uint64_t bytes_left = fixup->limits->unpacked_bytes_max;
+    uint64_t bytes_left = fixup->options->limits.unpacked_bytes_max;
     struct unpacked_source source = {.diff_id = fixup->entry->layers[index].digest,
                                      .below_fds = fixup->below_fds,
                                      .below_count = fixup->below_count};
@@ -60,7 +60,7 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
     if (source.fd < 0)
         return -1;
     store_tmp_name(store, "settle", tmp_name);
-    int result = unpacked_create(store->tmp_fd, tmp_name, &source, fixup->limits, &bytes_left,
+    int result = unpacked_create(store->tmp_fd, tmp_name, &source, fixup->options, &bytes_left,
                                  &info, &warnings, error);
     image_strings_fini(&warnings);
     fd_close(source.fd);
@@ -95,12 +95,12 @@ static int fix_up_layer(struct fixup *fixup, size_t index, struct error *error)
 }
 
 int store_fix_up_layers(struct image_store *store, struct index_image *entry,
-                        const struct image_limits *limits, fixup_open *open_layer, void *context,
-                        struct error *error)
+                        const struct image_load_options *options, fixup_open *open_layer,
+                        void *context, struct error *error)
 {
     struct fixup fixup = {.store = store,
                           .entry = entry,
-                          .limits = limits,
+                          .options = options,
                           .open_layer = open_layer,
                           .context = context,
                           .root_fds = MEM_NEW_ARRAY(int, entry->layers_count + 1),

@@ -14,7 +14,7 @@ typedef int fixup_open(void *context, size_t index, const char **ret_digest, str
  * after storing the layers under their diff IDs, and before adding the entry to the index. Requires
  * the `slow` lock. */
 int store_fix_up_layers(struct image_store *store, struct index_image *entry,
-                        const struct image_limits *limits, fixup_open *open_layer, void *context,
-                        struct error *error);
+                        const struct image_load_options *options, fixup_open *open_layer,
+                        void *context, struct error *error);
 
 #endif

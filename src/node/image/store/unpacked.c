@@ -72,7 +72,7 @@ int unpacked_check_diff_id(const char *wanted, const char *found, struct error *
 }
 
 static int unpack_into(int layer_fd, const struct unpacked_source *source,
-                       const struct image_limits *limits, uint64_t *bytes_left,
+                       const struct image_load_options *options, uint64_t *bytes_left,
                        struct layer_info *ret_info, struct image_strings *warnings,
                        struct error *error)
 {
@@ -88,8 +88,9 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
     struct layer_directories implied_context = {.below_fds = source->below_fds,
                                                 .below_count = source->below_count,
                                                 .implied.limit_bytes = IMPLIED_BYTES_MAX};
-    int result = layer_unpack(source->fd, source->digest, root_fd, &implied_context, limits,
-                              bytes_left, &info, warnings, error);
+    int result =
+        layer_unpack(source->fd, source->digest, root_fd, &implied_context, &options->limits,
+                     options->cancelled, bytes_left, &info, warnings, error);
     fd_close(root_fd);
     if (result == 0)
         result = unpacked_check_diff_id(source->diff_id, info.diff_id, error);
@@ -105,14 +106,14 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
 }
 
 int unpacked_create(int parent_fd, const char *name, const struct unpacked_source *source,
-                    const struct image_limits *limits, uint64_t *bytes_left,
+                    const struct image_load_options *options, uint64_t *bytes_left,
                     struct layer_info *ret_info, struct image_strings *warnings,
                     struct error *error)
 {
     fd_auto_t layer_fd = files_open_dir(parent_fd, name, 0755);
     if (layer_fd < 0)
         return error_set_errno(error, errno, "cannot create a directory in the image store's tmp/");
-    return unpack_into(layer_fd, source, limits, bytes_left, ret_info, warnings, error);
+    return unpack_into(layer_fd, source, options, bytes_left, ret_info, warnings, error);
 }
 
 bool unpacked_needs_below(const struct image_store *store, const char *diff_id,

@@ -17,7 +17,7 @@ struct unpacked_source {
 /* Unpacks the layer into the new directory `name` in `parent_fd`. Fails like layer_unpack(), or
  * with ERROR_CORRUPT if the diff ID does not match. */
 int unpacked_create(int parent_fd, const char *name, const struct unpacked_source *source,
-                    const struct image_limits *limits, uint64_t *bytes_left,
+                    const struct image_load_options *options, uint64_t *bytes_left,
                     struct layer_info *ret_info, struct image_strings *warnings,
                     struct error *error);
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error);

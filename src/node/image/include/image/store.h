@@ -20,6 +20,7 @@
 #ifndef SHOAL_IMAGE_STORE_H
 #define SHOAL_IMAGE_STORE_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -63,6 +64,9 @@ struct image_load_options {
      * references are their tags, as "NAME:TAG@DIGEST". Must outlive the load. */
     const char *namespace_name;
     bool is_trusted; /* An archive for a namespace may omit layers that the store has. */
+    /* Makes a load fail with ERROR_DENIED, even if a worker is stuck. May be NULL. A pull uses the
+     * flag of its progress instead. */
+    const atomic_bool *cancelled;
     struct image_prefetch prefetch; /* Only for image_store_pull(). */
     /* Only for image_store_pull(); may be NULL. Called before an image that is not in the store
      * becomes visible, while no other image can be added or removed. A failure fails the pull. */

@@ -43,6 +43,10 @@ void worker_finish(struct worker_channel *channel, int result, const struct erro
  * ERROR_INTERNAL if that end is closed, or like worker_reject() above `size_bytes_max`. */
 int worker_receive(struct worker_channel *channel, size_t size_bytes_max, struct bytes *ret_body,
                    struct error *error);
+struct pollfd;
+/* Like poll(), but fails if the channel is canceled. May return before a descriptor is ready. */
+int worker_poll(const struct worker_channel *channel, struct pollfd *polled, size_t count,
+                struct error *error);
 /* Fails with ERROR_INTERNAL, for a message that a correct worker does not send. */
 int worker_reject(struct error *error);
 
