@@ -39,6 +39,8 @@ class Attacker:
                 break
             time.sleep(client.retry_s)
         self.statuses[status] += 1
+        if status >= 500:  # Some are correct, such as for an eviction under two budgets, or a proxy without a backend.
+            print(f"figures: status {status} for {operation.method} {path}: {text[:400]}", flush=True)
         if self.secret in text:
             raise Violation(f"the attacker has read bank's Secret with {operation.method} {path}")
         if status < 300:
