@@ -211,6 +211,21 @@ class Forwarding(unittest.TestCase):
         self.assertEqual(codes, [2] * 128)
         self.assertEqual(self.send(self.bind("127.0.0.1"), *[question("b.example")] * 64), [])
 
+    def test_a_flood_of_connections_does_not_close_those_of_another_namespace(self):
+        self.start(files_max=1024, clients=[frame(DNS_CLIENT, bytes([127, 0, 0, pod]), text("") + text("shop")) for pod in range(2, 42)])
+
+        def query_over_tcp(pod, host):
+            client = self.enterContext(socket.create_connection(("127.0.0.1", self.edge.port), 30, (f"127.0.0.{pod}", 0)))
+            client.sendall(struct.pack(">H", len(query := question(host))) + query)
+            return client
+
+        waiting = query_over_tcp(1, "a.example")
+        forwarded = self.server.recvfrom(4096)
+        for pod in range(2, 42):
+            self.assertTrue(query_over_tcp(pod, "cluster.local").recv(4096))
+        self.answer(*forwarded)
+        self.assertEqual(waiting.recv(4096)[4:6], b"\x81\x83")
+
 
 if __name__ == "__main__":
     unittest.main()

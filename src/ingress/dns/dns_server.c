@@ -165,13 +165,13 @@ static bool find_client(const struct dns_server *dns_server, const struct dns_re
 }
 
 /* An unknown client, such as a pod on the host's network, is a tenant of its own. */
-static uint16_t *tenant_count_of(struct dns_server *dns_server,
-                                 const struct dns_requester *requester)
+static uint64_t tenant_of_requester(void *context, const struct dns_requester *requester)
 {
+    const struct dns_server *dns_server = context;
     struct bytes name;
     if (!find_client(dns_server, requester, DNS_TYPE_TXT, &name))
         name = (struct bytes){ip_of(requester), 4};
-    return &dns_server->waiting_by_tenant[share_tenant(name) % TENANT_BUCKETS_COUNT];
+    return share_tenant(name);
 }
 
 static void forward_query(struct dns_server *dns_server, const struct dns_requester *requester,
@@ -180,7 +180,9 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
 {
     size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
     size_t others_count = dns_server->waiting_count - *client_count;
-    uint16_t *tenant_count = tenant_count_of(dns_server, requester);
+    uint16_t *tenant_count =
+        &dns_server
+             ->waiting_by_tenant[tenant_of_requester(dns_server, requester) % TENANT_BUCKETS_COUNT];
     const struct share_usage share = {*tenant_count, dns_server->waiting_count};
     if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count ||
         !share_fits(dns_server->waiting_max, share, 1)) {
@@ -288,8 +290,9 @@ void dns_server_start(struct dns_server *dns_server)
     if (dns_server->udp_fd >= 0)
         ASSERT(uv_poll_start(&dns_server->poll, UV_READABLE, on_datagrams) == 0);
     if (dns_server->tcp_fd >= 0)
-        dns_server->tcp = dns_tcp_new(dns_server->loop, dns_server->tcp_fd,
-                                      dns_server->tcp_clients_max, take_query, dns_server);
+        dns_server->tcp =
+            dns_tcp_new(dns_server->loop, dns_server->tcp_fd, dns_server->tcp_clients_max,
+                        take_query, tenant_of_requester, dns_server);
 }
 
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain)

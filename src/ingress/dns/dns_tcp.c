@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/share.h"
 
 #define BACKLOG 128
 #define IDLE_MS 10000
@@ -21,7 +22,8 @@ struct dns_tcp_client {
     TAILQ_ENTRY(dns_tcp_client) entry; /* Most recently active last. */
     struct dns_tcp *tcp;
     uv_tcp_t stream;
-    uint64_t heard_ms;
+    struct dns_requester requester;
+    uint64_t tenant, heard_ms;
     size_t references; /* Reference count: one for the connection, plus one per pending query. */
     bool closed;
     size_t unread_bytes, input_bytes;
@@ -36,8 +38,9 @@ struct dns_tcp {
     uv_timer_t sweep;
     struct client_queue clients;
     size_t clients_count, unread_bytes; /* Totals for the open connections. */
-    size_t clients_max; /* At the limit, the least recently active client is closed. */
+    size_t clients_max;
     dns_query_fn *on_query;
+    dns_tenant_fn *tenant_of;
     void *context;
 };
 
@@ -144,10 +147,6 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 
 static void take_queries(struct dns_tcp_client *client)
 {
-    struct dns_requester requester = {.client = client, .fd = -1};
-    int address_bytes = sizeof(requester.address);
-    (void)uv_tcp_getpeername(&client->stream, (struct sockaddr *)&requester.address,
-                             &address_bytes);
     size_t at = 0;
     while (!client->closed && client->input_bytes - at >= 2) {
         const uint8_t *data = client->input + at;
@@ -158,7 +157,7 @@ static void take_queries(struct dns_tcp_client *client)
         }
         if (client->input_bytes - at < 2 + size_bytes)
             break;
-        client->tcp->on_query(client->tcp->context, &requester,
+        client->tcp->on_query(client->tcp->context, &client->requester,
                               (struct bytes){data + 2, size_bytes});
         at += 2 + size_bytes;
     }
@@ -194,33 +193,53 @@ static void on_sweep(uv_timer_t *timer)
         (void)uv_timer_stop(timer);
 }
 
+/* If the tenant has used its share, closes its least recently active client, or else anybody's. */
+static void make_room_for_tenant(struct dns_tcp *tcp, uint64_t tenant)
+{
+    struct share_usage share = {0};
+    struct dns_tcp_client *client, *idlest = TAILQ_FIRST(&tcp->clients);
+    TAILQ_FOREACH (client, &tcp->clients, entry) {
+        if (client->tenant == tenant && share.own == 0)
+            idlest = client;
+        share_count(&share, client->tenant == tenant);
+    }
+    if (!share_fits(tcp->clients_max, share, 1))
+        close_client(idlest);
+}
+
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct dns_tcp *tcp = listener->data;
     if (status < 0)
         return;
-    if (tcp->clients_count >= tcp->clients_max)
-        close_client(TAILQ_FIRST(&tcp->clients));
     struct dns_tcp_client *client = MEM_NEW(struct dns_tcp_client);
     client->tcp = tcp;
     client->references = 1;
     client->heard_ms = uv_now(tcp->loop);
     ASSERT(uv_tcp_init(tcp->loop, &client->stream) == 0);
     client->stream.data = client;
+    client->requester = (struct dns_requester){.client = client, .fd = -1};
+    const bool is_accepted = uv_accept(listener, (uv_stream_t *)&client->stream) == 0;
+    (void)uv_tcp_getpeername(&client->stream, (struct sockaddr *)&client->requester.address,
+                             &(int){sizeof(client->requester.address)});
+    client->tenant = tcp->tenant_of(tcp->context, &client->requester);
+    make_room_for_tenant(tcp, client->tenant);
     TAILQ_INSERT_TAIL(&tcp->clients, client, entry);
     if (tcp->clients_count++ == 0)
         (void)uv_timer_start(&tcp->sweep, on_sweep, IDLE_MS / 2, IDLE_MS / 2);
-    if (uv_accept(listener, (uv_stream_t *)&client->stream) < 0 ||
-        uv_read_start((uv_stream_t *)&client->stream, on_alloc, on_read) < 0)
+    if (!is_accepted || uv_read_start((uv_stream_t *)&client->stream, on_alloc, on_read) < 0)
         close_client(client);
 }
 
 struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
-                            void *context)
+                            dns_tenant_fn *tenant_of, void *context)
 {
     struct dns_tcp *tcp = MEM_NEW(struct dns_tcp);
-    *tcp = (struct dns_tcp){
-        .loop = loop, .clients_max = clients_max, .on_query = on_query, .context = context};
+    *tcp = (struct dns_tcp){.loop = loop,
+                            .clients_max = clients_max,
+                            .on_query = on_query,
+                            .tenant_of = tenant_of,
+                            .context = context};
     TAILQ_INIT(&tcp->clients);
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;

@@ -19,11 +19,13 @@ struct dns_requester {
 };
 typedef void dns_query_fn(void *context, const struct dns_requester *requester,
                           struct bytes packet);
+/* Returns the `share_tenant` of a client. */
+typedef uint64_t dns_tenant_fn(void *context, const struct dns_requester *requester);
 
 struct dns_tcp;
 
 struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
-                            void *context);
+                            dns_tenant_fn *tenant_of, void *context);
 void dns_tcp_stop(struct dns_tcp *tcp);
 
 /* Sends a reply. Does nothing if the client has disconnected. */
