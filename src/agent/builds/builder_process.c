@@ -19,6 +19,7 @@
 #include "os/file.h"
 #include "podspec/pod_table.h"
 #include "runtime/join.h"
+#include "state/problems.h"
 
 /* ---- Starting */
 
@@ -76,6 +77,28 @@ int builder_process_start(struct agent_build *build, struct error *error)
     }
     arena_fini(&arena);
     return result;
+}
+
+static void set_root_problem(void *owner, void *message)
+{
+    struct agent *agent = owner;
+    if (!agent->closing)
+        agent_problem(agent, "BuilderRunsAsRoot", PROBLEM_WARNING, message);
+}
+
+/* Only the first report counts, because the builder has not yet read its client's input. */
+static json_t *report_sandbox(struct agent_build *build, const char *why_root)
+{
+    char message[ERROR_MESSAGE_BYTES_MAX] = "";
+    if (build->namespace_name != NULL && !build->has_reported_sandbox) {
+        if (why_root[0] != '\0')
+            (void)snprintf(message, sizeof(message),
+                           "a build of namespace %s ran without a user namespace: %s",
+                           build->namespace_name, why_root);
+        jobs_call(build->agent->jobs, set_root_problem, message);
+    }
+    build->has_reported_sandbox = true;
+    return json_object();
 }
 
 /* ---- Base images */
@@ -244,6 +267,9 @@ static json_t *reply_to(struct agent_build *build, const json_t *request, struct
 {
     const json_t *name = json_object_get(request, "resolve");
     const json_t *layer = json_object_get(request, "layer");
+    const json_t *why_root = json_object_get(request, "whyRoot");
+    if (why_root != NULL)
+        return report_sandbox(build, json_text(why_root));
     if (name != NULL)
         return resolve(build, json_text(name), error);
     if (layer == NULL)

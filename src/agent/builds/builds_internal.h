@@ -48,6 +48,7 @@ struct agent_build {
     int scratch_fd;
     char cache_dir[PATH_MAX];
     struct image_progress progress;
+    bool has_reported_sandbox;
     size_t pins_count;
     int wait_status;
     struct error builder_error;

@@ -40,6 +40,9 @@ static const struct {
     {"HostAddressesUnknown", fix_floating},
     {"AuditLogFailed",
      "Fix the error in the message, for example by freeing disk space on {name}."},
+    {"BuilderRunsAsRoot",
+     "Upgrade {name} to Linux 5.19, or reject such builds by labeling the namespace with "
+     "shoal.dev/user-namespaces=required. Restarting the agent clears this warning."},
     {"BackupDamaged", "Check the backup storage, and replace the damaged data with `shoal backup "
                       "run`."},
     {"BackupFailed",

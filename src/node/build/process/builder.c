@@ -197,7 +197,8 @@ int builder_main(void)
     if (built && json_object_get(setup, "source") != NULL)
         built = builder_fetch(setup, &error) == 0;
     else if (built)
-        built = (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
+        built = call_agent(json_pack("{s:s}", "whyRoot", why_root.message), &error) == 0 &&
+                (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
                 build(setup, request, &why_root, &error) == 0;
     (void)fflush(stdout);
     if (!built)

@@ -15,8 +15,8 @@
  *
  * The builder then sends:
  *
- *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it must
- * pull.
+ *   {"whyRoot": REASON}  First, with "" in a user namespace. The agent replies with {}.
+ *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it pulls.
  *   {"layer": DIGEST}    The agent calls image_store_mark_for_users() and replies with {}.
  *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
  *   {"error", "code"}    The build has failed. A reply can have this form too.
