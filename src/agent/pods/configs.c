@@ -82,8 +82,34 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
 
 /* ---- Volume directories */
 
+static uint64_t tenant_of_pod_key(const char *key)
+{
+    return share_tenant((struct bytes){(const uint8_t *)key, strcspn(key, "/")});
+}
+
+static struct share_usage secret_share_of(struct agent *agent, const struct agent_pod *pod)
+{
+    struct share_usage share = {0};
+    struct agent_pod *other = NULL;
+    while ((other = pods_next(agent, other)) != NULL) {
+        share.all += other->secret_bytes;
+        if (other->secret_tenant == pod->secret_tenant)
+            share.own += other->secret_bytes;
+    }
+    return share;
+}
+
+/* Measures the files, because those of a deleted Secret stay, and so do those of an earlier run. */
+static void note_secret_usage(const struct agent *agent, struct agent_pod *pod)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(pod->uid, id);
+    pod->secret_bytes = secret_dir_usage(agent->options->run_dir, id);
+}
+
 static int write_volume(const struct agent *agent, int pod_fd, const struct podspec *podspec,
-                        const struct model_volume *volume, struct error *error)
+                        const struct model_volume *volume, struct share_usage *share,
+                        struct error *error)
 {
     struct error missing = ERROR_INIT;
     int secrets_fd = -1, secret_fd = -1, fd = -1, result = -1;
@@ -97,7 +123,9 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     /* Files stay unchanged when their object is deleted, as in Kubernetes. */
     if (parent_fd >= 0 && !complete && faccessat(parent_fd, volume->name, F_OK, 0) == 0)
         result = 0;
-    else if (parent_fd >= 0)
+    else if (parent_fd >= 0 &&
+             (!volume->secret || secret_dir_reserve(secret_fd, volume, &podspec->spec,
+                                                    &podspec->facts, share, error) == 0))
         fd = config_files_open_directory(parent_fd, volume->name, error);
     if (fd >= 0) {
         /* Shift owner IDs only for Secrets. Volumes on disk use an ID-mapped mount instead, which
@@ -112,12 +140,12 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
 }
 
 static int write_volumes(const struct agent *agent, int pod_fd, const struct podspec *podspec,
-                         struct error *error)
+                         struct share_usage share, struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == MODEL_VOLUME_FILES &&
-            write_volume(agent, pod_fd, podspec, &spec->volumes[i], error) < 0)
+            write_volume(agent, pod_fd, podspec, &spec->volumes[i], &share, error) < 0)
             return -1;
     return 0;
 }
@@ -129,13 +157,15 @@ struct writing {
     uint8_t pod_uid[16];
     int pod_fd;
     struct podspec *podspec; /* Owned. */
+    struct share_usage share;
     struct error error;
 };
 
 static void run_writing(void *context)
 {
     struct writing *writing = context;
-    (void)write_volumes(writing->agent, writing->pod_fd, writing->podspec, &writing->error);
+    (void)write_volumes(writing->agent, writing->pod_fd, writing->podspec, writing->share,
+                        &writing->error);
 }
 
 static void on_written(void *context)
@@ -144,6 +174,8 @@ static void on_written(void *context)
     struct agent *agent = writing->agent;
     struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
     agent->pods->configs_job = NULL;
+    if (pod != NULL)
+        note_secret_usage(agent, pod);
     if (writing->error.code != ERROR_NONE)
         agent_warn("pod %s: %s", writing->podspec->id, writing->error.message);
     if (pod == NULL && !agent->closing) {
@@ -167,15 +199,16 @@ static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[st
 }
 
 /* Starts the job unless one is running. The job takes `*podspec` and sets it to NULL. */
-static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+static void begin_writing(struct agent *agent, const struct agent_pod *pod, int pod_fd,
                           struct podspec **podspec)
 {
     int fd = agent->pods->configs_job == NULL ? fcntl(pod_fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (fd < 0)
         return;
     struct writing *writing = MEM_NEW(struct writing);
-    *writing = (struct writing){.agent = agent, .pod_fd = fd, .podspec = *podspec};
-    memcpy(writing->pod_uid, pod_uid, sizeof(writing->pod_uid));
+    *writing = (struct writing){
+        .agent = agent, .pod_fd = fd, .podspec = *podspec, .share = secret_share_of(agent, pod)};
+    memcpy(writing->pod_uid, pod->uid, sizeof(writing->pod_uid));
     if (jobs_start(agent->jobs, run_writing, on_written, writing)) {
         agent->pods->configs_job = writing;
         *podspec = NULL;
@@ -187,15 +220,15 @@ static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16],
 
 /* Writes the pod's files immediately if there are few. Otherwise starts a background job and fails
  * with ERROR_UNAVAILABLE. */
-static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+static int write_files(struct agent *agent, const struct agent_pod *pod, int pod_fd,
                        struct podspec **podspec, struct error *error)
 {
     bool is_large = false;
     if (config_files_check(&(*podspec)->spec, &(*podspec)->facts, &is_large, error) < 0)
         return -1;
-    if (!is_large && !is_being_written(agent, pod_uid))
-        return write_volumes(agent, pod_fd, *podspec, error);
-    begin_writing(agent, pod_uid, pod_fd, podspec);
+    if (!is_large && !is_being_written(agent, pod->uid))
+        return write_volumes(agent, pod_fd, *podspec, secret_share_of(agent, pod), error);
+    begin_writing(agent, pod, pod_fd, podspec);
     return error_set(error, ERROR_UNAVAILABLE, "the pod's volume files are still being written");
 }
 
@@ -238,9 +271,12 @@ int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **p
     fd_auto_t configs_fd = configs_open_directory(agent, error);
     fd_auto_t pod_fd =
         configs_fd < 0 ? -1 : config_files_open_directory(configs_fd, (*podspec)->id, error);
-    return pod_fd < 0 || write_description(pod_fd, pod, error) < 0
-               ? -1
-               : write_files(agent, pod->uid, pod_fd, podspec, error);
+    if (pod_fd < 0 || write_description(pod_fd, pod, error) < 0)
+        return -1;
+    pod->secret_tenant = tenant_of_pod_key(pod->key);
+    const int result = write_files(agent, pod, pod_fd, podspec, error);
+    note_secret_usage(agent, pod);
+    return result;
 }
 
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
@@ -264,19 +300,20 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 
 /* ---- Changes */
 
-static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struct buf *text,
+static int update_pod(struct agent *agent, int pod_fd, struct agent_pod *pod, struct buf *text,
                       struct error *error)
 {
     char *line_end = strchr((char *)text->data, '\n');
     size_t key_bytes = (size_t)(line_end - (char *)text->data);
     *line_end = '\0';
+    pod->secret_tenant = tenant_of_pod_key((const char *)text->data);
     struct podspec *podspec = podspec_new(
         (struct bytes){text->data + key_bytes + 1, text->size_bytes - key_bytes - 1}, error);
     if (podspec == NULL)
         return -1;
     struct podspec_place place;
     char host_ip[ADDRESS_TEXT_BYTES_MAX];
-    podspec_place_here(agent, uid, (const char *)text->data, host_ip, &place);
+    podspec_place_here(agent, pod->uid, (const char *)text->data, host_ip, &place);
     pod_object_read(agent, &place, podspec);
     service_account_add(agent, podspec);
     int result = configs_read(agent, podspec, &place, error);
@@ -284,25 +321,26 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
         result = podspec_choose_users(agent, podspec, &place, error);
     podspec_set_facts(podspec, &place);
     if (result == 0)
-        result = write_files(agent, uid, pod_fd, &podspec, error);
+        result = write_files(agent, pod, pod_fd, &podspec, error);
     if (podspec == NULL)
         return 0; /* A background job now owns the podspec. */
     podspec_free(podspec);
     return result;
 }
 
-static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[static 16])
+static void refresh_pod(struct agent *agent, int configs_fd, struct agent_pod *pod)
 {
     buf_auto_t text = BUF_INIT;
     struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
-    pod_id_format(uid, id);
+    pod_id_format(pod->uid, id);
     int pod_fd = openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (pod_fd < 0)
         return;
     if (configs_read_description(pod_fd, &text) &&
-        update_pod(agent, pod_fd, uid, &text, &error) < 0)
+        update_pod(agent, pod_fd, pod, &text, &error) < 0)
         agent_warn("pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
+    note_secret_usage(agent, pod);
     (void)close(pod_fd);
 }
 
@@ -321,7 +359,7 @@ static bool refresh_some(struct agent *agent)
             break;
         pod->configs_stale = false;
         if (quarantine_enter_pod(agent, pod->uid))
-            refresh_pod(agent, fd, pod->uid);
+            refresh_pod(agent, fd, pod);
         core_leave(agent->core);
     }
     return pod != NULL;
@@ -336,19 +374,20 @@ static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     struct agent_pod *pod = NULL;
-    if (agent->pods->configs_changed) {
+    /* A pass is not restarted, or constant changes would keep it from reaching the last pods. */
+    if (agent->pods->configs_changed && !agent->pods->is_refreshing_configs) {
         agent->pods->configs_changed = false;
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
         agent_due(agent, WORK_WAITING_PODS);
     }
     uint64_t began_us = iterations_cpu_us();
-    bool has_more = refresh_some(agent);
+    agent->pods->is_refreshing_configs = refresh_some(agent);
     /* Pause for at least as long as the refresh took, so that it uses at most half of the event
      * loop's time. */
     uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
-    if (has_more || agent->pods->configs_changed)
+    if (agent->pods->is_refreshing_configs || agent->pods->configs_changed)
         (void)uv_timer_start(timer, on_timer, pause_ms, 0);
     else
         (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);

@@ -14,7 +14,8 @@ struct pods {
 
     uv_timer_t configs_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */
-    bool configs_changed;        /* Set if anything changed since `configs_timer` ran. */
+    bool configs_changed;        /* Set if anything changed since the last pass began. */
+    bool is_refreshing_configs;  /* A pass over the pods is unfinished. */
 };
 
 #endif

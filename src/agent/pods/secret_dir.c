@@ -10,12 +10,19 @@
 #include <stdint.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/sysinfo.h>
+
+#include "dirtree/dirtree.h"
+#include "os/file.h"
 
 /* Secret files may use 1/16 of the host's memory in total. They count toward no pod's memory
  * limit. */
 #define MEMORY_SHARE   16
 #define SIZE_BYTES_MIN ((uint64_t)32 << 20)
+/* The memory of an inode. At this cost, the bytes run out before the inodes of the tmpfs. */
+#define INODE_BYTES    1024
+#define MEASURE_MS_MAX 1000
 
 static bool is_mounted(int run_fd)
 {
@@ -63,4 +70,56 @@ void secret_dir_remove(const char *run_dir)
     /* Fails with EINVAL if it was never mounted. */
     (void)umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW);
     (void)rmdir(path);
+}
+
+/* ---- The shares of namespaces */
+
+static uint64_t measure_secrets(int dir_fd, const char *name)
+{
+    struct dirtree_size size = {.bytes = 0};
+    dirtree_measure(dir_fd, name, MEASURE_MS_MAX, &size);
+    return size.bytes + size.files_count * INODE_BYTES;
+}
+
+uint64_t secret_dir_usage(const char *run_dir, const char *pod_id)
+{
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s/" SECRET_DIR_NAME, run_dir);
+    fd_auto_t fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    return fd < 0 ? 0 : measure_secrets(fd, pod_id);
+}
+
+/* Leaves out directories and links, so the sum never exceeds the usage of the same files. */
+static int add_secret_file(void *context, const struct model_file *file, struct error *error)
+{
+    const uint64_t page_bytes = (uint64_t)getpagesize();
+    (void)error;
+    *(uint64_t *)context +=
+        INODE_BYTES + (file->data.size_bytes + page_bytes - 1) / page_bytes * page_bytes;
+    return 0;
+}
+
+int secret_dir_reserve(int pod_fd, const struct model_volume *volume, const struct model_pod *pod,
+                       const struct model_pod_facts *facts, struct share_usage *share,
+                       struct error *error)
+{
+    struct statvfs status;
+    uint64_t wanted_bytes = 0;
+    const uint64_t used_bytes = measure_secrets(pod_fd, volume->name);
+    if (model_config_each_file(volume, pod, facts, add_secret_file, &wanted_bytes, error) < 0)
+        return -1;
+    if (wanted_bytes <= used_bytes)
+        return 0;
+    if (fstatvfs(pod_fd, &status) < 0)
+        return error_set_errno(error, errno, "cannot get the size of the tmpfs for Secrets");
+    const uint64_t more_bytes = wanted_bytes - used_bytes;
+    if (!share_fits((uint64_t)status.f_blocks * status.f_frsize, *share, more_bytes))
+        return error_set(
+            error, ERROR_LIMIT,
+            "the namespace has used its share of this node's memory for Secret volumes (%" PRIu64
+            " KiB)",
+            share->own >> 10);
+    share->own += more_bytes;
+    share->all += more_bytes;
+    return 0;
 }

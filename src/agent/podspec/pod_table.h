@@ -41,8 +41,10 @@ struct agent_pod {
     uint64_t retry_pause_ms;
     /* Result of the job that wrote the pod's files. Owned; may be NULL. */
     struct error *files_result;
-    json_t *tokens;     /* The tokens in its files, so that a refresh keeps them. May be NULL. */
-    bool configs_stale; /* The pod's config files may be out of date. */
+    json_t *tokens;        /* The tokens in its files, so that a refresh keeps them. May be NULL. */
+    bool configs_stale;    /* The pod's config files may be out of date. */
+    uint64_t secret_bytes; /* Its usage of pods/secret_dir.h, as of its last update. */
+    uint64_t secret_tenant;  /* Whose share that counts toward. An adopted pod has no `key`. */
     boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */
     bool is_saving_files;    /* The pod's output files are being saved as an image
                                 (pipelines/step_files.h). */

@@ -1,0 +1,141 @@
+/* Tests that one namespace cannot keep the pods of another from getting their files. */
+#include <check.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/memory_auto.h"
+#include "model/pod/config_refs.h"
+#include "pods/configs.h"
+#include "pods/pods_internal.h"
+#include "podspec/pod_table.h"
+#include "state/crash_quarantine.h"
+
+#define MIB        ((size_t)1 << 20)
+#define PODS_COUNT 5
+
+static struct agent_options options = {.data_dir = "/tmp", .run_dir = "/tmp"};
+static struct pods pods;
+static struct agent agent = {.options = &options, .pods = &pods};
+
+/* The directory for Secrets has 8 MiB. */
+static void setup(void)
+{
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    ck_assert(mount("test", "/tmp", "tmpfs", 0, NULL) == 0 && mkdir("/tmp/secrets", 0700) == 0);
+    ck_assert_int_eq(mount("test", "/tmp/secrets", "tmpfs", 0, "size=8m"), 0);
+}
+
+static struct agent_pod *add_pod(const char *key)
+{
+    static uint8_t uid[16];
+    uid[0]++;
+    struct agent_pod *pod = pods_add(&agent, uid);
+    pod->key = mem_strdup(key);
+    return pod;
+}
+
+/* Writes the pod's volume with this name, from a Secret that has `size_bytes` times `letter`. */
+static enum error_code write_secret(struct agent_pod *pod, const char *volume, size_t size_bytes,
+                                    char letter)
+{
+    struct error error = ERROR_INIT;
+    buf_auto_t body = BUF_INIT;
+    buf_printf(&body,
+               "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"p\",\"namespace\":"
+               "\"n\"},\"spec\":{\"containers\":[{\"image\":\"i\",\"name\":\"c\"}],\"volumes\":[{"
+               "\"name\":\"%s\",\"secret\":{\"secretName\":\"s\"}}]}}",
+               volume);
+    struct podspec *podspec = podspec_new((struct bytes){body.data, body.size_bytes}, &error);
+    ck_assert_msg(podspec != NULL, "%s", error.message);
+    const size_t base64_chars = size_bytes / 3 * 4;
+    MEM_AUTO char *base64 = memset(mem_alloc(base64_chars + 1, 1), letter, base64_chars);
+    json_auto_t *secret = json_pack("{s:s, s:{s:s}}", "kind", "Secret", "data", "key", base64);
+    podspec->facts.configs = podspec->configs = json_object();
+    model_config_put(podspec->configs, "secrets/s", secret);
+    pod_id_format(pod->uid, podspec->id);
+    (void)configs_write(&agent, pod, &podspec, &error);
+    podspec_free(podspec);
+    return error.code;
+}
+
+START_TEST(a_namespace_cannot_fill_the_directory_for_secrets)
+{
+    struct agent_pod *first = add_pod("shop/first"), *bank = add_pod("bank/web");
+    ck_assert_int_eq(write_secret(first, "v", MIB, 'a'), ERROR_NONE);
+    for (int i = 0; i < 8; i++) {
+        char volume[] = {(char)('a' + i), '\0'};
+        /* The files of earlier volumes stay, like those of a deleted Secret. */
+        struct agent_pod *pod = _i == 0 ? add_pod("shop/more") : first;
+        ck_assert_int_eq(write_secret(pod, volume, MIB, 'a'), i < 3 ? ERROR_NONE : ERROR_LIMIT);
+    }
+    ck_assert_int_eq(write_secret(bank, "v", MIB, 'a'), ERROR_NONE);
+    ck_assert_int_eq(write_secret(bank, "w", MIB, 'a'), ERROR_NONE);
+    /* shop is now above its share, but its files can still be replaced. */
+    ck_assert_int_eq(write_secret(first, "v", MIB, 'b'), ERROR_NONE);
+    ck_assert_int_eq(write_secret(first, "v", MIB + 65536, 'c'), ERROR_LIMIT);
+}
+END_TEST
+
+static uint8_t refreshed[4 * PODS_COUNT];
+static size_t refreshed_count;
+
+__typeof__(quarantine_enter_pod) __wrap_quarantine_enter_pod;
+__typeof__(core_leave) __wrap_core_leave;
+__typeof__(agent_due) __wrap_agent_due;
+
+/* Each pod takes longer than the budget of an iteration, and meanwhile an object changes. */
+bool __wrap_quarantine_enter_pod(struct agent *owner, const uint8_t pod_uid[static 16])
+{
+    refreshed[refreshed_count++] = pod_uid[0];
+    (void)usleep(5000);
+    configs_refresh(owner);
+    return false;
+}
+
+void __wrap_core_leave(const struct core *core)
+{
+    (void)core;
+}
+
+void __wrap_agent_due(struct agent *owner, enum agent_work work)
+{
+    (void)owner, (void)work;
+}
+
+START_TEST(constant_changes_do_not_starve_the_last_pods)
+{
+    for (int i = 0; i < PODS_COUNT; i++)
+        (void)add_pod("shop/web");
+    agent.loop = uv_default_loop();
+    agent_timer_init(&agent, &pods.configs_timer);
+    configs_refresh(&agent);
+    while (refreshed_count < PODS_COUNT + 1)
+        (void)uv_run(agent.loop, UV_RUN_ONCE);
+    for (size_t i = 0; i < PODS_COUNT + 1; i++)
+        ck_assert_uint_eq(refreshed[i], i % PODS_COUNT + 1);
+}
+END_TEST
+
+int main(void)
+{
+    if (geteuid() != 0)
+        return 77; /* Meson reports this as skipped. */
+    Suite *suite = suite_create("agent/configs");
+    TCase *tcase = tcase_create("configs");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, NULL);
+    tcase_add_loop_test(tcase, a_namespace_cannot_fill_the_directory_for_secrets, 0, 2);
+    tcase_add_test(tcase, constant_changes_do_not_starve_the_last_pods);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
