@@ -10,19 +10,19 @@
 #include <stdint.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 
 #include "dirtree/dirtree.h"
 #include "os/file.h"
+#include "os/space.h"
 
 /* Secret files may use 1/16 of the host's memory in total. They count toward no pod's memory
  * limit. */
 #define MEMORY_SHARE   16
 #define SIZE_BYTES_MIN ((uint64_t)32 << 20)
 /* The memory of an inode. At this cost, the bytes run out before the inodes of the tmpfs. */
-#define INODE_BYTES    1024
-#define MEASURE_MS_MAX 1000
+#define SECRET_INODE_BYTES 1024
+#define SECRET_WALK_MS_MAX 1000
 
 static bool is_mounted(int run_fd)
 {
@@ -77,8 +77,8 @@ void secret_dir_remove(const char *run_dir)
 static uint64_t measure_secrets(int dir_fd, const char *name)
 {
     struct dirtree_size size = {.bytes = 0};
-    dirtree_measure(dir_fd, name, MEASURE_MS_MAX, &size);
-    return size.bytes + size.files_count * INODE_BYTES;
+    dirtree_measure(dir_fd, name, SECRET_WALK_MS_MAX, &size);
+    return size.bytes + size.files_count * SECRET_INODE_BYTES;
 }
 
 uint64_t secret_dir_usage(const char *run_dir, const char *pod_id)
@@ -95,7 +95,7 @@ static int add_secret_file(void *context, const struct model_file *file, struct 
     const uint64_t page_bytes = (uint64_t)getpagesize();
     (void)error;
     *(uint64_t *)context +=
-        INODE_BYTES + (file->data.size_bytes + page_bytes - 1) / page_bytes * page_bytes;
+        SECRET_INODE_BYTES + (file->data.size_bytes + page_bytes - 1) / page_bytes * page_bytes;
     return 0;
 }
 
@@ -103,17 +103,17 @@ int secret_dir_reserve(int pod_fd, const struct model_volume *volume, const stru
                        const struct model_pod_facts *facts, struct share_usage *share,
                        struct error *error)
 {
-    struct statvfs status;
+    struct space space;
     uint64_t wanted_bytes = 0;
     const uint64_t used_bytes = measure_secrets(pod_fd, volume->name);
     if (model_config_each_file(volume, pod, facts, add_secret_file, &wanted_bytes, error) < 0)
         return -1;
     if (wanted_bytes <= used_bytes)
         return 0;
-    if (fstatvfs(pod_fd, &status) < 0)
+    if (space_of_fd(pod_fd, &space) < 0)
         return error_set_errno(error, errno, "cannot get the size of the tmpfs for Secrets");
     const uint64_t more_bytes = wanted_bytes - used_bytes;
-    if (!share_fits((uint64_t)status.f_blocks * status.f_frsize, *share, more_bytes))
+    if (!share_fits(space.total_bytes, *share, more_bytes))
         return error_set(
             error, ERROR_LIMIT,
             "the namespace has used its share of this node's memory for Secret volumes (%" PRIu64
