@@ -373,6 +373,7 @@ static void expect_records(const char *method, const char *path, int status)
     static const char *const streams[] = {"/exec",  "/attach", "/portforward",
                                           "/build", "/log",    "/proxy"};
     const bool has_identity = listener == RIG_PEER || role->name != NULL;
+    const bool has_host = path[0] != '/'; /* The path that follows it is well-formed. */
     const char *all = status == 401 && !has_identity ? "1" : "02";
     /* What follows the path of a proxy is the pod's, however it is spelled. */
     const bool is_proxied =
@@ -380,10 +381,9 @@ static void expect_records(const char *method, const char *path, int status)
         strstr(path, "/proxy/") != NULL &&
         (strstr(path, "/namespaces/") != NULL || strstr(path, "/nodes/") != NULL);
     char expected[4] = "";
-    if (path[0] != '/') /* The HTTP parser rejects it, so it never becomes a request. */
-        all = "";
     for (size_t i = 0; i < COUNT(streams) && all[0] == '0'; i++)
-        if (strcmp(strrchr(plain_path, '/'), streams[i]) == 0 && (!is_malformed || is_proxied))
+        if (strcmp(strrchr(plain_path, '/'), streams[i]) == 0 &&
+            (!is_malformed || has_host || is_proxied))
             all = "012";
     for (; *all != '\0'; all++)
         if ((size_t)(*all - '0') != omitted_stage)

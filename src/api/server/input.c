@@ -29,7 +29,6 @@ static const struct {
     {"audit-id", offsetof(struct api_request, audit_id), REPEAT_REPLACES},
     {"authorization", offsetof(struct api_request, authorization), REPEAT_INVALIDATES},
     {"content-type", offsetof(struct api_request, content_type), REPEAT_REPLACES},
-    {"host", offsetof(struct api_request, host), REPEAT_REPLACES},
     {"impersonate-group", offsetof(struct api_request, as_group), REPEAT_INVALIDATES},
     {"impersonate-user", offsetof(struct api_request, as_user), REPEAT_INVALIDATES},
     {"sec-websocket-key", offsetof(struct api_request, websocket_key), REPEAT_INVALIDATES},
@@ -62,6 +61,7 @@ static void parse_head(struct api_request *request, const struct http1_head *hea
 {
     request->target = mem_strndup((const char *)head->target.data, head->target.size_bytes);
     request->keep_alive = !head->closes;
+    buf_append(&request->host, head->host.data, head->host.size_bytes);
     request_parse_target(request, request->target);
     for (size_t i = 0; i < head->fields_count; i++)
         parse_header(request, &head->fields[i]);

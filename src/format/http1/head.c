@@ -320,8 +320,11 @@ static enum http1_verdict read_request(struct bytes input, bool forwards,
     if (forwards &&
         (has_dot_dot(ret_head->target) || (lengths.hosts_count == 0 && !ret_head->is_1_0)))
         return HTTP1_REJECTED;
-    if (host.size_bytes > 0 && !text_equal(host, ret_head->host))
+    /* The target's host takes precedence (RFC 9112 3.2.2). A backend might not agree. */
+    if (host.size_bytes > 0 && (forwards ? !text_equal(host, ret_head->host) : !is_host(host)))
         return HTTP1_REJECTED;
+    if (host.size_bytes > 0)
+        ret_head->host = host;
     /* Ignore h2c upgrades, which would let the client reach unchecked hosts and paths. */
     ret_head->upgrades =
         ret_head->upgrades && ret_head->protocol.size_bytes > 0 &&

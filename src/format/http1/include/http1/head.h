@@ -62,7 +62,8 @@ enum http1_verdict http1_read_response(struct bytes input, struct bytes method,
                                        struct http1_head *ret_head);
 
 /* Works like `http1_read_request`, for a server that handles the request itself. Host is optional,
- * and the path may contain "..". Syntax and framing are equally strict. */
+ * the target may override it, and the path may contain "..". Syntax and framing are equally strict.
+ */
 enum http1_verdict http1_read_request_as_server(struct bytes input, struct http1_head *ret_head,
                                                 unsigned *ret_status);
 /* Works like `http1_read_response`, for a client that does not forward the response and did not
