@@ -160,6 +160,9 @@ START_TEST(a_secret_may_hold_a_token_of_an_account)
     ck_assert_ptr_nonnull(strstr(response.text, "system:serviceaccount:default:robot"));
     again("DELETE", SECRETS "/robot", NULL, 200);
     ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &response), 401);
+    rig_skip(&rig, 1000);
+    again("POST", SECRETS, secret, 201);
+    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &response), 401);
     buf_fini(&token);
 }
 END_TEST

@@ -264,7 +264,7 @@ json_t *access_token_claims(struct api *api, const char *token)
     json_t *claims = keys != NULL ? token_open(keys, token, &is_old) : NULL;
     const json_t *about = json_object_get(claims, "kubernetes.io");
     if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, claims) &&
-        has_pod(api, about) && secret_holds_token(api, claims)) {
+        has_pod(api, about) && secret_holds_token(api, claims, token)) {
         issuer_note_client(api, claims, is_old);
         return claims;
     }

@@ -34,8 +34,8 @@ void quarantine_mark(struct api *api, const struct core_object *object, json_t *
 bool quarantine_is_marked(const json_t *json);
 /* Adds a warning to the response if `json` is marked as quarantined. */
 void quarantine_warn(struct api_request *request, const json_t *json);
-/* Returns false if the token is bound to a Secret that no longer exists. */
-bool secret_holds_token(struct api *api, const json_t *claims);
+/* Returns false if the token is bound to a Secret that no longer exists, or no longer has it. */
+bool secret_holds_token(struct api *api, const json_t *claims, const char *token);
 /* Adds the time of the PVC's last backup, if any, to its `status.shoal`. */
 void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status);
 bool namespace_is_terminating(struct api *api, const char *name);

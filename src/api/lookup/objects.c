@@ -3,10 +3,13 @@
 #include <string.h>
 
 #include "api/vault.h"
+#include "base/base64.h"
+#include "base/bytes.h"
 #include "lookup.h"
 #include "model/decode/priority.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/object/implied.h"
 #include "model/object/namespace.h"
@@ -103,7 +106,21 @@ void quarantine_warn(struct api_request *request, const json_t *json)
 /* Maximum time between creating the token and storing its Secret. */
 #define WRITE_S_MAX 60
 
-bool secret_holds_token(struct api *api, const json_t *claims)
+/* Decrypts only that value, and only if its size fits, because a tenant can make both large. */
+static bool stores_token(struct api *api, const struct core_object *secret, const char *token)
+{
+    const struct bytes sealed = slice_member(slice_from_member(secret->body, "data"), "token");
+    buf_auto_t stored = BUF_INIT;
+    if (sealed.size_bytes > 2 * strlen(token))
+        return false;
+    json_auto_t *part = json_pack("{s:{s:o*}}", "data", "token", slice_parse(sealed));
+    if (vault_open(&api->host, secret->key, part, &ERROR_INIT) < 0)
+        return false;
+    base64_decode(field_text(part, "data.token"), &stored);
+    return bytes_equal_string(bytes_of_buf(&stored), token);
+}
+
+bool secret_holds_token(struct api *api, const json_t *claims, const char *token)
 {
     const json_t *about = json_object_get(claims, "kubernetes.io");
     const char *name = field_text(about, "secret.name");
@@ -113,7 +130,8 @@ bool secret_holds_token(struct api *api, const json_t *claims)
     return lookup_object(api->host.core, &model_kind_secret, field_text(about, "namespace"), name,
                          &object) &&
            (json_int_t)(object.created_wall_ms / 1000) <=
-               field_number(claims, "iat", 0) + WRITE_S_MAX;
+               field_number(claims, "iat", 0) + WRITE_S_MAX &&
+           stores_token(api, &object, token);
 }
 
 void offsite_add_time(struct api *api, const struct core_object *pvc, json_t *status)
