@@ -64,6 +64,18 @@ static const char *authors(void)
         json_object_get(field_at(response.json, "metadata.annotations"), "shoal.dev/written-by"));
 }
 
+/* Returns the URL of the review that the last response has asked for. */
+static const char *review_url(const char *object_url)
+{
+    static char url[300];
+    const char *option = strstr(response.text, "--field-manager=");
+    ck_assert_msg(option != NULL, "%s", response.text);
+    option = strchr(option, '=') + 1;
+    (void)snprintf(url, sizeof(url), "%.*s?fieldManager=%.*s", (int)strcspn(object_url, "?"),
+                   object_url, (int)strcspn(option, "`"), option);
+    return url;
+}
+
 static void setup(void)
 {
     rig_init(&rig);
@@ -86,6 +98,8 @@ static void teardown(void)
 
 #define CRONJOB(spec) "'jobTemplate':{'spec':{" TEMPLATE("'restartPolicy':'Never'," spec) "}}"
 #define STEPS(spec)   "'spec':{'steps':[{'name':'a'," TEMPLATE("'restartPolicy':'Never'," spec) "}]}"
+
+#define UNLIST "{'metadata':{'annotations':{'shoal.dev/written-by':null}}}"
 
 static const struct {
     const char *collection, *object, *writer, *headers, *patch;
@@ -119,7 +133,10 @@ START_TEST(a_patch_does_not_lend_privileges_before_a_review)
     ck_assert_str_eq(authors(), "tenant");
     call(loans[_i].writer, loans[_i].headers, "PATCH", url, loans[_i].patch, 403);
     ck_assert_ptr_nonnull(strstr(response.text, "other users have written (tenant)"));
-    call(owner, MERGE, "PATCH", url, "{'metadata':{'annotations':null}}", 200);
+    const char *review = review_url(url);
+    call(tenant, MERGE, "PATCH", review, UNLIST, 200);
+    ck_assert_str_eq(authors(), "tenant");
+    call(owner, MERGE, "PATCH", review, UNLIST, 200);
     call(loans[_i].writer, loans[_i].headers, "PATCH", url, loans[_i].patch, 200);
 }
 END_TEST
@@ -133,6 +150,65 @@ START_TEST(a_tenant_cannot_make_an_apply_skip_the_review)
     call(owner, MERGE, "PATCH", WEB, "{" DROPS "}", 200);
     ck_assert_str_eq(authors(), "tenant");
     call(owner, MERGE, "PATCH", WEB, "{" DROPS ",'spec':{" TEMPLATE("'hostPID':true") "}}", 403);
+}
+END_TEST
+
+/* What a tool may send if a tenant has forged its records, such as the Secret of a Helm release. */
+static const struct {
+    const char *method, *headers, *body;
+} removals[] = {
+    {"PATCH", STRATEGIC, UNLIST},
+    {"PATCH", "Content-Type: application/json-patch+json\r\n",
+     "[{'op':'replace','path':'/metadata/annotations','value':{}}]"},
+    {"PATCH", APPLY, WORKLOAD("Deployment", CONTAINER("extra", ""))},
+    {"PUT", "", WORKLOAD("Deployment", CONTAINER("extra", ""))},
+    {"PUT", "", WORKLOAD("Deployment", "'hostname':'a'," CONTAINER("extra", ""))},
+};
+
+START_TEST(no_body_is_a_review)
+{
+    call(tenant, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", "")), 201);
+    call(_i % 2 ? owner : robot, removals[_i / 2].headers, removals[_i / 2].method,
+         WEB "?fieldManager=helm", removals[_i / 2].body, 200);
+    ck_assert_str_eq(authors(), "tenant");
+    call(owner, MERGE, "PATCH", WEB, PATCH("'hostPID':true"), 403);
+}
+END_TEST
+
+START_TEST(a_review_covers_only_the_template_that_it_names)
+{
+    call(tenant, "", "POST", DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("main", "")), 201);
+    call(owner, MERGE, "PATCH", WEB, PATCH("'hostPID':true"), 403);
+    const char *review = review_url(WEB);
+    call(tenant, STRATEGIC, "PATCH", WEB, PATCH(CONTAINER("extra", "")), 200);
+    call(owner, MERGE, "PATCH", review, UNLIST, 409);
+    call(owner, MERGE, "PATCH", WEB, PATCH("'hostPID':true"), 403);
+}
+END_TEST
+
+START_TEST(a_rollback_brings_the_authors_back)
+{
+    static const char *const kinds[][2] = {
+        {DEPLOYMENTS, WORKLOAD("Deployment", CONTAINER("extra", ""))},
+        {APPS "/daemonsets", WORKLOAD("DaemonSet", CONTAINER("extra", ""))}};
+    char url[200];
+    (void)snprintf(url, sizeof(url), "%s/web", kinds[_i][0]);
+    call(tenant, "", "POST", kinds[_i][0], kinds[_i][1], 201);
+    rig_turn(&rig, 3000);
+    call(owner, MERGE, "PATCH", url, PATCH("'hostPID':true"), 403);
+    call(owner, MERGE, "PATCH", review_url(url), "{'spec':{'minReadySeconds':1}}", 200);
+    ck_assert_str_eq(authors(), "tenant");
+    call(owner, "", "PUT", url,
+         _i == 0 ? WORKLOAD("Deployment", "'hostPID':true," CONTAINER("main", ""))
+                 : WORKLOAD("DaemonSet", "'hostPID':true," CONTAINER("main", "")),
+         200);
+    ck_assert_str_eq(authors(), "");
+    /* The defaults of a LimitRange must not disguise the old template. */
+    call(owner, "", "POST", "/api/v1/namespaces/default/limitranges",
+         "{'metadata':{'name':'l'},'spec':{'limits':[{'type':'Container','default':{'cpu':1}}]}}",
+         201);
+    call(owner, MERGE, "PATCH", url, PATCH("'hostPID':null," CONTAINER("extra", "")), 200);
+    ck_assert_str_eq(authors(), "tenant");
 }
 END_TEST
 
@@ -249,6 +325,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_patch_does_not_lend_privileges_before_a_review, 0, COUNT(loans));
     tcase_add_loop_test(tcase, replacing_the_template_needs_no_review, 0, 2);
     tcase_add_test(tcase, a_tenant_cannot_make_an_apply_skip_the_review);
+    tcase_add_loop_test(tcase, no_body_is_a_review, 0, 2 * COUNT(removals));
+    tcase_add_test(tcase, a_review_covers_only_the_template_that_it_names);
+    tcase_add_loop_test(tcase, a_rollback_brings_the_authors_back, 0, 2);
     tcase_add_test(tcase, only_those_who_shape_the_pods_are_authors);
     tcase_add_test(tcase, a_grant_allows_exactly_what_it_names);
     tcase_add_test(tcase, a_tenant_can_neither_grant_nor_borrow);

@@ -327,6 +327,7 @@ void credentials_create(struct api_request *request)
                       params.namespace_name, "role", params.role, "ttl", params.ttl_s, "tokens");
         struct access_creators ids = {.count = 1};
         request->api->host.random(request->api->host.context, ids.ids, sizeof(ids.ids[0]));
+        ids.ids[0] &= ~OIDC_USER_FIRST_BIT;
         /* Creating an expired credential again is a way to renew it. */
         if (before != NULL && strcmp(text_of(before, "namespace"), params.namespace_name) == 0 &&
             credential_has_namespace(request->api, before))
@@ -374,6 +375,7 @@ void credentials_add_token(struct api_request *request)
 
 struct revocation {
     const struct api_request *request;
+    const char *name, *user; /* Of the credential and of the provider's user; one may be "". */
     struct access_creators ids;
     /* The names of the other credentials that lose all tokens, and of those that lose some. */
     json_t *ended, *reduced;
@@ -386,7 +388,7 @@ static bool note_dependent(void *context, const struct core_object *object)
     const struct api_request *request = revocation->request;
     const char *name = object->key + strlen(ACCESS_PREFIX);
     json_auto_t *stored = load(object);
-    if (strcmp(name, request->name) == 0 ||
+    if (strcmp(name, revocation->name) == 0 ||
         !credentials_may_manage(&request->user, text_of(stored, "namespace")))
         return true;
     json_auto_t *before = without_revoked(request->api, stored, NULL);
@@ -396,22 +398,41 @@ static bool note_dependent(void *context, const struct core_object *object)
                                         ? revocation->ended
                                         : revocation->reduced,
                                     json_string(name));
-    else if (strcmp(text_of(stored, "by"), request->name) == 0)
+    else if (strcmp(text_of(stored, "by"), revocation->name) == 0 ||
+             strcmp(text_of(stored, "by"), revocation->user) == 0)
         (void)json_array_append_new(revocation->remaining, json_string(name));
     return true;
 }
 
-/* Returns the credential in the path with the effects of its revocation, or responds with 404 and
- * returns NULL. */
+/* Returns the effects of a revocation, or responds with 404 and returns NULL. It covers both the
+ * credential and the provider's user of that name, because a tenant can create the former. */
 static json_t *plan_revocation(struct api_request *request)
 {
-    json_auto_t *credential = find_from_path(request);
-    if (credential == NULL)
+    struct api *api = request->api;
+    buf_auto_t user = BUF_INIT, alias = BUF_INIT;
+    if (request_query(request, "name") != NULL) /* A path segment cannot hold a slash. */
+        request->name = request_query(request, "name");
+    if (access_is_owner(&request->user))
+        oidc_complete_name(api, request->name, &user);
+    json_auto_t *credential =
+        user.size_bytes > 0 ? find(api, request->name) : find_from_path(request);
+    if (credential == NULL && user.size_bytes == 0)
         return NULL;
-    struct revocation revocation = {request, credential_ids(request->name, credential),
-                                    json_array(), json_array(), json_array()};
-    core_each_object(request->api->host.core, ACCESS_PREFIX, note_dependent, &revocation);
-    json_t *plan = present(request->api, request->name, credential);
+    json_t *plan = credential != NULL ? present(api, request->name, credential) : json_object();
+    struct revocation revocation = {request,         field_text(plan, "name"),
+                                    buf_text(&user), {.count = 0},
+                                    json_array(),    json_array(),
+                                    json_array()};
+    if (credential != NULL)
+        revocation.ids = credential_ids(request->name, credential);
+    if (user.size_bytes > 0) {
+        const uint64_t id = oidc_user_find(api, buf_text(&user)).id;
+        creators_add(&revocation.ids, id);
+        access_alias(id, &alias);
+        (void)json_object_update_new(
+            plan, json_pack("{s:s, s:s}", "user", buf_text(&user), "alias", buf_text(&alias)));
+    }
+    core_each_object(api->host.core, ACCESS_PREFIX, note_dependent, &revocation);
     (void)json_object_update_new(plan,
                                  json_pack("{s:o, s:o, s:o}", "ended", revocation.ended, "reduced",
                                            revocation.reduced, "remaining", revocation.remaining));
@@ -425,6 +446,14 @@ void credentials_dependents(struct api_request *request)
         respond_json(request, 200, plan);
 }
 
+static void discard_credential(struct api *api, const char *name)
+{
+    char key[ACCESS_KEY_BYTES];
+    set_key(name, key);
+    api->host.submit(api->host.context, &(struct core_request){.verb = CORE_DELETE, .key = key},
+                     pending_ignore_reply, NULL);
+}
+
 /* The deletion of one credential ends every token that depends on it. Deleting the credentials that
  * are left without tokens frees their names, and informs older agents. */
 void credentials_delete(struct api_request *request)
@@ -433,13 +462,15 @@ void credentials_delete(struct api_request *request)
     json_auto_t *plan = plan_revocation(request);
     if (plan == NULL)
         return;
-    submit(request, CORE_DELETE, request->name, NULL, json_incref(plan));
-    JSON_ARRAY_FOREACH (name, field_at(plan, "ended")) {
-        char key[ACCESS_KEY_BYTES];
-        set_key(json_text(name), key);
-        api->host.submit(api->host.context, &(struct core_request){.verb = CORE_DELETE, .key = key},
-                         pending_ignore_reply, NULL);
-    }
+    const char *name = field_text(plan, "name"), *user = field_text(plan, "user");
+    if (user[0] == '\0')
+        submit(request, CORE_DELETE, name, NULL, json_incref(plan));
+    else
+        oidc_user_revoke(request, user, json_incref(plan));
+    if (user[0] != '\0' && name[0] != '\0')
+        discard_credential(api, name);
+    JSON_ARRAY_FOREACH (ended, field_at(plan, "ended"))
+        discard_credential(api, json_text(ended));
 }
 
 /* ---- Restoring. A token that this cluster has had once and lacks now was revoked. */

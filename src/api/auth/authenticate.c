@@ -2,6 +2,7 @@
  * (ACCESS_PREFIX) with token hashes, and service account tokens are signed (api/token.h). Root on
  * this node and holders of the cluster key are cluster administrators ("owners"). A tunnel from a
  * peer carries one request, which names its user or is anonymous. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,7 @@
 #include "model/object/owner.h"
 #include "model/validation/name.h"
 #include "oidc.h"
+#include "oidc_users.h"
 #include "rbac.h"
 #include "request/routes.h"
 #include "seal/digest.h"
@@ -121,6 +123,7 @@ static const struct credentials *load_credentials(struct api *api)
         credentials->count = 0;
         keyset_fini(&credentials->ids);
         core_each_object(api->host.core, ACCESS_PREFIX, add_to_table, api);
+        oidc_users_add_ids(api, &credentials->ids);
         if (credentials->count > 0)
             qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
         credentials->known = true;
@@ -131,7 +134,8 @@ static const struct credentials *load_credentials(struct api *api)
 bool access_creators_exist(struct api *api, const struct access_creators *creators)
 {
     for (size_t i = 0; i < creators->count; i++)
-        if (!keyset_has(&load_credentials(api)->ids, creators->ids[i]))
+        if (!keyset_has(&load_credentials(api)->ids, creators->ids[i]) &&
+            !oidc_user_is_unrevoked(api, creators->ids[i]))
             return false;
     return true;
 }
@@ -175,7 +179,8 @@ void credential_table_fini(struct credentials *credentials)
 void credentials_on_change(struct api *api, struct bytes key)
 {
     static const char accounts[] = "serviceaccounts/";
-    const bool is_credential = bytes_have_prefix(key, ACCESS_PREFIX);
+    const bool is_credential =
+        bytes_have_prefix(key, ACCESS_PREFIX) || bytes_have_prefix(key, OIDC_USER_PREFIX);
     const bool is_namespace = bytes_have_prefix(key, "namespaces/");
     bool is_account =
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
@@ -352,15 +357,25 @@ static uint64_t last_creator(const struct access_creators *creators)
     return creators->ids[creators->count - 1];
 }
 
-const char *access_person(struct api *api, const struct access_user *user)
+void access_alias(uint64_t creator_id, struct buf *name)
 {
-    if (user->creators.count == 0 || !string_has_prefix(user->name, TOKEN_ACCOUNT))
-        return user->name;
+    buf_printf(name, ACCESS_PROVIDER_GROUP ":%016" PRIx64, creator_id);
+}
+
+void access_person(struct api *api, const struct access_user *user, struct buf *name)
+{
+    if (user->creators.count == 0 || !string_has_prefix(user->name, TOKEN_ACCOUNT)) {
+        buf_append_text(name, user->name);
+        return;
+    }
     const struct credentials *credentials = load_credentials(api);
-    for (size_t i = 0; i < credentials->count; i++)
-        if (last_creator(&credentials->users[i].creators) == last_creator(&user->creators))
-            return credentials->users[i].name;
-    return user->name;
+    for (size_t i = 0; i < credentials->count; i++) {
+        if (last_creator(&credentials->users[i].creators) == last_creator(&user->creators)) {
+            buf_append_text(name, credentials->users[i].name);
+            return;
+        }
+    }
+    access_alias(last_creator(&user->creators), name);
 }
 
 static bool has_name(const struct access_user *user, const char *name)

@@ -22,9 +22,11 @@ bool access_has_tenants(struct api *api, const char *namespace_name);
 /* Appends the name under which other programs learn of the user. That of a confined credential
  * includes its namespace, whose administrator can choose any name. */
 void access_public_name(const struct access_user *user, struct buf *text);
-/* Returns the user's name or, for a service account's token, that of the credential that requested
- * it. Valid until the next step of the core. */
-const char *access_person(struct api *api, const struct access_user *user);
+/* Appends the user's name or, for a service account's token, that of the credential that requested
+ * it. If a user of the identity provider did, it appends that user's alias. */
+void access_person(struct api *api, const struct access_user *user, struct buf *name);
+/* Appends what stands for a creator whose name a token does not tell. */
+void access_alias(uint64_t creator_id, struct buf *name);
 /* Finds a user by its name or public name, without authentication. */
 void access_find_name(struct api *api, const char *name, struct access_user *user);
 /* Makes the user a cluster administrator if a binding grants cluster-admin. */

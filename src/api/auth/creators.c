@@ -11,13 +11,14 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/backup_entry.h"
 #include "model/object/namespace.h"
+#include "oidc_users.h"
 #include "request/pending.h"
 
 struct access_creators credential_ids(const char *name, const json_t *credential)
 {
     struct access_creators ids = creators_parse(field_text(credential, "ids"));
     if (ids.count == 0) /* Version 0.2.0 has created it. */
-        creators_add(&ids, hash64(name, strlen(name), 0));
+        creators_add(&ids, hash64(name, strlen(name), 0) & ~OIDC_USER_FIRST_BIT);
     return ids;
 }
 

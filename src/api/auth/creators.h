@@ -1,7 +1,8 @@
 /* Binds tokens to the people who created them, and credentials to their namespaces (docs/adr/0213).
  *
  * Each credential has a random ID. A token lists the IDs of the credential that requested it, and
- * of that one's creators. It is valid only while all of those credentials exist. */
+ * of that one's creators. It is valid only while all of those credentials exist. A user
+ * of the identity provider has an ID too (oidc_users.h). */
 #ifndef SHOAL_API_AUTH_CREATORS_H
 #define SHOAL_API_AUTH_CREATORS_H
 

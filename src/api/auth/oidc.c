@@ -11,6 +11,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
 #include "oidc_claims.h"
+#include "oidc_users.h"
 #include "rbac.h"
 #include "rbac_index.h"
 #include "request/pending.h"
@@ -237,6 +238,20 @@ void oidc_tick(struct api *api)
 
 /* ---- Tokens */
 
+static int oidc_accept(struct api *api, const json_t *claims, struct access_user *ret_user,
+                       struct error *error)
+{
+    struct access_user user;
+    if (oidc_claims_user(api->oidc->settings, claims, api_now(api).wall_ms, &user, error) < 0)
+        return -1;
+    const struct oidc_user record = oidc_user_find(api, user.name);
+    if (record.revoked_wall_ms != 0 && oidc_claims_predate(claims, record.revoked_wall_ms))
+        return error_set(error, ERROR_DENIED, "the token has been revoked");
+    creators_add(&user.creators, record.id);
+    *ret_user = user;
+    return 0;
+}
+
 bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_user,
                     struct error *error)
 {
@@ -247,7 +262,7 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
     (void)rbac_index_charge(api, OIDC_VERIFY_WORK);
     const enum jwt_verdict verdict = jwt_verify(&oidc->keys, token, &claims);
     if (verdict == JWT_VALID)
-        return oidc_claims_user(oidc->settings, claims, api_now(api).wall_ms, ret_user, error) == 0;
+        return oidc_accept(api, claims, ret_user, error) == 0;
     if (verdict == JWT_MALFORMED) {
         (void)error_set(error, ERROR_DENIED, "the token must be signed with RS256 or ES256");
         return false;
@@ -262,6 +277,18 @@ bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_
         (void)error_set(error, ERROR_DENIED,
                         "no key of the identity provider has signed the token");
     return false;
+}
+
+void oidc_complete_name(struct api *api, const char *given, struct buf *name)
+{
+    const json_t *settings = current_oidc(api)->settings;
+    if (settings != NULL)
+        oidc_claims_complete_name(settings, given, name);
+}
+
+bool oidc_is_failing(struct api *api)
+{
+    return current_oidc(api)->error.code != ERROR_NONE;
 }
 
 void oidc_token_origin(struct api *api, struct buf *origin)

@@ -3,11 +3,12 @@
 #ifndef SHOAL_API_AUTH_OIDC_H
 #define SHOAL_API_AUTH_OIDC_H
 
+#include "model/object/backup_entry.h"
 #include "request/request.h"
 
 #define OIDC_PATH "/shoal/v1/oidc"
 /* The object with the settings (oidc_claims.h). */
-#define OIDC_KEY "providers.shoal.dev//oidc"
+#define OIDC_KEY PROVIDER_PREFIX "oidc"
 
 struct oidc *oidc_new(void);
 void oidc_free(struct oidc *oidc);
@@ -21,6 +22,10 @@ void oidc_tick(struct api *api);
  * shown to the client. */
 bool oidc_find_user(struct api *api, const char *token, struct access_user *ret_user,
                     struct error *error);
+/* See `oidc_claims_complete_name`. Appends nothing if the cluster has no provider. */
+void oidc_complete_name(struct api *api, const char *given, struct buf *name);
+/* Returns true if this node's last fetch of the provider's keys has failed. */
+bool oidc_is_failing(struct api *api);
 /* Appends the origin at which a browser redeems its authorization code, if there is one. */
 void oidc_token_origin(struct api *api, struct buf *origin);
 

@@ -120,25 +120,49 @@ static bool is_usable_name(const struct buf *name)
            name->data[name->size_bytes - 1] != ' ' && !is_reserved_name(buf_text(name));
 }
 
+bool oidc_claims_predate(const json_t *claims, wall_ms_t wall_ms)
+{
+    return claim_time(claims, "iat") <= wall_ms + OIDC_LEEWAY_MS;
+}
+
+static bool names_are_emails(const json_t *settings)
+{
+    return strcmp(field_text(settings, "usernameClaim"), "email") == 0;
+}
+
+static void append_user_prefix(const json_t *settings, struct buf *name)
+{
+    const char *prefix = field_text(settings, "usernamePrefix");
+    if (prefix[0] == '\0' && !names_are_emails(settings))
+        buf_printf(name, "%s#", field_text(settings, "issuerURL"));
+    else if (strcmp(prefix, "-") != 0)
+        buf_append_text(name, prefix);
+}
+
+void oidc_claims_complete_name(const json_t *settings, const char *given, struct buf *name)
+{
+    buf_auto_t prefix = BUF_INIT;
+    append_user_prefix(settings, &prefix);
+    const bool has_prefix = string_has_prefix(given, buf_text(&prefix));
+    if (strlen(given) <= ACCESS_USER_CHARS_MAX &&
+        (names_are_emails(settings) ? strchr(given, '@') != NULL : has_prefix))
+        buf_printf(name, "%s%s", has_prefix ? "" : buf_text(&prefix), given);
+}
+
 static int map_name(const json_t *settings, const json_t *claims, struct access_user *user,
                     struct error *error)
 {
     static const char *const owners[] = {"root", "join-token", NULL};
-    const char *claim = field_text(settings, "usernameClaim"),
-               *prefix = field_text(settings, "usernamePrefix");
+    const char *claim = field_text(settings, "usernameClaim");
     const json_t *is_verified = json_object_get(claims, "email_verified");
-    const bool is_email = strcmp(claim, "email") == 0;
     buf_auto_t name = BUF_INIT;
     claim = claim[0] != '\0' ? claim : "sub";
     const json_t *value = json_object_get(claims, claim);
     if (json_string_length(value) == 0)
         return error_set(error, ERROR_DENIED, "the token lacks the claim %.200s", claim);
-    if (is_email && is_verified != NULL && !json_is_true(is_verified))
+    if (names_are_emails(settings) && is_verified != NULL && !json_is_true(is_verified))
         return error_set(error, ERROR_DENIED, "the email address is not verified");
-    if (prefix[0] == '\0' && !is_email)
-        buf_printf(&name, "%s#", field_text(settings, "issuerURL"));
-    else if (strcmp(prefix, "-") != 0)
-        buf_append_text(&name, prefix);
+    append_user_prefix(settings, &name);
     buf_append(&name, json_text(value), json_string_length(value));
     if (!is_usable_name(&name) || string_in_list(buf_text(&name), owners) ||
         name.size_bytes >= sizeof(user->name))

@@ -21,4 +21,10 @@ size_t oidc_origin_bytes(const char *url);
 int oidc_claims_user(const json_t *settings, const json_t *claims, wall_ms_t now_wall_ms,
                      struct access_user *ret_user, struct error *error);
 
+/* Returns true if the provider may have issued the token by that time, although clocks differ. */
+bool oidc_claims_predate(const json_t *claims, wall_ms_t wall_ms);
+/* Appends the name of the user whom an administrator means by `given`. An email address may lack
+ * the prefix. Appends nothing if no user of the provider can have that name. */
+void oidc_claims_complete_name(const json_t *settings, const char *given, struct buf *name);
+
 #endif

@@ -52,8 +52,12 @@ static void add_objects_of(struct table *table, const struct model_kind_info *ki
 static int find_leftovers(struct client *client, const json_t *revocation, struct table *table,
                           struct error *error)
 {
-    const char *name = field_text(revocation, "name"), *scope = field_text(revocation, "namespace");
-    json_auto_t *users = json_pack("[s]", name);
+    const char *user = field_text(revocation, "user");
+    const char *name = user[0] != '\0' ? user : field_text(revocation, "name");
+    const char *scope = user[0] != '\0' ? "" : field_text(revocation, "namespace");
+    json_auto_t *users = json_pack("[s, O*]", name, field_at(revocation, "alias"));
+    if (strcmp(field_text(revocation, "name"), name) != 0)
+        (void)json_array_append(users, field_at(revocation, "name"));
     (void)json_array_extend(users, field_at(revocation, "ended"));
     JSON_ARRAY_FOREACH (credential, field_at(revocation, "remaining")) {
         buf_auto_t title = BUF_INIT;
@@ -92,12 +96,18 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT, listing = ERROR_INIT;
     struct client *client = NULL;
     json_auto_t *plan = NULL, *reply = NULL;
-    buf_auto_t path = BUF_INIT, plan_path = BUF_INIT;
+    buf_auto_t path = BUF_INIT, plan_path = BUF_INIT, query = BUF_INIT;
     table_auto_t table = TABLE_INIT;
     if (cli_operands_count(arguments) != 1)
-        return cli_usage_error(cli, arguments, "specify one credential; see `shoal access list`");
-    percent_append(&path, ACCESS_PATH "/", cli_operand(arguments, 0));
-    buf_printf(&plan_path, "%s/dependents", buf_text(&path));
+        return cli_usage_error(cli, arguments,
+                               "specify one user or credential; see `shoal access list`");
+    const char *name = cli_operand(arguments, 0);
+    /* The name of a provider's user can have slashes, which a path segment cannot hold. */
+    if (strchr(name, '/') != NULL)
+        percent_append(&query, "?name=", name);
+    percent_append(&path, ACCESS_PATH "/", query.size_bytes > 0 ? "-" : name);
+    buf_printf(&plan_path, "%s/dependents%s", buf_text(&path), buf_text(&query));
+    buf_append_text(&path, buf_text(&query));
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     TABLE_COLUMNS(&table, "NAMESPACE", "LEFT BEHIND", "REASON");
@@ -109,6 +119,11 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     if (!is_dry_run)
         cli_print(cli, "revoked; all nodes will reject it within a few seconds");
+    if (field_at(plan, "user") != NULL)
+        (void)fprintf(cli->io.out,
+                      "This applies to the identity provider's user %s. Check the spelling, and "
+                      "disable the user at the provider, or they can log in again.\n",
+                      field_text(plan, "user"));
     print_names(cli, "Credentials that end with it: ", field_at(plan, "ended"));
     print_names(cli, "Credentials that lose some tokens: ", field_at(plan, "reduced"));
     if (listing.code != ERROR_NONE) {
@@ -117,8 +132,9 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     }
     table_print_or(&table, cli, cli->io.out, "No workload or binding names this user.");
     if (strcmp(field_text(plan, "role"), "view") != 0)
-        cli_print(cli,
-                  "The user may know the values of Secrets; the audit log shows which they read.");
+        cli_print(cli, "The user may know the values of Secrets, and may hold tokens that a pod "
+                       "has requested.\nChange those Secrets. Delete the service accounts that the "
+                       "user could use, and create them again.");
     return CLI_OK;
 }
 
@@ -134,7 +150,8 @@ const struct cli_command command_access_revoke = {
     .description =
         "Revokes the credential, and all credentials and service account tokens that were created\n"
         "with it. Open requests, including watches, are aborted. A partitioned node applies the\n"
-        "revocation when it reconnects. Workloads and role bindings are listed, but not changed.",
+        "revocation when it reconnects. Workloads and role bindings are listed, but not changed.\n"
+        "NAME can also be a user of the identity provider.",
     .options = revoke_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

@@ -4,6 +4,7 @@
  * | Type       | Value                                                        |
  * |------------|--------------------------------------------------------------|
  * | credential | The stored credential, which has the hashes of its tokens    |
+ * | provider   | The stored object whose key is PROVIDER_PREFIX and the name  |
  * | receiver   | The stored receiver of alerts, with its URL decrypted        |
  * | record     | {}. Its name is what follows MODEL_BACKUP_RESTORED_PREFIX    |
  * | node       | {"metadata": {"labels"}, "spec": {"taints"}}, as in the Node |
@@ -19,6 +20,7 @@
 #include "model/object/backup.h"
 
 #define MODEL_ENTRY_CREDENTIAL "credential"
+#define MODEL_ENTRY_PROVIDER   "provider"
 #define MODEL_ENTRY_RECEIVER   "receiver"
 #define MODEL_ENTRY_RECORD     "record"
 #define MODEL_ENTRY_NODE       "node"
@@ -26,6 +28,8 @@
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
+/* Key prefix of the identity provider's settings, and of the records of its revoked users. */
+#define PROVIDER_PREFIX "providers.shoal.dev//"
 /* Followed by a hash of a cluster's ID and an entry's type and name: that entry has been restored
  * here, or in a cluster from which this one was restored. */
 #define MODEL_BACKUP_RESTORED_PREFIX MODEL_BACKUP_PREFIX "restored."

@@ -1,0 +1,85 @@
+#include "oidc_users.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/bytes.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_writer.h"
+#include "request/pending.h"
+#include "seal/digest.h"
+
+#define OIDC_USER_KEY_BYTES (sizeof(OIDC_USER_PREFIX) + 16)
+
+/* Users may choose their names, so the hash is a cryptographic one. */
+static uint64_t first_user_id(const char *name)
+{
+    uint8_t digest[SEAL_DIGEST_BYTES];
+    uint64_t id = 0;
+    seal_digest(bytes_of_string(name), digest);
+    for (size_t i = 0; i < sizeof(id); i++)
+        id = id << 8 | digest[i];
+    return id | OIDC_USER_FIRST_BIT;
+}
+
+static const char *user_record_key(uint64_t first_id, char ret_key[static OIDC_USER_KEY_BYTES])
+{
+    (void)snprintf(ret_key, OIDC_USER_KEY_BYTES, OIDC_USER_PREFIX "%016" PRIx64, first_id);
+    return ret_key;
+}
+
+static struct oidc_user user_of_record(const struct core_object *object)
+{
+    json_auto_t *record = model_body_parse(object->body);
+    return (struct oidc_user){strtoull(field_text(record, "id"), NULL, 16),
+                              (wall_ms_t)field_number(record, "revoked", 0)};
+}
+
+struct oidc_user oidc_user_find(struct api *api, const char *name)
+{
+    const uint64_t first_id = first_user_id(name);
+    char key[OIDC_USER_KEY_BYTES];
+    struct core_object object;
+    return core_object(api->host.core, user_record_key(first_id, key), &object)
+               ? user_of_record(&object)
+               : (struct oidc_user){.id = first_id};
+}
+
+bool oidc_user_is_unrevoked(struct api *api, uint64_t id)
+{
+    char key[OIDC_USER_KEY_BYTES];
+    struct core_object object;
+    return (id & OIDC_USER_FIRST_BIT) != 0 &&
+           !core_object(api->host.core, user_record_key(id, key), &object);
+}
+
+static bool add_user_id(void *ids, const struct core_object *object)
+{
+    keyset_set(ids, user_of_record(object).id, true);
+    return true;
+}
+
+void oidc_users_add_ids(struct api *api, struct keyset *ids)
+{
+    core_each_object(api->host.core, OIDC_USER_PREFIX, add_user_id, ids);
+}
+
+void oidc_user_revoke(struct api_request *request, const char *name, json_t *response)
+{
+    struct api *api = request->api;
+    char key[OIDC_USER_KEY_BYTES];
+    buf_auto_t body = BUF_INIT;
+    uint64_t id = 0;
+    api->host.random(api->host.context, &id, sizeof(id));
+    json_auto_t *record =
+        json_pack("{s:o, s:I, s:s}", "id", json_sprintf("%" PRIx64, id & ~OIDC_USER_FIRST_BIT),
+                  "revoked", (json_int_t)api_now(api).wall_ms, "user", name);
+    model_json_write(record, &body);
+    pending_submit_json(request,
+                        &(struct core_request){.verb = CORE_APPLY,
+                                               .key = user_record_key(first_user_id(name), key),
+                                               .body = bytes_of_buf(&body)},
+                        response);
+}
