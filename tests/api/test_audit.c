@@ -122,6 +122,26 @@ START_TEST(the_default_records_secrets_exec_writes_and_denials)
 }
 END_TEST
 
+START_TEST(the_default_names_new_credentials_and_the_holders_of_tokens)
+{
+    char editor[65], borrowed[2048];
+    start(audit_policy_default);
+    send_as_root("POST", "/shoal/v1/access", "{\"name\":\"ed\",\"role\":\"edit\"}");
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'allow',"
+                  "'shoal.dev/credential':'edit * ed'}}");
+    (void)snprintf(editor, sizeof(editor), "%s", at(&response, "token"));
+    ask_as(&rig, editor, "", "POST", "/api/v1/namespaces/default/serviceaccounts/default/token",
+           "{}", &response);
+    expect_record("{'responseStatus.code':201}");
+    (void)snprintf(borrowed, sizeof(borrowed), "%s", at(&response, "status.token"));
+    ask_as(&rig, borrowed, "", "GET", SECRETS "/vault", NULL, &response);
+    expect_record("{'annotations':{'authorization.k8s.io/decision':'forbid',"
+                  "'shoal.dev/token-creator':'ed'}}");
+    send_as_root("GET", "/shoal/v1/logs", NULL);
+    ck_assert_uint_gt(json_array_size(records), 0);
+}
+END_TEST
+
 START_TEST(no_level_records_a_secret_value)
 {
     start(POLICY "rules: [{level: RequestResponse}]");
@@ -328,6 +348,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_test(tcase, the_default_records_secrets_exec_writes_and_denials);
     tcase_add_test(tcase, no_level_records_a_secret_value);
+    tcase_add_test(tcase, the_default_names_new_credentials_and_the_holders_of_tokens);
     tcase_add_test(tcase, levels_add_the_objects);
     tcase_add_test(tcase, a_watch_is_recorded_when_it_starts_and_when_it_ends);
     tcase_add_test(tcase, leaving_early_does_not_hide_a_write);

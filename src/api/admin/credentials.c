@@ -5,8 +5,11 @@
 
 #include "admin.h"
 #include "api/host/node.h"
+#include "audit/record.h"
 #include "auth/authorize.h"
 #include "auth/creators.h"
+#include "auth/oidc.h"
+#include "auth/oidc_users.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/json_foreach.h"
@@ -192,6 +195,11 @@ static void issue_token(struct api_request *request, enum core_verb verb, const 
                         CREATORS_MAX);
         return;
     }
+    const char *scope = text_of(credential, "namespace");
+    buf_auto_t grant = BUF_INIT;
+    buf_printf(&grant, "%s %s %s", text_of(credential, "role"), scope[0] != '\0' ? scope : "*",
+               name);
+    audit_annotate(request, "shoal.dev/credential", buf_text(&grant));
     add_token(request->api, chain, credential, token);
     json_t *response = present(request->api, name, credential);
     (void)json_object_set_new(response, "token", json_string(token));

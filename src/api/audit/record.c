@@ -5,7 +5,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "api/token.h"
 #include "auth/authorize.h"
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -178,6 +180,12 @@ static void apply_audit_policy(struct api_request *request, bool is_denied)
         cut_text(buf_text(&request->user_agent), AUDIT_TEXT_BYTES_MAX), "objectRef",
         object_ref(request, &attrs), "requestReceivedTimestamp",
         micro_time(audit->received_wall_ms));
+    if (request->caller.creators.count > 0 &&
+        string_has_prefix(request->caller.name, TOKEN_ACCOUNT)) {
+        buf_auto_t person = BUF_INIT;
+        access_person(request->api, &request->caller, &person);
+        annotate_event(audit->event, "shoal.dev/token-creator", buf_text(&person));
+    }
     if (uri_bytes > AUDIT_URI_BYTES_MAX)
         annotate_event(audit->event, "audit.k8s.io/truncated", "true");
 }
@@ -337,6 +345,12 @@ bool audit_on_decision(struct api_request *request, bool is_allowed)
     if (request->audit != NULL && !request->audit->is_unauthorized)
         request->audit->decision = is_allowed ? AUDIT_ALLOWED : AUDIT_FORBIDDEN;
     return is_allowed;
+}
+
+void audit_annotate(struct api_request *request, const char *name, const char *value)
+{
+    if (request->audit != NULL && request->audit->event != NULL)
+        annotate_event(request->audit->event, name, value);
 }
 
 void audit_on_output(struct api_request *request)

@@ -9,6 +9,8 @@
 void audit_on_head(struct api_request *request);
 /* The request has been authorized or denied. Returns `is_allowed`. */
 bool audit_on_decision(struct api_request *request, bool is_allowed);
+/* A handler adds what the URL does not tell. The value must be bounded, and not secret. */
+void audit_annotate(struct api_request *request, const char *name, const char *value);
 /* The server is about to send what the response holds. */
 void audit_on_output(struct api_request *request);
 /* The request ends, with or without a response. Frees `request->audit`. */
