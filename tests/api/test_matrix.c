@@ -152,6 +152,7 @@ static const struct {
     {"GET /shoal/v1/oidc", PUBLIC},
     {"PUT /shoal/v1/oidc", OWNER},
     {"DELETE /shoal/v1/oidc", OWNER},
+    {"POST /shoal/v1/oidc/{name}/restore", OWNER},
     {"GET /shoal/v1/session", AUTHENTICATED},
     {"POST /shoal/v1/session", AUTHENTICATED},
     {"DELETE /shoal/v1/session", AUTHENTICATED},

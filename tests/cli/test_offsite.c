@@ -572,6 +572,11 @@ static const struct fake_exchange removed_later[] = {
     ENTRIES(ENTRY("receiver", "gone", HOOK("1")) ENTRY("receiver", "moved", HOOK("2")) ENTRY("receiver", "kept", HOOK("3"))),
     ENTRIES(ENTRY("receiver", "moved", HOOK("4")) ENTRY("receiver", "kept", HOOK("3"))),
     RESTORES("alerts/kept", "c1"),
+}, provider_kept[] = {
+    ENTRIES(ENTRY("provider", "oidc", "{\"a\":1}")), ENTRIES(ENTRY("provider", "oidc", "{\"a\":1}") ENTRY("provider", "user.0a", "{}")),
+    RESTORES("oidc/user.0a", "c1"), RESTORES("oidc/oidc", "\"a\":1"),
+}, provider_changed[] = {
+    ENTRIES(ENTRY("provider", "oidc", "{\"a\":1}")), ENTRIES(ENTRY("provider", "oidc", "{\"a\":2}")),
 }, recorded_later[] = {
     ENTRIES(""), ENTRIES(ENTRY("record", "0a", "{}")), RESTORES("backups/records/0a", "c1"),
 }, reserved_volume[] = {
@@ -622,6 +627,17 @@ START_TEST(an_old_backup_brings_back_no_removed_receiver)
     struct fake_run run = FAKE_RUN(removed_later, "restore", "--backup", "01234567", "-A");
     EXPECT_HAS(run.out, "receiver/gone omitted");
     EXPECT_HAS(run.out, "receiver/moved skipped");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(the_newest_backup_decides_about_the_provider_and_its_users)
+{
+    struct fake_run run = FAKE_RUN(provider_kept, "restore", "--backup", "01234567", "-A");
+    EXPECT_HAS(run.out, "provider/oidc restored");
+    fake_run_fini(&run);
+    run = FAKE_RUN(provider_changed, "restore", "--backup", "01234567", "-A");
+    EXPECT_HAS(run.out, "provider/oidc omitted");
     fake_run_fini(&run);
 }
 END_TEST
@@ -724,6 +740,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_pod_of_a_workload_is_left_to_it, 0, 2);
     tcase_add_test(tcase, nodes_get_the_labels_that_they_lack_now_or_when_they_join);
     tcase_add_loop_test(tcase, an_old_backup_brings_back_no_revoked_token, 0, 2);
+    tcase_add_test(tcase, the_newest_backup_decides_about_the_provider_and_its_users);
     tcase_add_test(tcase, no_user_gets_access_to_an_incomplete_cluster);
     tcase_add_loop_test(tcase, no_user_gets_access_without_the_policies_that_limit_it, 0,
                         sizeof(policies) / sizeof(policies[0]));

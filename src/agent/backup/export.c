@@ -200,6 +200,10 @@ static bool visit(void *context, const struct core_object *object)
         add_credential(slice, object);
     else if (string_has_prefix(object->key, ALERTS_RECEIVER_PREFIX))
         add_receiver(slice, object);
+    else if (string_has_prefix(object->key, PROVIDER_PREFIX))
+        add_entry(slice, json_object(), MODEL_ENTRY_PROVIDER,
+                  bytes_of_string(object->key + strlen(PROVIDER_PREFIX)),
+                  model_body_parse(object->body));
     else if (string_has_prefix(object->key, MODEL_BACKUP_RESTORED_PREFIX))
         add_entry(slice, json_object(), MODEL_ENTRY_RECORD,
                   bytes_of_string(object->key + strlen(MODEL_BACKUP_RESTORED_PREFIX)),

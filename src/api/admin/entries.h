@@ -24,5 +24,7 @@ void entry_write(struct api_request *request, const struct core_request *write);
 void entry_defer_node(struct api_request *request);
 /* Takes over another cluster's record that it has restored an entry. */
 void entry_restore_record(struct api_request *request);
+/* Restores the identity provider's settings, or the record of a revoked user. */
+void entry_restore_provider(struct api_request *request);
 
 #endif

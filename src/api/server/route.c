@@ -141,6 +141,7 @@ static const struct route routes[] = {
     {HTTP1_GET, OIDC_PATH, oidc_get, NULL, RULE_PUBLIC},
     {HTTP1_PUT, OIDC_PATH, oidc_put, NULL, RULE_OWNER},
     {HTTP1_DELETE, OIDC_PATH, oidc_delete, NULL, RULE_OWNER},
+    {HTTP1_POST, OIDC_PATH "/{name}/restore", entry_restore_provider, NULL, RULE_OWNER},
     {HTTP1_GET, SESSION_PATH, session_get, NULL, RULE_AUTHENTICATED},
     {HTTP1_POST, SESSION_PATH, session_create, NULL, RULE_AUTHENTICATED},
     {HTTP1_DELETE, SESSION_PATH, session_delete, NULL, RULE_AUTHENTICATED},

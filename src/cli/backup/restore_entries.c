@@ -131,7 +131,7 @@ void entries_restore_nodes(const struct offsite *offsite, const json_t *lines,
     restore_each_entry(&entries, lines, MODEL_ENTRY_NODE, restore_node_entry);
 }
 
-/* ---- Receivers and credentials */
+/* ---- Receivers, the identity provider and credentials */
 
 /* Gets the entry's value in the newest backup, or NULL if that lacks the entry. */
 static int find_newest(const struct entries *entries, const json_t *entry, const json_t **ret_value,
@@ -175,6 +175,40 @@ static int restore_record(struct entries *entries, const json_t *entry, struct b
     (void)result; /* Only a failure is of interest. */
     buf_auto_t ignored = BUF_INIT;
     return post_entry(entries, OFFSITE_PATH "/records/", entry, &ignored, error);
+}
+
+static bool is_provider_settings(const json_t *entry)
+{
+    return strcmp(field_text(entry, "name"), "oidc") == 0;
+}
+
+static int restore_revocation(struct entries *entries, const json_t *entry, struct buf *result,
+                              struct error *error)
+{
+    return is_provider_settings(entry)
+               ? 0
+               : post_entry(entries, "/shoal/v1/oidc/", entry, result, error);
+}
+
+/* The provider admits users to every namespace, so it follows the rules of a cluster-wide
+ * credential. */
+static int restore_identity_provider(struct entries *entries, const json_t *entry,
+                                     struct buf *result, struct error *error)
+{
+    const json_t *newest = NULL;
+    if (!is_provider_settings(entry))
+        return 0;
+    if (find_newest(entries, entry, &newest, error) < 0)
+        return -1;
+    if (!json_equal(newest, field_at(entry, "value"))) {
+        buf_append_text(result, "omitted: it was removed or changed before a later backup");
+        return 0;
+    }
+    if (backup_objects_lack_policy(entries->objects, "", false))
+        return error_set(error, ERROR_CONFLICT,
+                         "the objects that limit its users failed or were skipped; fix that, and "
+                         "run this again");
+    return post_entry(entries, "/shoal/v1/oidc/", entry, result, error);
 }
 
 /* Restores only the tokens that the newest backup has too, because the others were revoked. */
@@ -225,9 +259,11 @@ void entries_restore_access(const struct offsite *offsite, const json_t *lines,
     const bool needs_newest = strcmp(cli_value(offsite->arguments, "backup"), "latest") != 0;
     json_auto_t *newest = needs_newest ? read_newest(&entries) : NULL;
     entries.newest = needs_newest ? newest : lines;
-    /* Records are never deleted, so the newest backup has them all. */
-    restore_each_entry(&entries, entries.newest_error.code == ERROR_NONE ? entries.newest : lines,
-                       MODEL_ENTRY_RECORD, restore_record);
+    /* Records and revocations are never deleted, so the newest backup has them all. */
+    const json_t *complete = entries.newest_error.code == ERROR_NONE ? entries.newest : lines;
+    restore_each_entry(&entries, complete, MODEL_ENTRY_RECORD, restore_record);
+    restore_each_entry(&entries, complete, MODEL_ENTRY_PROVIDER, restore_revocation);
+    restore_each_entry(&entries, lines, MODEL_ENTRY_PROVIDER, restore_identity_provider);
     restore_each_entry(&entries, lines, MODEL_ENTRY_RECEIVER, restore_receiver);
     restore_each_entry(&entries, lines, MODEL_ENTRY_CREDENTIAL, restore_credential);
     if (entries.restored_credentials_count > 0)
