@@ -190,6 +190,7 @@ START_TEST(old_tokens_are_valid_until_their_key_is_retired)
     ck_assert_int_eq(status_with(new), 200);
     ck_assert_str_eq(verified_issuer(old), "");
     ck_assert_str_eq(verified_issuer(new), TOKEN_ISSUER);
+    again("POST", KEYS, "{\"action\":\"remove\",\"id\":1}", 200);
     again("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_null(strstr(response.text, "RotationUnfinished"));
 }

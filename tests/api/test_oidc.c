@@ -4,9 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
+#include "base/base64.h"
 #include "base/bytes.h"
+#include "base/memory_auto.h"
 #include "client.h"
 #include "jwt/jwt.h"
+#include "model/encoding/json_field.h"
 
 #define OIDC         "/shoal/v1/oidc"
 #define ISSUER       "https://id.example/realm"
@@ -280,6 +284,18 @@ START_TEST(keys_outlast_an_outage_but_not_their_withdrawal)
 }
 END_TEST
 
+START_TEST(a_failing_fetch_is_a_problem)
+{
+    for (int i = 0; i < 3; i++) {
+        provider.is_down = i == 1;
+        rig_skip(&rig, HOUR_MS / 6);
+        rig_turn(&rig, 1100);
+        as_admin("GET", "/shoal/v1/problems", NULL, 200);
+        ck_assert((strstr(response.text, "ProviderUnreachable") != NULL) == provider.is_down);
+    }
+}
+END_TEST
+
 START_TEST(a_session_ends_with_the_provider)
 {
     ck_assert_int_eq(as_user("POST", "/shoal/v1/session"), 200);
@@ -317,6 +333,149 @@ START_TEST(redirects_are_limited_and_need_https)
     configure("{}", 200);
     as_admin("GET", OIDC, NULL, 200);
     ck_assert_ptr_nonnull(strstr(at(&response, "error"), "status 301"));
+}
+END_TEST
+
+/* ---- What users create */
+
+#define ACCESS   "/shoal/v1/access"
+#define ACCOUNTS "/api/v1/namespaces/default/serviceaccounts"
+#define ANN      "{'email': 'ann@b', 'groups': ['ops']}"
+#define TOKEN_SECRET                                                                               \
+    "{'metadata': {'name': 's', 'annotations': {'kubernetes.io/service-account.name': 'robot'}}, " \
+    "'type': 'kubernetes.io/service-account-token'}"
+
+static void post(const struct buf *as, const char *url, const char *body, struct buf *ret_token)
+{
+    json_auto_t *json = parse(body);
+    MEM_AUTO char *text = json_dumps(json, 0);
+    ck_assert_msg(ask_as(&rig, buf_text(as), "", "POST", url, text, &response) / 100 == 2, "%s",
+                  response.text);
+    buf_printf(ret_token, "%s%s", at(&response, "token"), at(&response, "status.token"));
+    base64_decode(at(&response, "data.token"), ret_token);
+}
+
+static bool is_valid(const struct buf *as)
+{
+    return ask_as(&rig, buf_text(as), "", "POST", WHOAMI, "{}", &response) == 201;
+}
+
+static void log_in_later(void)
+{
+    char claims[128];
+    rig_skip(&rig, 62000);
+    (void)snprintf(claims, sizeof(claims), "{'email': 'ann@b', 'groups': ['ops'], 'iat': %llu}",
+                   (unsigned long long)rig.now.wall_ms / 1000);
+    sign(0, claims);
+}
+
+static void admit_ann(void)
+{
+    configure("{'usernameClaim': 'email', 'usernamePrefix': 'oidc:'}", 200);
+    bind_group(RBAC "/clusterrolebindings", "cluster-admin", "ops");
+    as_admin("POST", ACCOUNTS, parse("{'metadata': {'name': 'robot'}}"), 201);
+    sign(0, ANN);
+}
+
+START_TEST(a_revocation_ends_what_the_user_has_created)
+{
+    struct buf made[3][4] = {0};
+    buf_auto_t other = BUF_INIT;
+    admit_ann();
+    sign(0, "{'email': 'bob@b', 'groups': ['ops']}");
+    post(&token, ACCOUNTS "/robot/token", "{}", &other);
+    for (int round = 0; round < 3; round++) {
+        log_in_later();
+        post(&token, ACCOUNTS "/robot/token", "{}", &made[round][0]);
+        post(&token, "/api/v1/namespaces/default/secrets", TOKEN_SECRET, &made[round][1]);
+        post(&token, ACCESS, "{'name': 'ci', 'role': 'admin'}", &made[round][2]);
+        post(&made[round][2], ACCOUNTS "/robot/token", "{}", &made[round][3]);
+        for (int i = 0; i < 4 * (round + 1); i++)
+            ck_assert(is_valid(&made[i / 4][i % 4]) == (i / 4 == round));
+        /* A namespace's administrator could create this credential, to shield the user. */
+        if (round == 2)
+            as_admin("POST", ACCESS, parse("{'name': 'ann@b', 'role': 'view'}"), 200);
+        as_admin("DELETE", round == 0 ? ACCESS "/oidc:ann@b" : ACCESS "/ann@b", NULL, 200);
+        ck_assert_str_eq(at(&response, "user"), "oidc:ann@b");
+        ck_assert_ptr_nonnull(strstr(response.text, "\"ended\":[\"ci\"]"));
+        for (int i = 0; i < 4 * (round + 1); i++)
+            ck_assert(!is_valid(&made[i / 4][i % 4]));
+        ck_assert(!is_valid(&token) && is_valid(&other));
+        as_admin("DELETE", "/api/v1/namespaces/default/secrets/s", NULL, 200);
+    }
+    as_admin("GET", ACCESS, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "\"items\":[]"));
+    for (int i = 0; i < 12; i++)
+        buf_fini(&made[i / 4][i % 4]);
+}
+END_TEST
+
+START_TEST(only_a_cluster_administrator_revokes_a_user)
+{
+    buf_auto_t tenant = BUF_INIT;
+    admit_ann();
+    post(&token, ACCESS, "{'name': 'tenant', 'role': 'admin', 'namespace': 'default'}", &tenant);
+    ck_assert_int_eq(ask_as(&rig, buf_text(&tenant), "", "DELETE", ACCESS "/ann@b", "", &response),
+                     404);
+    as_admin("DELETE", ACCESS "/misspelled", NULL, 404);
+    ck_assert(is_valid(&token));
+}
+END_TEST
+
+START_TEST(a_name_with_slashes_can_be_revoked)
+{
+    as_admin("DELETE", ACCESS "/-?name=https:%2F%2Fid.example%2Frealm%23ann", NULL, 200);
+    ck_assert(!is_valid(&token));
+}
+END_TEST
+
+START_TEST(a_borrowed_account_is_not_a_trusted_operator)
+{
+    buf_auto_t borrowed = BUF_INIT, ignored = BUF_INIT;
+    admit_ann();
+    bind_group(RBAC "/clusterrolebindings", "edit", "system:serviceaccounts:default");
+    post(&token, ACCOUNTS "/robot/token", "{}", &borrowed);
+    post(&borrowed, DEPLOYMENTS,
+         "{'metadata': {'name': 'web'}, 'spec': {'selector': {'matchLabels': {'a': 'b'}}, "
+         "'template': {'metadata': {'labels': {'a': 'b'}}, 'spec': {'containers': [{'name': 'a', "
+         "'image': 'i'}]}}}}",
+         &ignored);
+    json_auto_t *author = json_incref(
+        json_object_get(field_at(response.json, "metadata.annotations"), "shoal.dev/written-by"));
+    ck_assert_ptr_nonnull(author);
+    as_admin("GET", ACCESS "/ann@b/dependents", NULL, 200);
+    ck_assert(json_equal(author, field_at(response.json, "alias")));
+}
+END_TEST
+
+static void restore(const char *name, const char *cluster, const char *value, const char *result)
+{
+    buf_auto_t url = BUF_INIT;
+    buf_printf(&url, OIDC "/%s/restore", name);
+    as_admin("POST", buf_text(&url),
+             json_pack("{s:s, s:o}", "cluster", cluster, "value", parse(value)), 200);
+    ck_assert_msg(string_has_prefix(at(&response, "result"), result), "%s", response.text);
+}
+
+START_TEST(a_backup_restores_the_provider_once_and_its_revocations)
+{
+    static const char saved[] = "{'issuerURL': '" ISSUER "', 'clientID': 'shoal'}";
+    buf_auto_t name = BUF_INIT;
+    restore("oidc", "fedcba98", saved, "skipped");
+    as_admin("GET", ACCESS "/-/dependents?name=" ISSUER "%23ann", NULL, 200);
+    buf_printf(&name, "user.%s", strrchr(at(&response, "alias"), ':') + 1);
+    as_admin("DELETE", OIDC, NULL, 200);
+    restore("oidc", "", saved, "omitted");
+    restore("oidc", "fedcba98", saved, "restored");
+    restore("oidc", "fedcba98", saved, "unchanged");
+    ck_assert(is_valid(&token));
+    restore(buf_text(&name), "fedcba98", "{'id': '1', 'revoked': 1}", "restored");
+    ck_assert(!is_valid(&token));
+    restore(buf_text(&name), "89abcdef", "{'id': '2', 'revoked': 1}", "unchanged");
+    as_admin("DELETE", OIDC, NULL, 200);
+    restore("oidc", "fedcba98", saved, "omitted");
+    as_admin("POST", OIDC "/oidc/restore", parse("{'value': {'typo': 1}}"), 422);
+    as_admin("POST", OIDC "/other/restore", parse("{'value': {}}"), 422);
 }
 END_TEST
 
@@ -368,6 +527,12 @@ int main(void)
     tcase_add_loop_test(tcase, redirects_are_limited_and_need_https, 0, 2);
     tcase_add_loop_test(tcase, invalid_settings_are_rejected, 0,
                         sizeof(invalid) / sizeof(invalid[0]));
+    tcase_add_test(tcase, a_revocation_ends_what_the_user_has_created);
+    tcase_add_test(tcase, only_a_cluster_administrator_revokes_a_user);
+    tcase_add_test(tcase, a_name_with_slashes_can_be_revoked);
+    tcase_add_test(tcase, a_borrowed_account_is_not_a_trusted_operator);
+    tcase_add_test(tcase, a_failing_fetch_is_a_problem);
+    tcase_add_test(tcase, a_backup_restores_the_provider_once_and_its_revocations);
     tcase_add_test(tcase, a_provider_waits_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -1,9 +1,11 @@
-/* Credentials and tokens that are about to expire, and keys that should have. */
+/* Credentials and tokens that are about to expire, keys that should have, and the identity
+ * provider. */
 #include <stdio.h>
 #include <string.h>
 
 #include "admin/admin.h"
 #include "auth/authorize.h"
+#include "auth/oidc.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
@@ -91,25 +93,62 @@ void diagnose_credentials(struct problem_scan *scan)
     core_each_object_after(scan->api->host.core, ACCESS_PREFIX, after, visit_credential, scan);
 }
 
+struct cluster_keys {
+    size_t count;
+    wall_ms_t newest_wall_ms;
+};
+
+static bool count_cluster_key(void *context, const struct core_key *key)
+{
+    struct cluster_keys *keys = context;
+    keys->count += key->used;
+    if (key->seals)
+        keys->newest_wall_ms = key->created_wall_ms;
+    return true;
+}
+
 /* It takes a while to reach the users of all kubeconfig files, so the first day is normal. */
-void diagnose_rotation(struct problem_scan *scan)
+static void add_rotation(struct problem_scan *scan, wall_ms_t began_wall_ms, const char *message)
 {
     static const struct problem_type recent = {"RotationUnfinished", PROBLEM_SEVERITY_NOTE, 0,
                                                HINT_ROTATION_UNFINISHED};
     static const struct problem_type overdue = {"RotationUnfinished", PROBLEM_SEVERITY_WARNING,
                                                 HOLD_LONG_S, HINT_ROTATION_UNFINISHED};
+    const bool is_recent = scan_now_wall_ms(scan) < began_wall_ms + DAY_MS;
+    scan_add(scan, &(struct finding){.type = is_recent ? &recent : &overdue,
+                                     .name = "keys",
+                                     .label = "key rotation",
+                                     .message = message});
+}
+
+void diagnose_rotation(struct problem_scan *scan)
+{
     struct authority_keys authorities;
+    struct cluster_keys keys = {.count = 0};
     core_authority_keys(scan->api->host.core, &authorities);
+    core_each_key(scan->api->host.core, count_cluster_key, &keys);
     if (authorities.count > 1) {
         /* The key that followed the oldest one began the overlap. */
         const size_t index = authorities.issuer_index > 0 ? authorities.issuer_index - 1 : 1;
-        const bool is_recent =
-            scan_now_wall_ms(scan) < authorities.keys[index].created_wall_ms + DAY_MS;
-        scan_add(scan, &(struct finding){
-                           .type = is_recent ? &recent : &overdue,
-                           .name = "keys",
-                           .label = "key rotation",
-                           .message = "the old CA and token signing key are still accepted"});
+        add_rotation(scan, authorities.keys[index].created_wall_ms,
+                     "the old CA and token signing key are still accepted");
+    } else if (keys.count > 1) {
+        add_rotation(scan, keys.newest_wall_ms, "an old cluster key is still accepted");
     }
     explicit_bzero(&authorities, sizeof(authorities));
+}
+
+/* The error can quote the settings, which only cluster administrators may see. */
+void diagnose_provider(struct problem_scan *scan)
+{
+    static const struct problem_type unreachable = {"ProviderUnreachable", PROBLEM_SEVERITY_WARNING,
+                                                    HOLD_LONG_S, HINT_PROVIDER_UNREACHABLE};
+    buf_auto_t message = BUF_INIT;
+    if (scan->namespace_name[0] != '\0' || !oidc_is_failing(scan->api))
+        return;
+    buf_printf(&message, "node %s cannot fetch its keys", scan->api->host.node_name);
+    scan_add(scan, &(struct finding){.type = &unreachable,
+                                     .name = "provider",
+                                     .label = "identity provider",
+                                     .message = buf_text(&message)});
 }

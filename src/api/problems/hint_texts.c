@@ -44,6 +44,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
                             "kubeconfig --access {other}`.",
     [HINT_ROTATION_UNFINISHED] = "Update the clients that `shoal key retire --dry-run` lists. Then "
                                  "run `shoal key retire`.",
+    [HINT_PROVIDER_UNREACHABLE] = "Check that the node can reach the provider. An administrator "
+                                  "can see the error with `shoal access provider`.",
 
     /* Pods that are on a node */
     [HINT_POD_UNKNOWN] = "Read the pod's events with `shoal describe pod/{pod} -n {namespace}`.",

@@ -32,6 +32,7 @@ static const struct stage {
     {.run = diagnose_receivers},
     {.run = diagnose_credentials},
     {.run = diagnose_rotation},
+    {.run = diagnose_provider},
     {.run = diagnose_assignments},
     {.kind = &model_kind_pod, .diagnose = diagnose_pod},
     {.kind = &model_kind_deployment, .diagnose = diagnose_workload},

@@ -96,6 +96,7 @@ void diagnose_receivers(struct problem_scan *scan);
 /* ---- credentials.c */
 void diagnose_credentials(struct problem_scan *scan);
 void diagnose_rotation(struct problem_scan *scan);
+void diagnose_provider(struct problem_scan *scan);
 
 /* ---- causes.c */
 /* The cause of a pod's problem, as far as it decides what to do. */
