@@ -93,13 +93,35 @@ START_TEST(keys_that_may_be_needed_are_not_retired_unasked)
 }
 END_TEST
 
+#define KEPT                                                                                       \
+    .status = 409,                                                                                 \
+    .body = "{\"kind\":\"Status\",\"code\":409,\"reason\":\"Conflict\",\"message\":\"m3\"}"
+
 START_TEST(a_rotation_is_not_complete_while_an_old_cluster_key_remains)
 {
     static const struct fake_exchange script[] = {
-        OVERLAP("[{},{}]"), CLIENTS("{\"complete\":true}"), {STEP("retire"), OK}, {LIST, OK}};
+        OVERLAP("[{},{}]"), CLIENTS("{\"complete\":true}"), {STEP("reseal"), OK},
+        {LIST, OK},         {STEP("remove"), KEPT},         {STEP("retire"), OK},
+        {LIST, OK}};
     struct fake_run run = FAKE_RUN(script, "key", "retire", "--overlap", "0s");
     ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.out, "No live node accepts the old CA");
     EXPECT_HAS(run.err, "shoal key revoke");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(retiring_again_removes_the_keys_of_a_node_that_has_returned)
+{
+    static const struct fake_exchange script[] = {
+        {LIST, .status = 200, .body = "{\"keys\":[{},{}],\"authorities\":{\"count\":1}}"},
+        {STEP("reseal"), OK},
+        {LIST, OK},
+        {STEP("remove"), OK},
+        {LIST, OK}};
+    struct fake_run run = FAKE_RUN(script, "key", "retire");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "key 1 is removed");
     fake_run_fini(&run);
 }
 END_TEST
@@ -114,6 +136,7 @@ int main(void)
     tcase_add_test(tcase, a_rotation_does_not_claim_that_old_tokens_are_invalid);
     tcase_add_loop_test(tcase, keys_that_may_be_needed_are_not_retired_unasked, 0, 2);
     tcase_add_test(tcase, a_rotation_is_not_complete_while_an_old_cluster_key_remains);
+    tcase_add_test(tcase, retiring_again_removes_the_keys_of_a_node_that_has_returned);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -321,6 +321,37 @@ static int show_key_clients(struct rotation *rotation, bool *ret_is_safe)
     return 0;
 }
 
+/* Removes the data keys and cluster keys that the rotation had to keep for an offline node. Fails
+ * with ERROR_CONFLICT if that node still needs them. */
+static int remove_kept_keys(struct rotation *rotation, const json_t *ring)
+{
+    if (find_state(ring, "installed") != NULL)
+        return error_set(rotation->error, ERROR_CONFLICT,
+                         "a rotation was interrupted; run `shoal key rotate` again");
+    if (repeat_step(rotation, "reseal", "re-encrypting the Secrets") < 0)
+        return -1;
+    if (remove_others(rotation, 0) < 0)
+        return error_prefix(rotation->error, "run this again later, or run `shoal key revoke ID`");
+    return 0;
+}
+
+/* The old cluster key goes first, because its holder could obtain the new CA. */
+static int remove_old_keys(struct rotation *rotation, const json_t *ring, bool has_old_authority)
+{
+    rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
+    const int result = remove_kept_keys(rotation, ring);
+    const struct error kept = *rotation->error;
+    if ((result < 0 && kept.code != ERROR_CONFLICT) ||
+        (has_old_authority && retry_step(rotation, "retire", 0, false, NULL) < 0))
+        return -1;
+    if (wait_settled(rotation) < 0)
+        return error_prefix(rotation->error, "the old keys are retired, but not confirmed");
+    if (has_old_authority)
+        cli_print(rotation->cli, "No live node accepts the old CA or its tokens any longer.");
+    *rotation->error = kept;
+    return result;
+}
+
 static int retire(struct rotation *rotation, const struct cli_arguments *arguments)
 {
     const char *overlap = cli_value(arguments, "overlap");
@@ -336,7 +367,8 @@ static int retire(struct rotation *rotation, const struct cli_arguments *argumen
         return -1;
     if (field_number(ring, "authorities.count", 0) < 2) {
         cli_print(rotation->cli, "The cluster has no old CA or signing key.");
-        return 0;
+        const bool has_old_key = json_array_size(field_at(ring, "keys")) > 1;
+        return has_old_key && !is_dry_run ? remove_old_keys(rotation, ring, false) : 0;
     }
     await_overlap(rotation, ring, is_dry_run ? 0 : overlap_ms);
     if (show_key_clients(rotation, &is_safe) < 0)
@@ -345,17 +377,7 @@ static int retire(struct rotation *rotation, const struct cli_arguments *argumen
         return 0;
     if (!is_safe && cli_confirm(rotation->cli, arguments, rotation->error) < 0)
         return -1;
-    rotation->until_ms = client_now_ms(rotation->client) + rotation->timeout_ms;
-    if (retry_step(rotation, "retire", 0, false, NULL) < 0)
-        return -1;
-    if (wait_settled(rotation) < 0)
-        return error_prefix(rotation->error, "the old CA is retired, but not confirmed");
-    cli_print(rotation->cli, "No live node accepts the old CA or its tokens any longer.");
-    if (json_array_size(field_at(ring, "keys")) > 1)
-        return error_set(rotation->error, ERROR_CONFLICT,
-                         "an old cluster key is still accepted; see `shoal key list`, and remove "
-                         "it with `shoal key revoke ID`");
-    return 0;
+    return remove_old_keys(rotation, ring, true);
 }
 
 static int run_retire(struct cli *cli, const struct cli_arguments *arguments)
