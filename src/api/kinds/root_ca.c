@@ -1,16 +1,20 @@
 /* The ConfigMap kube-root-ca.crt, which holds the cluster's CA certificate in every namespace.
  * Clients may change its metadata. Its data is always the current certificate, as in pods. */
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "aggregation/aggregation.h"
 #include "api/host/node.h"
 #include "api/token.h"
 #include "base/base64.h"
+#include "base/json_text.h"
 #include "changes/changes.h"
 #include "implicit.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
+#include "shoal/authority_keys.h"
 
 #define ROOT_CA "kube-root-ca.crt"
 
@@ -24,8 +28,35 @@ static void restore_data(struct api *api, json_t *object)
         json_pack("{s:o}", "ca.crt", present_text((struct bytes){pem.data, pem.size_bytes})));
 }
 
+/* Returns the time from which the nodes could have the object's certificates. A rotation adds a
+ * newer one, and its end leaves only that. */
+static wall_ms_t certificates_wall_ms(struct api *api, const json_t *object, wall_ms_t own_wall_ms)
+{
+    const char *pem = json_text(json_object_get(json_object_get(object, "data"), "ca.crt"));
+    const char *first = strstr(pem, "BEGIN CERTIFICATE");
+    struct authority_keys authorities;
+    wall_ms_t wall_ms = own_wall_ms;
+    core_authority_keys(api->host.core, &authorities);
+    for (size_t i = 0; i < authorities.count; i++)
+        wall_ms = MAX(wall_ms, authorities.keys[i].created_wall_ms);
+    explicit_bzero(&authorities, sizeof(authorities));
+    return wall_ms + (first == NULL || strstr(first + 1, "BEGIN CERTIFICATE") == NULL);
+}
+
+/* The resourceVersion rises when the certificates change, and still identifies the version that is
+ * stored. */
+static void present_data(struct api *api, json_t *object)
+{
+    const uint64_t own = strtoull(field_text(object, "metadata.resourceVersion"), NULL, 10);
+    restore_data(api, object);
+    const wall_ms_t wall_ms = certificates_wall_ms(api, object, own >> 16);
+    if (own != 0) /* A dry run has none. */
+        (void)json_object_set_new(json_object_get(object, "metadata"), "resourceVersion",
+                                  revision_json(core_revision_raise(own, wall_ms << 16)));
+}
+
 const struct implicit implicit_root_ca = {
-    .name = ROOT_CA, .fill = restore_data, .next = &implicit_extension_authentication};
+    .name = ROOT_CA, .fill = present_data, .next = &implicit_extension_authentication};
 
 static void note_config_map(struct api *api, const char *namespace_name, const char *name)
 {
@@ -61,7 +92,7 @@ void root_ca_enrich(struct api *api, const struct core_object *object, json_t *j
 {
     (void)object;
     if (is_root_ca(json))
-        restore_data(api, json);
+        present_data(api, json);
 }
 
 bool root_ca_choose(struct api_request *request, const struct resource_path *path, json_t *json)
