@@ -2,6 +2,8 @@
 
 #include "api/token_keys.h"
 #include "issuer.h"
+#include "kinds/implicit.h"
+#include "model/encoding/json_field.h"
 #include "shoal/features.h"
 
 static json_t *payload_of(const struct token_claims *claims, const char *issuer)
@@ -38,7 +40,13 @@ bool token_issue(struct api *api, const struct token_claims *claims, const char 
     if (keys == NULL)
         return false;
     issuer_append_url(api, &url);
-    json_auto_t *payload = payload_of(claims, buf_text(&url));
+    const struct resource_path path = {&model_kind_serviceaccount, claims->namespace_name,
+                                       claims->account, NULL};
+    json_auto_t *implicit = claims->account_uid[0] == '\0' ? implicit_metadata(api, &path) : NULL;
+    struct token_claims complete = *claims;
+    if (implicit != NULL)
+        complete.account_uid = field_text(implicit, "uid");
+    json_auto_t *payload = payload_of(&complete, buf_text(&url));
     if (core_all_support(api->host.core, CORE_FEATURE_SIGNING_KEYS))
         token_sign(keys, payload, previous, text);
     else
