@@ -205,6 +205,7 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_IDLE_CONNECTION, .fits = is_idle_seconds,
      .expected = "a number of seconds from 1 to 86400"},
     {PREFIX "restart-on-change", FLAG},
+    {.name = PREFIX "service-account-issuer"},
     {MODEL_ANNOTATION_CANARY_MIRROR, FLAG},
     {MODEL_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
      .expected = "a percentage of the canary's requests, such as \"5%\""},
@@ -268,6 +269,8 @@ static const struct known table[] = {
     {MODEL_VOLUME_FILESYSTEM, .is_for_claims = true},
     {MODEL_VOLUME_BACKUP, .is_for_claims = true},
     /* The following entries are labels, whose syntax has already been validated. */
+    {PREFIX "user-namespaces", .is_label = true},
+    {PREFIX "metadata-service", .is_label = true},
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
