@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "api/token.h"
+#include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json_foreach.h"
 #include "jwt/jwt.h"
 #include "model/encoding/json_field.h"
+#include "model/object/reseal.h"
 #include "watcher.h"
 
 #define KEYS "/shoal/v1/keys"
@@ -157,6 +160,17 @@ START_TEST(a_new_issuer_is_published_and_earlier_tokens_stay_valid)
 }
 END_TEST
 
+START_TEST(the_settings_of_a_namespace_cause_no_warning)
+{
+    again("PUT", "/api/v1/namespaces/kube-system",
+          "{\"metadata\":{\"name\":\"kube-system\",\"labels\":{\"shoal.dev/user-namespaces\":"
+          "\"required\",\"shoal.dev/metadata-service\":\"allow\"},\"annotations\":{"
+          "\"shoal.dev/service-account-issuer\":\"https://a.example\"}}}",
+          200);
+    ck_assert_msg(strstr(response.head, "unknown") == NULL, "%s", response.head);
+}
+END_TEST
+
 /* Installs and uses a new authority key. */
 static void begin_overlap(void)
 {
@@ -193,6 +207,60 @@ START_TEST(old_tokens_are_valid_until_their_key_is_retired)
     again("POST", KEYS, "{\"action\":\"remove\",\"id\":1}", 200);
     again("GET", "/shoal/v1/problems", NULL, 200);
     ck_assert_ptr_null(strstr(response.text, "RotationUnfinished"));
+}
+END_TEST
+
+START_TEST(a_secret_keeps_the_version_of_its_last_change)
+{
+    static const char key[] = "secrets/default/s", url[] = "/api/v1/namespaces/default/secrets/s";
+    static const char body[] = "{\"metadata\":{\"name\":\"s\"},\"data\":{\"k\":\"AAAA\"}}";
+    struct core_object stored;
+    struct model_reseal change;
+    again("POST", "/api/v1/namespaces/default/secrets", body, 201);
+    ck_assert(core_object(rig.core, key, &stored));
+    const uint64_t written_hlc = stored.version.hlc;
+    for (int i = 0; i < 2; i++) {
+        const uint64_t before_hlc = stored.version.hlc;
+        rig.data_key++;
+        again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
+        again("POST", KEYS, "{\"action\":\"reseal\"}", 200);
+        again("PUT", url, body, 200); /* It changes nothing. */
+        ck_assert_ptr_null(json_object_get(response.json, "shoal"));
+        ck_assert(core_object(rig.core, key, &stored) && stored.version.hlc > before_hlc);
+        ck_assert(model_reseal_read(stored.body, &change) && change.hlc == written_hlc);
+    }
+    response_free(&response);
+    ask(&rig, "PATCH", "/api/v1/namespaces/default/secrets/s?fieldManager=m&fieldValidation=Strict",
+        "application/apply-patch+yaml",
+        "{apiVersion: v1, kind: Secret, metadata: {name: s}, data: {other: BBBB}}", &response);
+    ck_assert_msg(response.status == 200 && strstr(response.head, "Warning") == NULL, "%s%s",
+                  response.head, response.text);
+    ck_assert(core_object(rig.core, key, &stored) && !model_reseal_read(stored.body, &change));
+}
+END_TEST
+
+START_TEST(an_old_cluster_key_is_a_problem)
+{
+    char body[64];
+    again("POST", KEYS, "{\"action\":\"install\"}", 200);
+    (void)snprintf(body, sizeof(body), "{\"action\":\"use\",\"id\":%d}",
+                   (int)field_number(response.json, "id", 0));
+    again("POST", KEYS, body, 200);
+    again("GET", "/shoal/v1/problems", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "an old cluster key is still accepted"));
+}
+END_TEST
+
+START_TEST(a_pod_of_the_implicit_account_has_its_uid)
+{
+    buf_auto_t token = BUF_INIT;
+    const struct token_claims claims = {
+        .namespace_name = "default", .account = "default", .account_uid = ""};
+    again("GET", "/api/v1/namespaces/default/serviceaccounts/default", NULL, 200);
+    ck_assert(token_issue(rig.api, &claims, "", &token));
+    json_auto_t *payload = jwt_peek(buf_text(&token));
+    ck_assert_str_eq(field_text(json_object_get(payload, "kubernetes.io"), "serviceaccount.uid"),
+                     at(&response, "metadata.uid"));
 }
 END_TEST
 
@@ -263,6 +331,48 @@ static bool other_authority(void *context, struct buf *text)
     return true;
 }
 
+static size_t authorities_count;
+
+static bool counted_authorities(void *context, struct buf *text)
+{
+    buf_auto_t pem = BUF_INIT;
+    (void)context;
+    for (size_t i = 0; i < authorities_count; i++)
+        buf_append_text(&pem, "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n");
+    base64_encode(bytes_of_buf(&pem), text);
+    return true;
+}
+
+/* A client that lists again after a broken watch compares only the resourceVersion. */
+START_TEST(new_authorities_raise_the_resource_version)
+{
+    const char *url = _i < 2 ? "/api/v1/namespaces/default/configmaps/kube-root-ca.crt"
+                             : "/api/v1/namespaces/kube-system/configmaps/"
+                               "extension-apiserver-authentication";
+    unsigned long long before = 0;
+    rig.host.node.authority = counted_authorities;
+    if (_i == 1)
+        again("PUT", url, "{\"metadata\":{\"name\":\"kube-root-ca.crt\"}}", 200);
+    for (int step = 0; step < 5; step++) {
+        rig_skip(&rig, 1000);
+        if (step % 2 == 1)
+            begin_overlap();
+        else if (step > 0)
+            again("POST", KEYS, "{\"action\":\"retire\"}", 200);
+        authorities_count = 1 + (size_t)step % 2;
+        again("GET", url, NULL, 200);
+        ck_assert_uint_gt(strtoull(at(&response, "metadata.resourceVersion"), NULL, 10), before);
+        before = strtoull(at(&response, "metadata.resourceVersion"), NULL, 10);
+    }
+    char body[200];
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{\"name\":\"kube-root-ca.crt\",\"resourceVersion\":\"%llu\"}}",
+                   before);
+    if (_i < 2)
+        again("PUT", url, body, 200);
+}
+END_TEST
+
 START_TEST(a_watch_reports_new_authorities)
 {
     struct rig_connection watch;
@@ -329,6 +439,11 @@ int main(void)
     tcase_add_test(tcase, a_token_is_reused_until_its_claims_or_its_key_change);
     tcase_add_test(tcase, the_clients_of_the_old_keys_are_listed);
     tcase_add_test(tcase, a_watch_reports_new_authorities);
+    tcase_add_test(tcase, an_old_cluster_key_is_a_problem);
+    tcase_add_test(tcase, the_settings_of_a_namespace_cause_no_warning);
+    tcase_add_test(tcase, a_secret_keeps_the_version_of_its_last_change);
+    tcase_add_test(tcase, a_pod_of_the_implicit_account_has_its_uid);
+    tcase_add_loop_test(tcase, new_authorities_raise_the_resource_version, 0, 3);
     tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
                         sizeof(nonsense) / sizeof(nonsense[0]));
     tcase_add_test(tcase, bans_require_a_known_node);

@@ -1,5 +1,6 @@
 /* Carries out the steps that rotate the data key (shoal/data_key.h): generates a key and reseals
  * the Secrets. The client sends one request per step until the rotation is done. */
+#include "model/object/reseal.h"
 #include "admin.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
@@ -36,6 +37,13 @@ static bool reseal_object(const struct api *api, const struct core_object *objec
     struct error error = ERROR_INIT;
     json_auto_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     bool opened = vault_open(&api->host, object->key, json, &error) == 0;
+    const struct model_kind_info *kind = model_key_kind(object->key);
+    struct model_reseal change = {object->version.hlc, object->version.node};
+    /* A Secret that has no room for the mark must not block the rotation. */
+    if (model_reseal_read(object->body, &change) ||
+        (kind != NULL && kind->writable &&
+         object->body.size_bytes + MODEL_RESEAL_BYTES_MAX <= WIRE_OBJECT_BODY_BYTES_MAX))
+        model_reseal_mark(json, change);
     MEM_AUTO char *text = opened ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     return text != NULL &&
            vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;

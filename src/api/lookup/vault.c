@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
+#include "model/object/reseal.h"
 #include "seal/at_rest.h"
 
 #define SEALED_MARK       '!' /* Prefix of sealed values; not valid in base64 or JSON. */
@@ -159,6 +160,7 @@ int vault_seal(const struct api_host *host, const char *key, struct bytes canoni
 
 int vault_open(const struct api_host *host, const char *key, json_t *object, struct error *error)
 {
+    model_reseal_unmark(object);
     return convert_all(host, key, object, open_value, error);
 }
 

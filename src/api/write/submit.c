@@ -13,7 +13,9 @@
 #include "kinds/kinds.h"
 #include "lookup/lookup.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
 #include "model/object/generation.h"
+#include "model/object/reseal.h"
 #include "model/object/revision.h"
 #include "model/object/status_register.h"
 #include "model/pod/mirror.h"
@@ -189,6 +191,23 @@ static void add_companion(struct write *write, const struct core_object *current
     request->companion_key = write->companion_key;
 }
 
+/* A write that changes nothing must not make a new version by dropping the mark of a rotation. */
+static void keep_reseal_mark(struct write *write, struct buf *sealed)
+{
+    struct core_object current;
+    struct model_reseal change;
+    if (!core_object(write->api->host.core, write->key, &current) ||
+        !model_reseal_read(current.body, &change))
+        return;
+    json_auto_t *before = model_stored_parse(current.body.data, current.body.size_bytes);
+    json_auto_t *after = model_stored_parse(sealed->data, sealed->size_bytes);
+    model_reseal_mark(after, change);
+    if (json_equal(before, after)) {
+        buf_clear(sealed);
+        buf_append(sealed, current.body.data, current.body.size_bytes);
+    }
+}
+
 static bool seal_body(struct write *write)
 {
     struct core_request *request = &write->core_request;
@@ -197,6 +216,8 @@ static bool seal_body(struct write *write)
     if (!write->path.kind->sealed || request->body.size_bytes == 0)
         return true;
     const int result = vault_seal(&write->api->host, request->key, request->body, &sealed, &error);
+    if (result == 0)
+        keep_reseal_mark(write, &sealed);
     buf_fini(&write->text);
     write->text = sealed;
     request->body = bytes_of_buf(&write->text);

@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "cluster.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
+#include "model/object/reseal.h"
 #include "model/validation/canonical.h"
 
 #define PEERS      3
@@ -99,6 +101,23 @@ static void teardown(void)
     cluster_fini(&c);
 }
 
+START_TEST(a_secret_that_is_encrypted_again_has_not_changed)
+{
+    const struct core_object secret = get(1, SECRET);
+    buf_auto_t body = BUF_INIT;
+    json_auto_t *json = json_loadb((const char *)secret.body.data, secret.body.size_bytes, 0, NULL);
+    model_reseal_mark(json, (struct model_reseal){secret.version.hlc, secret.version.node});
+    model_json_write_sorted(json, &body);
+    (void)cluster_write(&c, 1, CORE_REPLACE, SECRET, buf_text(&body), CORE_ACK_LOCAL, 0);
+    cluster_run(&c, 10000);
+    ck_assert_uint_eq(get(0, SECRET).version.node, c.peers[1].node);
+    ck_assert_uint_eq(restarted_for(0), 0);
+    put_config(2, SECRET, "BBBB");
+    cluster_run(&c, 500);
+    ck_assert_uint_eq(restarted_for(0), get(0, SECRET).version.hlc);
+}
+END_TEST
+
 START_TEST(the_node_that_accepts_a_change_restarts_the_pods_once)
 {
     const char *key = _i < PEERS ? SETTINGS : SECRET;
@@ -179,6 +198,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, the_node_that_accepts_a_change_restarts_the_pods_once, 0, 2 * PEERS);
+    tcase_add_test(tcase, a_secret_that_is_encrypted_again_has_not_changed);
     tcase_add_test(tcase, changes_made_together_cause_one_restart);
     tcase_add_loop_test(tcase, a_concurrent_write_does_not_cancel_or_delay_the_restart, 0, PEERS);
     tcase_add_test(tcase, an_unrelated_change_restarts_nothing);

@@ -23,7 +23,8 @@ int vault_seal(const struct api_host *host, const char *key, struct bytes canoni
  * values. */
 bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint);
 /* Decrypts the values in place. Values that cannot be decrypted stay sealed, and `error` names the
- * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. */
+ * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. Removes the
+ * mark of a rotation (model/object/reseal.h). */
 int vault_open(const struct api_host *host, const char *key, json_t *object, struct error *error);
 
 #endif

@@ -8,6 +8,7 @@
 #include "control_internal.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/object/reseal.h"
 #include "model/pod/config_refs.h"
 #include "object_controller.h"
 
@@ -29,6 +30,14 @@ static bool concerns(const struct object_view *view)
            strcmp(text, "true") == 0;
 }
 
+static struct wire_version last_change_of(const struct store_object *config)
+{
+    struct model_reseal change;
+    return model_reseal_read(config->body, &change)
+               ? (struct wire_version){.hlc = change.hlc, .node = change.node}
+               : config->version;
+}
+
 /* Returns the version of the newest ConfigMap or Secret that the pods use. */
 static struct wire_version newest_config(const struct object_view *view)
 {
@@ -44,8 +53,8 @@ static struct wire_version newest_config(const struct object_view *view)
         if (!model_config_object(&pod, json_object_iter_key(at), &key))
             continue;
         const struct store_object *config = store_object(view->store, model_key_format(&key, text));
-        if (config != NULL && config->version.hlc > newest.hlc)
-            newest = config->version;
+        if (config != NULL && last_change_of(config).hlc > newest.hlc)
+            newest = last_change_of(config);
     }
     model_pod_fini(&pod);
     return newest;
