@@ -3,6 +3,7 @@
 # A node that is low on memory reports it, and evicts pods. tests/nightly/memory-pressure exhausts a whole machine.
 
 # _holder NAME MEGABYTES PRIORITY_CLASS RESOURCES: prints a pod whose dd blocks on the pipe while it holds its buffer.
+# Without fullblock, a signal would end the read early, and the buffer would stay partly unused.
 _holder() {
     cat <<YAML
 ---
@@ -13,7 +14,7 @@ spec:
   priorityClassName: '$3'
   terminationGracePeriodSeconds: 0
   containers:
-    - {name: main, image: 'shoal.example/busybox:1', command: [sh, -c, 'dd if=/dev/zero bs=$2M | sleep 1000'], resources: {$4}}
+    - {name: main, image: 'shoal.example/busybox:1', command: [sh, -c, 'dd if=/dev/zero bs=$2M iflag=fullblock | sleep 1000'], resources: {$4}}
 YAML
 }
 _holders() { machine_exec m6 shoal get pods -o json | jq -r '[.items[] | "\(.metadata.name)=\(.status.phase)"] | sort | join(" ")'; }
