@@ -9,6 +9,9 @@ struct data_key_step {
     enum {
         DATA_KEY_INSTALL, /* The data key is older than the cluster key: install a new one. */
         DATA_KEY_WAIT,    /* A live node has other keys than this one. */
+        /* A node is unreachable. It may still use the old key, and resealing an object would undo
+         * an update that only that node has. Leave the rest to `shoal key retire`. */
+        DATA_KEY_DEFER,
         /* Seal all objects with the key `fingerprint`. Then remove the key `removable`, unless that
          * is 0. */
         DATA_KEY_RESEAL,

@@ -107,6 +107,8 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
         ret_key->purpose = WIRE_KEY_PURPOSE_DATA;
         return RESEAL_INSTALL;
     }
+    if (step.action == DATA_KEY_DEFER)
+        return RESEAL_DONE;
     if (step.action == DATA_KEY_WAIT || seal_some(api, step.fingerprint) > 0)
         return RESEAL_WAIT;
     *ret_key =

@@ -261,7 +261,7 @@ START_TEST(test_an_old_data_key_is_removed_only_when_every_node_has_the_new_one)
     }
     key_cluster_stop(cluster, 2);
     key_cluster_run(cluster, 30000);
-    ck_assert_uint_eq(core_data_key_step(core).removable, 0);
+    ck_assert_int_eq(core_data_key_step(core).action, DATA_KEY_DEFER);
     key_cluster_free(cluster);
 }
 END_TEST

@@ -332,9 +332,9 @@ struct data_key_step core_data_key_step(const struct core *core)
         if (view.status == MEMBER_LEFT || core_is_banned(core, view.node))
             continue;
         if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
-            step.removable = 0; /* An unreachable node may still use the old key. */
+            step.action = DATA_KEY_DEFER;
         else if (view.record->other_keys != self.record->other_keys)
-            step.action = DATA_KEY_WAIT;
+            return (struct data_key_step){.action = DATA_KEY_WAIT};
     }
     return step;
 }
