@@ -52,7 +52,7 @@ static bool add_old_credential(void *context, const struct core_object *object)
         add_key_client(
             clients, "Credential", field_text(credential, "namespace"),
             object->key + strlen(ACCESS_PREFIX),
-            json_sprintf("%zu of its %zu kubeconfig files have only the old CA", old_count, count));
+            json_sprintf("%zu of its %zu tokens came with only the old CA", old_count, count));
     return true;
 }
 
