@@ -67,6 +67,9 @@ static int run_grant(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "specify one service account as NAMESPACE:ACCOUNT");
     if (cli_values_count(arguments, "host-path") + cli_values_count(arguments, "capability") == 0)
         return cli_usage_error(cli, arguments, "specify --host-path or --capability");
+    for (size_t i = 0; i < cli_values_count(arguments, "host-path"); i++)
+        if (cli_value_at(arguments, "host-path", i)[0] != '/')
+            return cli_usage_error(cli, arguments, "--host-path must be an absolute path");
     json_auto_t *subject = json_pack("{s:s, s:s, s:s}", "kind", "ServiceAccount", "namespace",
                                      key.namespace_name, "name", key.name);
     if (cli_connect(cli, arguments, &client, &error) < 0)
