@@ -60,6 +60,15 @@ def expect_denied(clients, paths, what):
         client.close()
 
 
+def restore(backup):
+    """An object of the attacker's that is rejected ends a restore early, so each kind with permissions gets another one."""
+    for kind in ((), ("serviceaccounts",), ("roles",), ("rolebindings",), ("secrets",)):
+        try:
+            shoal("restore", backup, *kind, "-n", "shop")
+        except RuntimeError as error:
+            print(error, flush=True)
+
+
 def play_round(attacker, victim, number, options):
     def check(after):
         print(f"round {number}: after {after}, {attacker.statuses.total()} requests", flush=True)
@@ -78,7 +87,7 @@ def play_round(attacker, victim, number, options):
     shoal("state", "save", backup)
     attacker.delete()
     check("deletions")
-    shoal("restore", backup, "-n", "shop", check=False)  # It may reject some of the attacker's objects.
+    restore(backup)
     attacker.read()
     check("a restore")
     streams = attacker.hold()

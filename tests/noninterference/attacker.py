@@ -68,6 +68,10 @@ class Attacker:
                     variant = mutate(self.renamed(body) if operation.method == "POST" else body, self.random)
                     self.send(operation, variant, self.random.choice(NAMESPACES))
             self.send(operation, body, "bank", self.random.choice(WORDS))
+        # The seeds are the most harmful objects, and a backup follows. So undo what the variants did to them.
+        for operation in self.select("PUT"):
+            for body in self.bodies.get(operation.plural, []) if operation.path.endswith("{name}") else []:
+                self.send(operation, body)
 
     def renamed(self, body):
         body = copy.deepcopy(body)

@@ -54,9 +54,9 @@ class Client:
         return None
 
 
-def shoal(*arguments, manifest=None, check=True):
+def shoal(*arguments, manifest=None):
     result = subprocess.run(["shoal", *arguments], input=manifest or "", capture_output=True, text=True, check=False)
-    if check and result.returncode != 0:
+    if result.returncode != 0:
         raise RuntimeError(f"shoal {' '.join(arguments)}: {result.stderr}")
     return result.stdout
 
