@@ -2,6 +2,7 @@ compose_inc = include_directories('include')
 compose_private_inc = include_directories('.') # For tests/cli/compose.
 compose_lib = static_library('compose',
   combine ? units : files(
+    'notes.c',
     'project.c',
     'snapshot.c',
     'source.c',

@@ -23,6 +23,8 @@ struct compose_project *compose_project_load(const struct compose_options *optio
     project->source = source_new(options);
     discover_project(project, options);
     if (project->source->errors_count > 0) {
+        /* An unset variable often causes the error. */
+        compose_project_print_notes(project, true);
         compose_project_free(project);
         return NULL;
     }

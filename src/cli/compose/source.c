@@ -12,7 +12,7 @@
 /* The largest public projects need about a twentieth of this. */
 #define PROJECT_BYTES_MAX ((size_t)16 << 20)
 #define FILES_MAX         1000
-#define MESSAGES_MAX      500
+#define MESSAGES_MAX      500 /* For the errors, the details, and each kind of note. */
 
 struct compose_source *source_new(const struct compose_options *options)
 {
@@ -20,7 +20,9 @@ struct compose_source *source_new(const struct compose_options *options)
     *source = (struct compose_source){.environment = options->environment,
                                       .in = options->in,
                                       .err = options->err,
-                                      .messages = json_object(),
+                                      .errors = json_object(),
+                                      .notes = json_object(),
+                                      .details = json_object(),
                                       .variable_values = json_object(),
                                       .private_texts = json_object(),
                                       .local_paths = json_object(),
@@ -38,7 +40,9 @@ void source_free(struct compose_source *source)
     mem_free(source->files);
     mem_free(source->working_directory);
     mem_free(source->project_name);
-    json_decref(source->messages);
+    json_decref(source->errors);
+    json_decref(source->notes);
+    json_decref(source->details);
     json_decref(source->variable_values);
     json_decref(source->private_texts);
     json_decref(source->local_paths);
@@ -89,48 +93,62 @@ static void locate(const struct compose_source *source, const struct model_path 
     buf_printf(text, "%s:%u:%u: ", file->name, at.line, at.column);
 }
 
-/* Prints a message once, without the control characters that a file may have put into it. */
-static void print(struct compose_source *source, struct buf *line)
+static void make_printable(struct buf *text)
 {
-    for (size_t i = 0; i < line->size_bytes; i++)
-        if (line->data[i] < ' ' || line->data[i] == 0x7f ||
-            (line->data[i] == 0xc2 && line->data[i + 1] < 0xa0))
-            line->data[i] = '?';
-    utf8_repair((char *)line->data);
-    if (has_key(source->messages, buf_text(line)))
-        return;
-    put(source->messages, buf_text(line), json_null());
-    (void)fprintf(source->err, "%s\n", buf_text(line));
-    if (json_object_size(source->messages) == MESSAGES_MAX)
-        (void)fputs("further messages are omitted, except for the first error\n", source->err);
+    for (size_t i = 0; i < text->size_bytes; i++)
+        if (text->data[i] < ' ' || text->data[i] == 0x7f ||
+            (text->data[i] == 0xc2 && text->data[i + 1] < 0xa0))
+            text->data[i] = '?';
+    if (text->size_bytes > 0)
+        utf8_repair((char *)text->data);
 }
 
-__attribute__((format(printf, 4, 0))) static void report(struct compose_source *source,
-                                                         const struct model_path *path,
-                                                         bool is_error, const char *format,
-                                                         va_list arguments)
+/* Appends a message, without the control characters that a file may have put into it. */
+__attribute__((format(printf, 5, 0))) static void
+format_message(const struct compose_source *source, const struct model_path *path,
+               const char *label, struct buf *line, const char *format, va_list arguments)
 {
-    buf_auto_t line = BUF_INIT;
     char message[ERROR_MESSAGE_BYTES_MAX];
-    bool is_first_error = is_error && source->errors_count++ == 0;
-    if (json_object_size(source->messages) >= MESSAGES_MAX && !is_first_error)
-        return;
     (void)vsnprintf(message, sizeof(message), format, arguments);
-    locate(source, path, &line);
-    buf_append_text(&line, is_error ? "" : "note: ");
-    model_path_format(path, &line);
-    buf_printf(&line, "%s%s", path->parent != NULL ? ": " : "", message);
-    print(source, &line);
+    locate(source, path, line);
+    buf_append_text(line, label);
+    model_path_format(path, line);
+    buf_printf(line, "%s%s", path->parent != NULL ? ": " : "", message);
+    make_printable(line);
 }
 
 json_t *source_error(struct compose_source *source, const struct model_path *path,
                      const char *format, ...)
 {
+    buf_auto_t line = BUF_INIT;
     va_list arguments;
+    source->errors_count++;
+    if (json_object_size(source->errors) >= MESSAGES_MAX)
+        return NULL;
     va_start(arguments, format);
-    report(source, path, true, format, arguments);
+    format_message(source, path, "", &line, format, arguments);
     va_end(arguments);
+    if (has_key(source->errors, buf_text(&line)))
+        return NULL;
+    put(source->errors, buf_text(&line), json_null());
+    (void)fprintf(source->err, "%s\n", buf_text(&line));
+    if (json_object_size(source->errors) == MESSAGES_MAX)
+        (void)fputs("further errors are omitted\n", source->err);
     return NULL;
+}
+
+__attribute__((format(printf, 4, 0))) static void add_note(const struct compose_source *source,
+                                                           json_t *kind,
+                                                           const struct model_path *path,
+                                                           const char *format, va_list arguments)
+{
+    buf_auto_t line = BUF_INIT, field = BUF_INIT;
+    if (json_object_size(kind) >= MESSAGES_MAX)
+        return;
+    format_message(source, path, "note: ", &line, format, arguments);
+    model_path_format(path, &field);
+    make_printable(&field);
+    put(kind, buf_text(&line), json_string(buf_text(&field)));
 }
 
 void source_note(struct compose_source *source, const struct model_path *path, const char *format,
@@ -138,7 +156,25 @@ void source_note(struct compose_source *source, const struct model_path *path, c
 {
     va_list arguments;
     va_start(arguments, format);
-    report(source, path, false, format, arguments);
+    add_note(source, map_at(source->notes, format), path, format, arguments);
+    va_end(arguments);
+}
+
+void source_note_as(struct compose_source *source, const char *kind, const struct model_path *path,
+                    const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    add_note(source, map_at(source->notes, kind), path, format, arguments);
+    va_end(arguments);
+}
+
+void source_detail(struct compose_source *source, const struct model_path *path, const char *format,
+                   ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    add_note(source, source->details, path, format, arguments);
     va_end(arguments);
 }
 

@@ -1,5 +1,5 @@
 /* What both stages know about the files of a project: where each field was written, which values
- * came from variables, and which messages have been printed. */
+ * came from variables, and which messages they have caused. */
 #ifndef SHOAL_COMPOSE_SOURCE_H
 #define SHOAL_COMPOSE_SOURCE_H
 
@@ -32,7 +32,9 @@ struct compose_source {
     const struct model_document *document;
     size_t size_bytes; /* The total that `source_charge` has counted. */
     size_t errors_count;
-    json_t *messages;        /* The set of printed messages. */
+    json_t *errors;          /* The set of printed errors. */
+    json_t *details;         /* Maps the line of each detail to its field. */
+    json_t *notes;           /* Maps each kind of note to such a map. */
     json_t *variable_values; /* The set of values that interpolation has inserted. */
     json_t *private_texts;   /* The set of strings that contain such a value. */
     json_t *local_paths;     /* The set of paths that were relative to a project or to "~". */
@@ -45,8 +47,16 @@ void source_free(struct compose_source *source);
 /* Reports an error, which makes the current stage fail. Returns NULL. */
 json_t *source_error(struct compose_source *source, const struct model_path *path,
                      const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Records that the project will behave differently than under Docker. Notes with the same format
+ * are of one kind, and are printed together. */
 void source_note(struct compose_source *source, const struct model_path *path, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
+/* The same, for a note whose kind is not its format. */
+void source_note_as(struct compose_source *source, const char *kind, const struct model_path *path,
+                    const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* Records a note that only --verbose shows, because the services do not notice the difference. */
+void source_detail(struct compose_source *source, const struct model_path *path, const char *format,
+                   ...) __attribute__((format(printf, 3, 4)));
 
 /* Counts bytes against the limit for the whole project, which bounds whatever multiplies its input:
  * aliases, variables, `include`, `extends` and port ranges. Reports an error and returns false at

@@ -94,6 +94,7 @@ static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
         compose_project_print_model(project, cli->io.out);
     else
         code = print_manifests(cli, project);
+    compose_project_print_notes(project, true);
     compose_project_free(project);
     return code;
 }

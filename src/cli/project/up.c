@@ -24,6 +24,7 @@ static const struct cli_option options[] = {
      .letter = 'd',
      .help = "Accepted for compatibility: logs are never attached"},
     {.name = "dry-run", .help = "Show what would change, without building images"},
+    {.name = "verbose", .help = "Show all notes, not only those that change behavior"},
     CLI_OPTION_YES,
     {.name = NULL},
 };
@@ -135,6 +136,10 @@ static int run_up(struct cli *cli, const struct cli_arguments *arguments)
     else if (select_services(&up, &error) < 0 ||
              cli_connect(cli, arguments, &up.project.client, &error) < 0 || deploy(&up, &error) < 0)
         code = cli_fail(cli, &error);
+    if (up.project.compose != NULL) {
+        (void)fflush(cli->io.out);
+        compose_project_print_notes(up.project.compose, cli_flag(arguments, "verbose", false));
+    }
     up_fini(&up);
     return code;
 }

@@ -2,7 +2,7 @@
  * valid.cases and invalid.cases to Docker Compose as well. The format:
  *
  *   === TITLE        starts a project, whose directory is named "shop"
- *   $ WORD...        environment variables (NAME=VALUE) and options
+ *   $ WORD...        environment variables (NAME=VALUE) and options; --brief omits --verbose
  *   + TEXT           must be in the output: the messages, and the model or manifests as compact
  *                    JSON with sorted keys, without double quotes
  *   ! TEXT           must not be in the output
@@ -96,7 +96,10 @@ static struct compose_project *run(bool converts, char **ret_output)
         .project_directory = option("--project-directory", storage[4]).items[0],
         .environment = environment,
         .err = out});
-    if (project != NULL && converts && compose_project_convert(project) < 0) {
+    const bool has_failed = project != NULL && converts && compose_project_convert(project) < 0;
+    if (project != NULL)
+        compose_project_print_notes(project, !json_list_has(words, "--brief"));
+    if (has_failed) {
         compose_project_free(project);
         project = NULL;
     }

@@ -11,8 +11,10 @@
 static void list_fields(const struct spec_field *fields, const char *prefix,
                         enum spec_support inherited, struct buf *page)
 {
-    static const char *const words[] = {
-        [SPEC_HONORED] = "honored", [SPEC_WARNED] = "warned", [SPEC_REJECTED] = "rejected"};
+    static const char *const words[] = {[SPEC_HONORED] = "honored",
+                                        [SPEC_WARNED] = "warned",
+                                        [SPEC_HARMLESS] = "harmless",
+                                        [SPEC_REJECTED] = "rejected"};
     for (const struct spec_field *field = fields; field != NULL && field->name != NULL; field++) {
         /* The converter does not look into a field that it does not honor. */
         bool is_own = inherited == SPEC_HONORED && field->support != SPEC_INHERITED;

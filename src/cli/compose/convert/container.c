@@ -45,6 +45,14 @@ void container_pull_policy(struct service *service, json_t *value, const struct 
                         : "Always"));
 }
 
+void container_logging(struct service *service, json_t *value, const struct model_path *path)
+{
+    static const char *const local[] = {"", "json-file", "local", NULL};
+    if (!string_in_list(field_text(value, "driver"), local))
+        source_note(service->source, MODEL_PATH_KEY(path, "driver"),
+                    "ignored: nodes keep the logs; see `shoal logs`");
+}
+
 /* ---- User and privileges */
 
 json_t *container_numeric_id(const char *text)
@@ -101,6 +109,10 @@ void container_security_options(struct service *service, json_t *value,
                 json_boolean(strcmp(setting, "false") == 0));
         else if (strcmp(name, "seccomp") == 0 && strcmp(setting, "unconfined") == 0)
             put(security_of(service), "seccompProfile", json_pack("{s:s}", "type", "Unconfined"));
+        else if (strcmp(name, "label") == 0 ||
+                 (strcmp(name, "apparmor") == 0 && strcmp(setting, "unconfined") == 0))
+            source_detail(service->source, MODEL_PATH_INDEX(path, i),
+                          "ignored: containers have no SELinux label or AppArmor profile");
         else
             source_note(service->source, MODEL_PATH_INDEX(path, i), "ignored: '%.80s'",
                         text_at(value, i));

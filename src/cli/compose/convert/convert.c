@@ -75,7 +75,7 @@ void convert_labels(struct compose_source *source, json_t *labels, const struct 
         else if (is_annotation_key(key))
             put(annotations, key, json_incref(value));
         else
-            source_note(source, path, "ignored: '%.80s' is not a valid annotation key", key);
+            source_detail(source, path, "ignored: '%.80s' is not a valid annotation key", key);
     }
 }
 
@@ -191,12 +191,14 @@ static bool convert_field(void *context, const struct spec_field *field, json_t 
         field == spec_find(spec_project, "services"))
         return false;
     if (field->support == SPEC_WARNED)
-        source_note(walk->source, path, "ignored: %s", field->note);
+        source_note_as(walk->source, field->note, path, "ignored: %s", field->note);
+    else if (field->support == SPEC_HARMLESS)
+        source_detail(walk->source, path, "ignored: %s", field->note);
     else if (field->support == SPEC_REJECTED)
         source_error(walk->source, path, "not supported: %s", field->note);
     else if (field->convert != NULL)
         field->convert(walk->service, value, path);
-    return field->support != SPEC_WARNED && field->support != SPEC_REJECTED;
+    return field->support == SPEC_INHERITED || field->support == SPEC_HONORED;
 }
 
 void convert_fields(struct compose_source *source, struct service *service,

@@ -7,6 +7,9 @@
 
 #define NAME_BYTES_MAX 64 /* A DNS label and a NUL. */
 
+/* The reason for ignoring any field about addresses. They share one note. */
+#define NO_ADDRESS "each pod gets one IPv4 address, which its node chooses; use the service's name"
+
 struct conversion {
     struct compose_project *project;
     struct compose_source *source;
@@ -96,9 +99,10 @@ spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cp
 
 /* ---- container.c and environment.c */
 
-spec_converter container_capabilities, container_health, container_hook, container_privileged,
-    container_pull_policy, container_read_only, container_security_options, container_stdin,
-    container_stop_signal, container_terminal, container_user, container_working_directory;
+spec_converter container_capabilities, container_health, container_hook, container_logging,
+    container_privileged, container_pull_policy, container_read_only, container_security_options,
+    container_stdin, container_stop_signal, container_terminal, container_user,
+    container_working_directory;
 /* Returns a user or group ID as a new integer, or NULL for a name that only the image knows. */
 json_t *container_numeric_id(const char *text);
 spec_converter container_environment;

@@ -48,7 +48,7 @@ void container_environment(struct service *service, json_t *value, const struct 
 {
     JSON_OBJECT_FOREACH (name, text, value) {
         if (json_is_null(text))
-            source_note(service->source, path, "variable %s is not set and is omitted", name);
+            source_detail(service->source, path, "variable %s is not set and is omitted", name);
         else if (source_is_private_pair(service->source, name, json_text(text)))
             add_private(service, name, json_text(text));
         else

@@ -75,7 +75,8 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
 {
     char name[NAME_BYTES_MAX];
     if (text_is(service->model, "network_mode", "host")) {
-        source_note(service->source, path, "ignored: the service listens on its node's addresses");
+        source_detail(service->source, path,
+                      "ignored: the service listens on its node's addresses");
         return;
     }
     if (networks_are_internal(service->conversion, service->model)) {

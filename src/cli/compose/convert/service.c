@@ -43,9 +43,9 @@ void service_dependencies(struct service *service, json_t *value, const struct m
         if (other == NULL) /* An optional dependency in an inactive profile. */
             continue;
         if (condition_of(item) == COMPOSE_HEALTHY && field_at(other, "healthcheck.test") == NULL)
-            source_note(service->source, MODEL_PATH_KEY(path, name),
-                        "unless its image has a HEALTHCHECK, %s counts as healthy once it runs",
-                        name);
+            source_detail(service->source, MODEL_PATH_KEY(path, name),
+                          "unless its image has a HEALTHCHECK, %s counts as healthy once it runs",
+                          name);
         result->dependencies[result->dependencies_count++] = (struct compose_dependency){
             .service = (size_t)json_integer_value(json_object_get(conversion->order, name)),
             .condition = condition_of(item),

@@ -259,8 +259,8 @@ static void add_document(const struct scope *scope, const struct ancestor *link,
     if (source->errors_count == 0)
         layer.model = canonical_map(source, spec_project, layer.written, MODEL_PATH_ROOT);
     if (has_key(layer.model, "version"))
-        source_note(source, MODEL_PATH_KEY(MODEL_PATH_ROOT, "version"), "ignored: %s",
-                    spec_find(spec_project, "version")->note);
+        source_detail(source, MODEL_PATH_KEY(MODEL_PATH_ROOT, "version"), "ignored: %s",
+                      spec_find(spec_project, "version")->note);
     apply_includes(&layer, link);
     if (source->errors_count == 0)
         apply_extends(&layer);

@@ -284,8 +284,8 @@ void normalize_project(const struct scope *scope, const json_t *profiles, json_t
             normalize_service(scope, model, service, SERVICE_PATH(name));
             continue;
         }
-        source_note(source, MODEL_PATH_KEY(SERVICE_PATH(name), "profiles"),
-                    "skipped; use --profile to include the service");
+        source_detail(source, MODEL_PATH_KEY(SERVICE_PATH(name), "profiles"),
+                      "skipped; use --profile to include the service");
         put(disabled, name, json_null());
         (void)json_object_del(services, name);
     }

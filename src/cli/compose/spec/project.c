@@ -24,18 +24,16 @@ static const struct spec_field ipam[] = {
     {.name = NULL},
 };
 
-#define ONE_NETWORK "all pods are in the cluster's pod network"
-
 static const struct spec_field network[] = {
-    {IS("attachable", BOOLEAN, 0), WARNED("pods outside the project join no network")},
+    {IS("attachable", BOOLEAN, 0), HARMLESS("pods outside the project join no network")},
     {IS("driver", TEXT, 0), HONORED(NULL, "`bridge` and `overlay`; others cause a note")},
-    {IS("driver_opts", PAIRS, MAP_ONLY), WARNED(ONE_NETWORK)},
-    {IS("enable_ipv4", BOOLEAN, ZERO), WARNED("pods always have an IPv4 address")},
-    {IS("enable_ipv6", BOOLEAN, ZERO), WARNED("pods have no IPv6 address")},
+    {IS("driver_opts", PAIRS, MAP_ONLY), HARMLESS("all pods are in the cluster's pod network")},
+    {IS("enable_ipv4", BOOLEAN, ZERO), HARMLESS("pods always have an IPv4 address")},
+    {IS("enable_ipv6", BOOLEAN, ZERO), HONORED(NULL, "`true` causes a note")},
     {EXTERNAL, HONORED(NULL, "open to the other pods of the namespace")},
     {IS("internal", BOOLEAN, 0), HONORED(NULL, "a NetworkPolicy for outgoing connections")},
-    {MAP("ipam", ipam, ALWAYS), WARNED(ONE_NETWORK)},
-    {IS("labels", PAIRS, 0), WARNED("a network is not an object")},
+    {MAP("ipam", ipam, ALWAYS), WARNED(NO_ADDRESS)},
+    {IS("labels", PAIRS, 0), HARMLESS("a network is not an object")},
     {IS("name", TEXT, 0), HONORED(NULL, "only identifies the network")},
     {.name = NULL},
 };
@@ -108,7 +106,7 @@ const struct spec_field spec_project[] = {
     {MAP("networks", network, NAMED | NULLS), HONORED(NULL, "NetworkPolicies")},
     {MAP("secrets", secret, NAMED), HONORED(NULL, "Secrets")},
     {MAP("services", spec_service, NAMED | ALWAYS | ZERO), HONORED(NULL, "workloads and Services")},
-    {IS("version", TEXT, 0), WARNED("it is obsolete")},
+    {IS("version", TEXT, 0), HARMLESS("it is obsolete")},
     {MAP("volumes", volume, NAMED | NULLS), HONORED(NULL, "PersistentVolumeClaims")},
     {.name = NULL},
 };

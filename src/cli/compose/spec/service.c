@@ -4,7 +4,6 @@
 /* clang-format off */
 #define NO_SUCH_LIMIT "pods have no such limit"
 #define ONLY_WINDOWS  "it applies only to Windows"
-#define NO_ADDRESS    "the node chooses the addresses of a pod; use the service's name"
 #define ONE_INTERFACE "a pod has one network interface"
 #define OWNED_BY_ROOT "the file belongs to root; use `mode` to grant access"
 #define LIKE_MAIN     "a hook runs with the settings of its container"
@@ -124,7 +123,7 @@ static const struct spec_field health[] = {
 
 static const struct spec_field logging[] = {
     {IS("driver", TEXT, 0)},
-    {IS("options", PAIRS, MAP_ONLY)},
+    {IS("options", PAIRS, MAP_ONLY), HARMLESS("each node limits the size of its logs")},
     {.name = NULL},
 };
 
@@ -137,13 +136,13 @@ static const struct spec_field model[] = {
 static const struct spec_field attachment[] = {
     {DISTINCT("aliases", LIST), HONORED(NULL, "Services, which the whole namespace can resolve")},
     {IS("driver_opts", PAIRS, MAP_ONLY), WARNED(ONE_INTERFACE)},
-    {IS("gw_priority", INTEGER, 0), WARNED(ONE_INTERFACE)},
+    {IS("gw_priority", INTEGER, 0), HARMLESS(ONE_INTERFACE)},
     {IS("interface_name", TEXT, 0), WARNED(ONE_INTERFACE)},
     {IS("ipv4_address", TEXT, 0), WARNED(NO_ADDRESS)},
     {IS("ipv6_address", TEXT, 0), WARNED(NO_ADDRESS)},
     {DISTINCT("link_local_ips", LIST), WARNED(NO_ADDRESS)},
     {IS("mac_address", TEXT, 0), WARNED(NO_ADDRESS)},
-    {IS("priority", INTEGER, 0), WARNED(ONE_INTERFACE)},
+    {IS("priority", INTEGER, 0), HARMLESS(ONE_INTERFACE)},
     {.name = NULL},
 };
 
@@ -175,7 +174,7 @@ static const struct spec_field bind_options[] = {
     {IS("propagation", TEXT, 0), HONORED(NULL, "`mountPropagation`")},
     {IS("recursive", TEXT, 0), .choices = "enabled|disabled|writable|readonly",
      WARNED("mounts below the source are included, and keep their own mode")},
-    {IS("selinux", TEXT, 0), .choices = "z|Z", WARNED("SELinux labels are not set")},
+    {IS("selinux", TEXT, 0), .choices = "z|Z", HARMLESS("SELinux labels are not set")},
     {.name = NULL},
 };
 
@@ -191,7 +190,7 @@ static const struct spec_field tmpfs_options[] = {
 };
 
 static const struct spec_field volume_options[] = {
-    {IS("labels", PAIRS, 0), WARNED("set them in the top-level `volumes` section")},
+    {IS("labels", PAIRS, 0), HARMLESS("set them in the top-level `volumes` section")},
     {IS("nocopy", BOOLEAN, 0)},
     {IS("subpath", TEXT, 0)},
     {.name = NULL},
@@ -199,7 +198,7 @@ static const struct spec_field volume_options[] = {
 
 static const struct spec_field mount[] = {
     {MAP("bind", bind_options, 0)},
-    {IS("consistency", TEXT, 0), WARNED("it applies only to Docker Desktop")},
+    {IS("consistency", TEXT, 0), HARMLESS("it applies only to Docker Desktop")},
     {MAP("image", image_options, 0)},
     {IS("read_only", BOOLEAN, 0)},
     {IS("source", TEXT, 0)},
@@ -229,32 +228,32 @@ static const struct spec_field extension[] = {
 
 const struct spec_field spec_service[] = {
     {IS("annotations", PAIRS, 0), HONORED(service_labels, "annotations of the pods")},
-    {IS("attach", BOOLEAN, ZERO), WARNED("use `shoal logs` to follow a service")},
+    {IS("attach", BOOLEAN, ZERO), HARMLESS("use `shoal logs` to follow a service")},
     {MAP("blkio_config", block_io, 0), WARNED(NO_SUCH_LIMIT)},
     {MAP("build", spec_build, 0), .short_key = "context",
      HONORED(service_build, "`shoal up` builds the image")},
     {DISTINCT("cap_add", LIST), HONORED(container_capabilities, NULL)},
     {DISTINCT("cap_drop", LIST), HONORED(container_capabilities, NULL)},
     {IS("cgroup", TEXT, 0), .choices = "host|private", WARNED("each pod has its own cgroup")},
-    {IS("cgroup_parent", TEXT, 0), WARNED("each pod has its own cgroup")},
+    {IS("cgroup_parent", TEXT, 0), HARMLESS("each pod has its own cgroup")},
     {IS("command", COMMAND, WORDS)},
     {MAP("configs", file_reference, LIST), .short_key = "source", .identify = identify_config,
      HONORED(copies_shared, NULL)},
     {IS("container_name", TEXT, 0), HONORED(NULL, "a Service of that name")},
-    {IS("cpu_count", INTEGER, 0), WARNED(ONLY_WINDOWS "; use `cpus`")},
-    {IS("cpu_percent", NUMBER, 0), WARNED(ONLY_WINDOWS "; use `cpus`")},
+    {IS("cpu_count", INTEGER, 0), HARMLESS(ONLY_WINDOWS "; use `cpus`")},
+    {IS("cpu_percent", NUMBER, 0), HARMLESS(ONLY_WINDOWS "; use `cpus`")},
     {IS("cpu_period", INTEGER, 0)},
     {IS("cpu_quota", INTEGER, 0), HONORED(deploy_cpu_quota, "a CPU limit")},
     {IS("cpu_rt_period", INTEGER, 0), WARNED(NO_SUCH_LIMIT)},
     {IS("cpu_rt_runtime", INTEGER, 0), WARNED(NO_SUCH_LIMIT)},
-    {IS("cpu_shares", INTEGER, 0), WARNED("use `deploy.resources.reservations.cpus`")},
+    {IS("cpu_shares", INTEGER, 0), HARMLESS("use `deploy.resources.reservations.cpus`")},
     {IS("cpus", NUMBER, 0), HONORED(deploy_cpu_limit, "a CPU limit")},
     {IS("cpuset", TEXT, 0), WARNED(NO_SUCH_LIMIT)},
-    {MAP("credential_spec", credentials, 0), WARNED(ONLY_WINDOWS)},
+    {MAP("credential_spec", credentials, 0), HARMLESS(ONLY_WINDOWS)},
     {MAP("depends_on", dependency, NAMES), .expand = expand_dependency,
      HONORED(service_dependencies, "`shoal up` waits for the conditions")},
     {MAP("deploy", spec_deploy, NULLABLE)},
-    {MAP("develop", develop, NULLABLE), WARNED("files are not watched; run `shoal up` again")},
+    {MAP("develop", develop, NULLABLE), HARMLESS("files are not watched; run `shoal up` again")},
     {IS("device_cgroup_rules", TEXT, SET), WARNED("a container can open the devices it requests")},
     {MAP("devices", device, LIST), .expand = expand_device, .identify = identify_target,
      WARNED("declare the device on its node, and request it in the manifest")},
@@ -280,21 +279,22 @@ const struct spec_field spec_service[] = {
     {IS("image", TEXT, 0)},
     {IS("init", BOOLEAN, ZERO), HONORED(pod_init, "`shareProcessNamespace`")},
     {IS("ipc", TEXT, 0), HONORED(pod_namespace, "cannot be shared with another service")},
-    {IS("isolation", TEXT, 0), WARNED(ONLY_WINDOWS)},
+    {IS("isolation", TEXT, 0), HARMLESS(ONLY_WINDOWS)},
     {IS("label_file", TEXT, SINGLE)},
     {IS("labels", PAIRS, 0), HONORED(service_labels, "annotations of the pods")},
     {DISTINCT("links", LIST), HONORED(NULL, "a dependency, and a Service for the alias")},
-    {MAP("logging", logging, SPEC_DRIVER), WARNED("nodes keep the logs; see `shoal logs`")},
+    {MAP("logging", logging, SPEC_DRIVER),
+     HONORED(container_logging, "nodes keep the logs; a driver that sends them away causes a note")},
     {IS("mac_address", TEXT, 0), WARNED(NO_ADDRESS)},
     {IS("mem_limit", BYTES, 0), HONORED(deploy_memory_limit, NULL)},
     {IS("mem_reservation", BYTES, 0), HONORED(deploy_memory_request, NULL)},
-    {IS("mem_swappiness", BYTES, 0), WARNED(NO_SUCH_LIMIT)},
-    {IS("memswap_limit", BYTES, 0), WARNED(NO_SUCH_LIMIT)},
+    {IS("mem_swappiness", BYTES, 0), HARMLESS(NO_SUCH_LIMIT)},
+    {IS("memswap_limit", BYTES, 0), HARMLESS(NO_SUCH_LIMIT)},
     {MAP("models", model, NAMES | NULLS), REJECTED("run the model server as a service")},
     {IS("network_mode", TEXT, 0), HONORED(pod_namespace, "cannot be shared with another service")},
     {MAP("networks", attachment, NAMES | NULLS), HONORED(NULL, "NetworkPolicies")},
     {IS("oom_kill_disable", BOOLEAN, 0), WARNED("the OOM killer protects the node")},
-    {IS("oom_score_adj", INTEGER, 0), WARNED("the score follows from the memory reservation")},
+    {IS("oom_score_adj", INTEGER, 0), HARMLESS("the score follows from the memory reservation")},
     {IS("pid", TEXT, NULLABLE), HONORED(pod_namespace, "cannot be shared with another service")},
     {IS("pids_limit", INTEGER, 0), WARNED("each node sets the process limit for its pods")},
     {IS("platform", TEXT, 0), HONORED(pod_platform, "a node selector")},
@@ -308,7 +308,7 @@ const struct spec_field spec_service[] = {
     {DISTINCT("profiles", LIST)},
     {MAP("provider", provider, 0), REJECTED("providers require Docker")},
     {IS("pull_policy", TEXT, 0), HONORED(container_pull_policy, "a period means `always`")},
-    {IS("pull_refresh_after", TEXT, 0), WARNED("images are not refreshed on a schedule")},
+    {IS("pull_refresh_after", TEXT, 0), HARMLESS("images are not refreshed on a schedule")},
     {IS("read_only", BOOLEAN, 0), HONORED(container_read_only, NULL)},
     {IS("restart", TEXT, 0), HONORED(NULL, "decides between a Deployment and a Job")},
     {IS("runtime", TEXT, 0), HONORED(deploy_runtime, "`nvidia` is one GPU; others cause a note")},
@@ -328,7 +328,7 @@ const struct spec_field spec_service[] = {
     {IS("ulimits", INTEGER, NAMED | REPLACE), .fields = spec_ulimit, WARNED(NO_SUCH_LIMIT)},
     {IS("use_api_socket", BOOLEAN, 0), REJECTED("nodes do not run Docker")},
     {IS("user", TEXT, 0), HONORED(container_user, "names become the annotation `shoal.dev/user`")},
-    {IS("userns_mode", TEXT, 0), WARNED("pods use the user namespace of the host")},
+    {IS("userns_mode", TEXT, 0), HARMLESS("pods use the user namespace of the host")},
     {IS("uts", TEXT, 0), WARNED("each pod has its own host name")},
     {MAP("volumes", mount, LIST), .expand = expand_volume, .identify = identify_target,
      HONORED(volumes_mount, NULL)},

@@ -44,7 +44,8 @@ enum spec_flag {
 enum spec_support {
     SPEC_INHERITED, /* The same as the enclosing field. */
     SPEC_HONORED,
-    SPEC_WARNED, /* The field has no effect, and causes a note. */
+    SPEC_WARNED,   /* The field has no effect, and causes a note. */
+    SPEC_HARMLESS, /* Likewise, but the services do not notice, so the note is a detail. */
     SPEC_REJECTED,
 };
 

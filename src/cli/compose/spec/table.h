@@ -28,6 +28,7 @@ enum {
 #define DISTINCT(name_, flags_)  IS(name_, TEXT, flags_), .identify = identify_text
 #define HONORED(convert_, note_) .support = SPEC_HONORED, .convert = (convert_), .note = (note_)
 #define WARNED(note_)            .support = SPEC_WARNED, .note = (note_)
+#define HARMLESS(note_)          .support = SPEC_HARMLESS, .note = (note_)
 #define REJECTED(note_)          .support = SPEC_REJECTED, .note = (note_)
 
 extern const struct spec_field spec_service[], spec_build[], spec_deploy[], spec_device_request[],

@@ -2,7 +2,7 @@
  *
  * Loading yields the project model, which is what `docker compose config` prints. Converting turns
  * each service into a Deployment, DaemonSet or Job, plus the objects that it needs. Both stages
- * read files, and print their errors and notes as "FILE:LINE:COLUMN: FIELD: MESSAGE".
+ * read files, print their errors as "FILE:LINE:COLUMN: FIELD: MESSAGE", and collect notes.
  *
  * The project owns every string and JSON value that is reachable from it. */
 #ifndef SHOAL_COMPOSE_PROJECT_H
@@ -103,7 +103,7 @@ struct compose_project {
     struct compose_source *source; /* Private. */
 };
 
-/* Returns a new project, or NULL after printing the errors. */
+/* Returns a new project, or NULL after printing the errors and notes. */
 struct compose_project *compose_project_load(const struct compose_options *options);
 void compose_project_free(struct compose_project *project); /* Accepts NULL. */
 /* Prints the model as JSON, with "$" escaped so that it is a valid Compose file. */
@@ -112,6 +112,8 @@ void compose_project_print_model(const struct compose_project *project, FILE *ou
 /* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
  * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */
 int compose_project_convert(struct compose_project *project);
+/* Prints each kind of note that changes behavior once, or all notes with `is_verbose`. */
+void compose_project_print_notes(const struct compose_project *project, bool is_verbose);
 /* Returns true if `service` is `builder`, or uses its image without building it. */
 bool compose_service_runs_image_of(const struct compose_service *service,
                                    const struct compose_service *builder);
