@@ -523,7 +523,7 @@ bool runtime_uses_path(struct runtime *runtime, const char *host_path)
 {
     struct managed_pod *pod;
     RB_FOREACH (pod, pod_tree, &runtime->pods)
-        if (mounts(pod, host_path))
+        if (pod->stage != POD_REST && mounts(pod, host_path))
             return true;
     return false;
 }

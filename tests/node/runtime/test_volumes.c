@@ -496,6 +496,23 @@ START_TEST(a_volume_with_data_is_not_seeded)
 }
 END_TEST
 
+static bool volume_is_unused(struct rig *own, void *user)
+{
+    (void)user;
+    return !runtime_uses_path(own->runtime, volume_dir);
+}
+
+START_TEST(a_finished_pod_does_not_use_its_volume)
+{
+    create_volume();
+    start_seeded(1, "/data", false, "until test -e /data/stop; do sleep 0.1; done");
+    rig_wait_running(&rig, 1);
+    ck_assert(!volume_is_unused(&rig, NULL));
+    write_file(volume_dir, "stop", "", 0644);
+    rig_wait(&rig, volume_is_unused, NULL, "the volume is released");
+}
+END_TEST
+
 START_TEST(a_committed_seed_is_finished_and_replaces_nothing)
 {
     create_volume();
@@ -553,6 +570,7 @@ static Suite *suite(void)
     tcase_add_test(c, the_console_is_not_propagated_to_the_host);
     tcase_add_loop_test(c, an_empty_volume_gets_the_files_of_the_image, 0, 2);
     tcase_add_test(c, a_volume_with_data_is_not_seeded);
+    tcase_add_test(c, a_finished_pod_does_not_use_its_volume);
     tcase_add_test(c, a_committed_seed_is_finished_and_replaces_nothing);
     tcase_add_test(c, a_link_in_the_image_does_not_lead_to_the_host);
     tcase_add_test(c, pods_that_share_a_volume_see_one_seed);

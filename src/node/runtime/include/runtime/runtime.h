@@ -164,7 +164,7 @@ int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *e
 
 /* Returns the number of pods, including adopted ones. */
 size_t runtime_pods_count(const struct runtime *runtime);
-/* Returns true if any pod uses `host_path` as a volume. O(pods). */
+/* Returns true if a pod that has not finished uses `host_path` as a volume. O(pods). */
 bool runtime_uses_path(struct runtime *runtime, const char *host_path);
 /* Moves the directory `name` in `dir_fd` to the trash, which is emptied in the background. Returns
  * false if it cannot be moved, for example because it is on another file system. */
