@@ -8,6 +8,10 @@
 
 /* Reservations of volumes, and default StorageClasses (docs/adr/0193). */
 #define CORE_FEATURE_STORAGE_CLASSES 13
+/* Groups of PVCs, and their selected nodes (docs/adr/0223). */
+#define CORE_FEATURE_VOLUME_GROUPS 13
+/* Files that are copied into a volume (docs/adr/0224). */
+#define CORE_FEATURE_COPIED_FILES 13
 /* Leases are extended in the voters' memory (proto/registers.md 5.5). */
 #define CORE_FEATURE_LEASE_EXTENSIONS 13
 /* Every node reports the connections to Services that scale to zero (docs/adr/0203). */

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "model/pod/compose_settings.h"
+#include "model/pod/seed_volumes.h"
+#include "podspec/config_files.h"
 
 #define HEALTH_INTERVAL_MS 30000 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_MS  30000
@@ -36,6 +38,43 @@ static struct runtime_probe probe_of(const struct image_health_check *check)
                                   .failure_threshold = setting_of(failing_ms / period_ms + 1, 1)};
 }
 
+/* Returns the directory with the files of a ConfigMap or Secret volume, or NULL for other names. */
+static const char *files_dir_of(struct podspec *podspec, const char *name)
+{
+    buf_auto_t path = BUF_INIT;
+    for (size_t i = 0; i < podspec->spec.volumes_count; i++) {
+        if (podspec->spec.volumes[i].kind != MODEL_VOLUME_FILES ||
+            strcmp(podspec->spec.volumes[i].name, name) != 0)
+            continue;
+        buf_printf(&path, "%s/" CONFIG_FILES_DATA_LINK, podspec->pod.volumes[i].host_path);
+        return (const char *)arena_copy(&podspec->arena, path.data, path.size_bytes).data;
+    }
+    return NULL;
+}
+
+/* The node writes as root, so the target must be a PVC that the pod could mount as writable. */
+static void request_copies(struct podspec *podspec, struct runtime_container *container)
+{
+    const char *text = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_COPY_FILES);
+    json_auto_t *sources = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    const struct model_container *spec = &podspec->spec.containers[0];
+    if (sources == NULL)
+        return;
+    struct runtime_mount *mounts =
+        arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
+    for (size_t i = 0; i < spec->mounts_count; i++) {
+        const struct model_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
+        const char *source = json_string_value(json_object_get(sources, spec->mounts[i].path));
+        mounts[i] = container->mounts[i];
+        if (source == NULL || volume->read_only ||
+            !podspec->pod.volumes[spec->mounts[i].volume].persistent)
+            continue;
+        mounts[i].files_dir = files_dir_of(podspec, source);
+        mounts[i].gets_files = mounts[i].files_dir != NULL || source[0] == '\0';
+    }
+    container->mounts = mounts;
+}
+
 void compose_settings_apply(struct podspec *podspec)
 {
     const char *checks =
@@ -46,6 +85,7 @@ void compose_settings_apply(struct podspec *podspec)
     if (checks != NULL && strcmp(checks, "true") == 0 && check->command.count > 0 &&
         container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
         container->readiness_probe = probe_of(check);
+    request_copies(podspec, container);
 }
 
 static size_t trimmed_length(const char *path)

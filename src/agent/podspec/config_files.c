@@ -15,7 +15,6 @@
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 
-#define DATA_LINK     "..data"
 #define DATA_LINK_NEW "..data.new"
 /* Name of a directory of files, built from the hash of those files. */
 #define GENERATION "..%016" PRIx64
@@ -150,7 +149,7 @@ static void link_names(int volume_fd, const char *generation)
         *before = old_fd >= 0 ? fdopendir(old_fd) : NULL;
     while (now != NULL && (entry = readdir(now)) != NULL) {
         buf_auto_t target = BUF_INIT;
-        buf_printf(&target, DATA_LINK "/%s", entry->d_name);
+        buf_printf(&target, CONFIG_FILES_DATA_LINK "/%s", entry->d_name);
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             (void)!symlinkat(buf_text(&target), volume_fd, entry->d_name);
     }
@@ -158,7 +157,8 @@ static void link_names(int volume_fd, const char *generation)
         struct stat status;
         bool own = strncmp(entry->d_name, "..", 2) == 0 || strcmp(entry->d_name, ".") == 0;
         if (own && strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-            strcmp(entry->d_name, DATA_LINK) != 0 && strcmp(entry->d_name, generation) != 0)
+            strcmp(entry->d_name, CONFIG_FILES_DATA_LINK) != 0 &&
+            strcmp(entry->d_name, generation) != 0)
             (void)dirtree_remove(volume_fd, entry->d_name);
         else if (!own && fstatat(volume_fd, entry->d_name, &status, 0) < 0)
             (void)unlinkat(volume_fd, entry->d_name, 0);
@@ -178,7 +178,7 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
     if (model_config_each_file(volume, pod, facts, add_to_hash, &hash, error) < 0)
         return -1;
     (void)snprintf(generation, sizeof(generation), GENERATION, hash);
-    ssize_t length = readlinkat(volume_fd, DATA_LINK, current, sizeof(current) - 1);
+    ssize_t length = readlinkat(volume_fd, CONFIG_FILES_DATA_LINK, current, sizeof(current) - 1);
     if (length > 0 && strncmp(current, generation, sizeof(current)) == 0)
         return 0;
     (void)dirtree_remove(volume_fd, generation); /* Remove any partial directory left by a crash. */
@@ -191,7 +191,7 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
         return -1;
     (void)unlinkat(volume_fd, DATA_LINK_NEW, 0);
     if (symlinkat(generation, volume_fd, DATA_LINK_NEW) < 0 ||
-        renameat(volume_fd, DATA_LINK_NEW, volume_fd, DATA_LINK) < 0)
+        renameat(volume_fd, DATA_LINK_NEW, volume_fd, CONFIG_FILES_DATA_LINK) < 0)
         return error_set_errno(error, errno, "volume %s", volume->name);
     link_names(volume_fd, generation);
     return 0;

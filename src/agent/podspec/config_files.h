@@ -4,6 +4,9 @@
 
 #include "model/pod/config_refs.h"
 
+/* In a volume's directory, the link to the directory with its current files. */
+#define CONFIG_FILES_DATA_LINK "..data"
+
 /* Limits for all of a pod's config volumes together. A small ConfigMap that is mounted many times
  * could otherwise become millions of files. */
 #define CONFIG_FILES_ENTRIES_MAX 4096

@@ -12,9 +12,11 @@
 #include "model/admission/pod_security.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
 #include "model/encoding/json_slice.h"
 #include "model/pod/admitted.h"
 #include "model/pod/huge_pages.h"
+#include "model/pod/seed_volumes.h"
 #include "shared_volume_warning.h"
 #include "shoal/features.h"
 #include "strategies/strategies.h"
@@ -323,6 +325,23 @@ static bool huge_pages_allow(struct api_request *request, const struct model_kin
     return false;
 }
 
+static bool copies_files(struct bytes body)
+{
+    return model_json_contains(body, "\"" MODEL_ANNOTATION_COPY_FILES "\":", 6);
+}
+
+/* An older agent would start the pod without the files. */
+static bool copied_files_allow(struct api_request *request, const char *key, struct bytes body)
+{
+    if (core_all_support(request->api->host.core, CORE_FEATURE_COPIED_FILES) ||
+        !copies_files(body) || copies_files(object_body(request->api, key)))
+        return true;
+    respond_error(request, ERROR_UNSUPPORTED,
+                  "copying files into a volume needs a newer agent on every node; finish the "
+                  "upgrade first");
+    return false;
+}
+
 bool admission_allows_usage(struct api_request *request, const char *key,
                             const struct model_object *object)
 {
@@ -338,8 +357,9 @@ bool admission_allows_usage(struct api_request *request, const char *key,
         return jobs_are_allowed(request, key, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!nodes_support(request, key, after) || !admission_allows_privileges(request, object) ||
-        !runtime_class_allows(request, object) || !hash_is_unique(request, info, key, after))
+    if (!nodes_support(request, key, after) || !copied_files_allow(request, key, after) ||
+        !admission_allows_privileges(request, object) || !runtime_class_allows(request, object) ||
+        !hash_is_unique(request, info, key, after))
         return false;
     const struct model_pod_security warned =
         model_pod_security_of(namespace_body(api, object->key.namespace_name), "warn");

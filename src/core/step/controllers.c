@@ -62,6 +62,11 @@ static bool all_know_attempts(void *context)
     return core_all_support(context, CORE_FEATURE_GANG_ATTEMPTS);
 }
 
+static bool all_know_groups(void *context)
+{
+    return core_all_support(context, CORE_FEATURE_VOLUME_GROUPS);
+}
+
 struct control_view control_view_of(struct core *core)
 {
     const uint32_t congestion =
@@ -92,6 +97,7 @@ struct control_view control_view_of(struct core *core)
         .has_clients = has_clients,
         .all_know_classes = all_know_classes,
         .all_know_attempts = all_know_attempts,
+        .all_know_groups = all_know_groups,
         .context = core,
     };
 }

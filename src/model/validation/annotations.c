@@ -19,6 +19,7 @@
 #include "model/object/canary.h"
 #include "model/object/revision.h"
 #include "model/object/volume.h"
+#include "model/object/volume_group.h"
 #include "model/object/volume_policy.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
@@ -170,6 +171,28 @@ static bool is_hook_timeout(const char *text)
     return is_hook_setting(MODEL_HOOK_TIMEOUT, text);
 }
 
+static bool is_volume_group(const char *text)
+{
+    size_t count = 0;
+    for (const char *name = text;; name++) {
+        size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+        name += length;
+        if (length == 0 || length > MODEL_NAME_CHARS_MAX || ++count > MODEL_VOLUME_GROUP_NAMES_MAX)
+            return false;
+        if (*name != ',')
+            return *name == '\0';
+    }
+}
+
+static bool is_copied_files(const char *text)
+{
+    json_auto_t *sources = json_loads(text, 0, NULL);
+    JSON_OBJECT_FOREACH (path, volume, sources)
+        if (path[0] != '/' || !json_is_string(volume))
+            return false;
+    return json_is_object(sources);
+}
+
 static bool is_snapshot_id(const char *text)
 {
     return strlen(text) == MODEL_SNAPSHOT_ID_CHARS &&
@@ -213,6 +236,10 @@ static const struct known table[] = {
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
                  "25:30m, 100\""},
     {.name = MODEL_ANNOTATION_SEED_VOLUMES},
+    {MODEL_ANNOTATION_COPY_FILES, .fits = is_copied_files,
+     .expected = "JSON that maps mount paths to volumes, such as {\"/conf\": \"files\"}"},
+    {MODEL_ANNOTATION_VOLUME_GROUP, .fits = is_volume_group,
+     .expected = "the names of at most 64 PVCs, separated by commas"},
     {MODEL_ANNOTATION_USER, .fits = is_user, .expected = "CONTAINER=USER or CONTAINER=USER:GROUP"},
     {MODEL_HOOK_PRE, COMMAND},
     {MODEL_HOOK_POST, COMMAND},

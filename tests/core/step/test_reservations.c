@@ -12,6 +12,7 @@
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
 #include "shoal/features.h"
+#include "shoal/volume_moves.h"
 
 #define PEERS 3
 
@@ -416,6 +417,126 @@ START_TEST(a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes)
 }
 END_TEST
 
+/* ---- Groups of PVCs */
+
+#define GROUP "'shoal.dev/volume-group':'a,b,c,d,e,f'"
+
+static void put_member(char letter, const char *annotations)
+{
+    const char name[] = {letter, '\0'};
+    put(key_of("persistentvolumeclaims/default", name),
+        "{'apiVersion':'v1','kind':'PersistentVolumeClaim','metadata':{'name':'%s','namespace':"
+        "'default','annotations':{%s}},'spec':{" ONCE
+        "'resources':{'requests':{'storage':'1Gi'}}}}",
+        name, annotations);
+}
+
+/* Starts a pod that mounts only that PVC. */
+static void put_user(char letter, const char *fields)
+{
+    const char name[] = {letter, '\0'};
+    put(key_of("deployments.apps/default", name),
+        "{'apiVersion':'apps/"
+        "v1','kind':'Deployment','metadata':{'name':'%s','namespace':'default'},"
+        "'spec':{'selector':{'matchLabels':{'app':'%s'}},'template':{'metadata':{'labels':{'app':"
+        "'%s'}},'spec':{%s'containers':[{'image':'w','name':'main'}],'volumes':[{'name':'v',"
+        "'persistentVolumeClaim':{'claimName':'%s'}}]}}}}",
+        name, name, name, fields, name);
+}
+
+/* Creates the PVCs from `first` to "f", and starts all their pods at once. They prefer different
+ * nodes. */
+static void run_members(char first, const char *annotations)
+{
+    for (char letter = first; letter <= 'f'; letter++)
+        put_member(letter, annotations);
+    cluster_run(&c, 500);
+    for (char letter = first; letter <= 'f'; letter++) {
+        char fields[256];
+        (void)snprintf(
+            fields, sizeof(fields),
+            "'affinity':{'nodeAffinity':{'preferredDuringSchedulingIgnoredDuringExecution'"
+            ":[{'weight':100,'preference':{'matchExpressions':[{'key':" HOSTNAME
+            ",'operator':'In','values':['p%d']}]}}]}},",
+            letter % PEERS);
+        put_user(letter, fields);
+    }
+    cluster_run(&c, 8000);
+}
+
+static uint64_t running_count(void)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < PEERS; i++)
+        count += c.peers[i].pods_started - c.peers[i].pods_stopped;
+    return count;
+}
+
+START_TEST(pods_that_start_at_once_put_a_group_on_one_node)
+{
+    const bool has_older_member = _i == 1;
+    if (has_older_member)
+        add_older_member();
+    run_members('a', GROUP);
+    ck_assert_uint_eq(running_count(), 6);
+    ck_assert((__builtin_popcount(peers_with_pods()) > 1) == has_older_member);
+}
+END_TEST
+
+START_TEST(new_volumes_join_the_one_that_has_data)
+{
+    char fields[80];
+    (void)snprintf(fields, sizeof(fields), "'nodeSelector':{" HOSTNAME ":'p%d'},", _i);
+    put_member('z', "");
+    cluster_run(&c, 500);
+    put_user('z', fields);
+    cluster_run(&c, 3000);
+    run_members('a', "'shoal.dev/volume-group':'a,b,c,d,e,f,z'");
+    ck_assert_uint_eq(running_count(), 7);
+    ck_assert_uint_eq(peers_with_pods(), 1U << _i);
+}
+END_TEST
+
+START_TEST(a_group_waits_for_its_first_claim_and_follows_its_selected_node)
+{
+    char annotations[160];
+    run_members('b', GROUP);
+    ck_assert_uint_eq(running_count(), 0);
+    (void)snprintf(annotations, sizeof(annotations),
+                   GROUP ",'volume.kubernetes.io/selected-node':'p%d'", _i);
+    put_member('a', annotations);
+    cluster_run(&c, 25000); /* The node declines an offer that arrives before the PVC. */
+    ck_assert_uint_eq(running_count(), 5);
+    ck_assert_uint_eq(peers_with_pods(), 1U << _i);
+}
+END_TEST
+
+START_TEST(a_selected_node_that_does_not_exist_is_ignored)
+{
+    run_members('f', "'volume.kubernetes.io/selected-node':'elsewhere'");
+    ck_assert_uint_eq(running_count(), 1);
+}
+END_TEST
+
+static void note_companion(void *context, const char *pvc_key)
+{
+    *(unsigned *)context |= 1U << (pvc_key[strlen(pvc_key) - 1] - 'a');
+}
+
+START_TEST(only_claims_that_list_each_other_move_together)
+{
+    unsigned companions = 0;
+    buf_auto_t why = BUF_INIT;
+    run_members('a', GROUP);
+    put_member('f', "");
+    cluster_run(&c, 500);
+    const uint64_t target = c.peers[peers_with_pods() == 1 ? 1 : 0].node;
+    ck_assert(core_pvc_can_move(c.peers[0].core, "persistentvolumeclaims/default/b", target,
+                                note_companion, &companions, &why));
+    ck_assert_uint_eq(companions, 0x1d);
+}
+END_TEST
+
 #define COUNT(array) (int)(sizeof(array) / sizeof((array)[0]))
 
 int main(void)
@@ -438,6 +559,12 @@ int main(void)
     tcase_add_loop_test(tcase, a_shared_directory_is_used_on_all_of_its_nodes, 0, COUNT(mounts));
     tcase_add_test(tcase, a_pod_needs_a_node_that_has_all_of_its_shared_directories);
     tcase_add_loop_test(tcase, a_node_under_disk_pressure_takes_only_the_pods_of_its_volumes, 0, 2);
+    tcase_add_loop_test(tcase, pods_that_start_at_once_put_a_group_on_one_node, 0, 2);
+    tcase_add_loop_test(tcase, new_volumes_join_the_one_that_has_data, 0, PEERS);
+    tcase_add_loop_test(tcase, a_group_waits_for_its_first_claim_and_follows_its_selected_node, 0,
+                        PEERS);
+    tcase_add_test(tcase, a_selected_node_that_does_not_exist_is_ignored);
+    tcase_add_test(tcase, only_claims_that_list_each_other_move_together);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -1,4 +1,4 @@
-/* Tests image volumes, remote volumes, mount propagation and seeding. */
+/* Tests image volumes, remote volumes, mount propagation, seeding and copied files. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -549,6 +549,109 @@ START_TEST(pods_that_share_a_volume_see_one_seed)
 }
 END_TEST
 
+/* ---- Copied files */
+
+/* Writes one version of the files: "PATH=TEXT" items, separated by spaces. Returns its directory.
+ */
+static const char *files_of(const char *items)
+{
+    static char directory[256];
+    static unsigned count;
+    char path[64], text[64];
+    snprintf(directory, sizeof(directory), "%s/files-%u", rig.dir, ++count);
+    for (int length; sscanf(items, " %63[^=]=%63s%n", path, text, &length) == 2; items += length)
+        write_file(directory, path, text, 0644);
+    return access(directory, F_OK) == 0 ? directory : NULL;
+}
+
+struct copy_step {
+    const char *container, *user, *sub_path, *files;
+    const char *script; /* Runs in the mounted directory, and must succeed. */
+};
+
+#define IS(path, text) "test \"$(cat " path ")\" = " text " && "
+#define RESCUED(text)  "grep -qx " text " .shoal-files/replaced/* && "
+
+static const struct copy_step copy_histories[][4] = {
+    /* Only changes of the files arrive. */
+    {{"a", "", NULL, "kept=1 edited=1 eaten=1 d/gone=1 new=1",
+      "sed -i s/1/mine/ kept && rm eaten && echo data >own && "},
+     {"a", "", NULL, "kept=1 edited=2 eaten=1 d=2 new/x=2",
+      IS("kept", "mine") IS("edited", "2") IS("own", "data") IS("d", "2")
+          IS("new/x", "2") "test ! -e eaten -a ! -e .shoal-files/replaced && "},
+     {"a", "", NULL, "", RESCUED("mine") IS("own", "data") "test $(ls) = own && "}},
+    /* What a container has written is never destroyed. */
+    {{"a", "", NULL, "f=1", "echo mine >f && echo also >g && : >empty && "},
+     {"a", "", NULL, "f=2 g=2 empty=2",
+      IS("f", "2") IS("g", "2") IS("empty", "2") RESCUED("mine") RESCUED("also")}},
+    /* Neither an old pod nor a new service undoes anything, but a rollback does. */
+    {{"a", "", NULL, "f=1", ""},
+     {"b", "", NULL, "f=2", IS("f", "2")},
+     {"a", "", NULL, "f=1", IS("f", "2")},
+     {"b", "", NULL, "f=1", IS("f", "1")}},
+    {{"a", "", NULL, "f=1", "echo mine >f && "}, {"b", "", NULL, "f=1", IS("f", "mine")}},
+    /* A subdirectory leaves the rest alone. */
+    {{"a", "", NULL, "f=1 sub/g=1 subway=1", ""},
+     {"b", "", "sub", "h=2", IS("h", "2") "test ! -e g && "},
+     {"a", "", NULL, "f=1 sub/g=1 subway=1", IS("f", "1") IS("subway", "1")}},
+    /* A directory without files stays empty. */
+    {{"a", "", NULL, "", "test -z \"$(ls -A)\" && "}},
+    /* The files belong to the user, also if root has started first. */
+    {{"a", "worker", NULL, "d/f=1", "echo 2 >>d/f && chown -R 77:78 d .shoal-files && "}},
+    {{"a", "", NULL, "d/f=1", ""}, {"b", "worker", NULL, "d/f=1", "echo 2 >>d/f && rm d/f && "}},
+    /* Links and a forged index lead nowhere outside the volume. */
+    {{"a", "", NULL, "d/f=1 g=1",
+      "rm -r d g && mkdir outside && ln -s ../outside d && ln -s ../outside/victim g && echo "
+      "'{\"versions\":{},\"files\":{\"../../outside/victim\":1,\"..\":1,\"\":1}}' "
+      ">.shoal-files/index && "},
+     {"a", "", NULL, "d/victim=2 g=2", IS("outside/victim", "2") IS("g", "2")}},
+};
+
+static void run_copy_step(unsigned number, const struct copy_step *step)
+{
+    struct rig_spec spec;
+    char script[1024];
+    const char *const image[] = {top, rig.layers[0]};
+    const struct runtime_mount mount = {.volume = "data",
+                                        .target = "/work",
+                                        .sub_path = step->sub_path,
+                                        .gets_files = true,
+                                        .files_dir = files_of(step->files)};
+    const struct runtime_volume volume = {.name = "data",
+                                          .kind = RUNTIME_VOLUME_HOST_PATH,
+                                          .host_path = volume_dir,
+                                          .persistent = true};
+    snprintf(script, sizeof(script), "cd /work && %strue", step->script);
+    rig_script(&rig, &spec, number, script);
+    spec.pod.volumes = &volume;
+    spec.pod.volumes_count = 1;
+    spec.containers[0].name = step->container;
+    spec.containers[0].user = step->user;
+    spec.containers[0].layers = image;
+    spec.containers[0].layers_count = 2;
+    spec.containers[0].mounts = &mount;
+    spec.containers[0].mounts_count = 1;
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, number);
+    const struct runtime_termination *end = &rig_pod(&rig, number)->containers[0].last;
+    ck_assert_msg(end->exit_code == 0, "step %u: %s %s", number, script, end->message);
+}
+
+START_TEST(a_volume_follows_the_changes_of_its_files)
+{
+    char path[300], text[16];
+    create_volume();
+    ck_assert_int_eq(chmod(volume_dir, 0777), 0);
+    write_file(top, "etc/passwd", "worker:x:77:78::/:/bin/sh\n", 0644);
+    write_file(rig.dir, "outside/victim", "safe", 0644);
+    for (unsigned i = 0; i < 4 && copy_histories[_i][i].container != NULL; i++)
+        run_copy_step(i + 1, &copy_histories[_i][i]);
+    snprintf(path, sizeof(path), "%s/outside/victim", rig.dir);
+    (void)file_read_string(AT_FDCWD, path, text, sizeof(text));
+    ck_assert_str_eq(text, "safe");
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/volumes");
@@ -574,6 +677,8 @@ static Suite *suite(void)
     tcase_add_test(c, a_committed_seed_is_finished_and_replaces_nothing);
     tcase_add_test(c, a_link_in_the_image_does_not_lead_to_the_host);
     tcase_add_test(c, pods_that_share_a_volume_see_one_seed);
+    tcase_add_loop_test(c, a_volume_follows_the_changes_of_its_files, 0,
+                        sizeof(copy_histories) / sizeof(copy_histories[0]));
     suite_add_tcase(s, c);
     return s;
 }

@@ -7,6 +7,7 @@
 
 #include "claims/duplicates.h"
 #include "claims/matching.h"
+#include "claims/siblings.h"
 #include "control_internal.h"
 #include "controllers/storage_classes.h"
 #include "controllers/volume_replicas.h"
@@ -135,6 +136,77 @@ static void note_free(const struct control_view *view, const struct store_object
         place->size_bytes = choice.size_bytes;
 }
 
+/* Returns true if the PVC has a selected node, to which this restricts the pod. */
+static bool note_selected(const struct control_view *view, const struct store_object *pvc,
+                          struct volume_constraints *place)
+{
+    const struct control_member *member = siblings_selected_node(view, pvc);
+    if (member == NULL)
+        return false;
+    place->node = member->node;
+    place->pvc = pvc;
+    (void)snprintf(place->reason, sizeof(place->reason), "claim \"%.60s\" has selected node %.*s",
+                   strrchr(pvc->key, '/') + 1, (int)member->record->name.size_bytes,
+                   (const char *)member->record->name.data);
+    return true;
+}
+
+/* A group without a node gets that of its first PVC. Every pod binds that one before its own, so
+ * that the register of one PVC decides between pods that start at the same time. */
+static void note_leader(const struct control_view *view, const struct siblings *siblings,
+                        struct volume_constraints *place)
+{
+    for (size_t i = 0; i < siblings->count && place->leader == NULL && !place->nowhere; i++) {
+        const struct sibling *sibling = &siblings->items[i];
+        struct model_binding binding;
+        if (sibling->pvc == NULL) {
+            forbid(place, "persistentvolumeclaim \"%.*s\" of the volume group not found",
+                   (int)sibling->name.size_bytes, (const char *)sibling->name.data);
+        } else if (sibling->is_mutual && !model_deletion_of(sibling->pvc->body).marked &&
+                   !volumes_binding(view, sibling->pvc, &binding)) {
+            place->leader = sibling->pvc;
+            note_free(view, sibling->pvc, strrchr(sibling->pvc->key, '/') + 1, place);
+        }
+    }
+}
+
+/* Adds what the annotations of an unbound PVC say about its node. */
+static void note_siblings(const struct control_view *view, const struct store_object *pvc,
+                          struct volume_constraints *place)
+{
+    struct siblings siblings;
+    if (note_selected(view, pvc, place))
+        return;
+    siblings_find(view, pvc, &siblings);
+    place->read_bytes += siblings.read_bytes;
+    for (size_t i = 0; i < siblings.count; i++) {
+        const struct store_object *other = siblings.items[i].pvc;
+        struct model_binding binding;
+        if (other != NULL && volumes_binding(view, other, &binding) && !binding.anywhere) {
+            note_binding(place, other, &binding);
+            return;
+        }
+    }
+    for (size_t i = 0; i < siblings.count; i++)
+        if (siblings.items[i].pvc != NULL && note_selected(view, siblings.items[i].pvc, place))
+            return;
+    note_leader(view, &siblings, place);
+}
+
+/* The annotations only choose a node, so they do not apply to a pod that has data on one. */
+static void note_unplaced(const struct control_view *view, const struct model_workload *spec,
+                          uint32_t ordinal, struct volume_constraints *place)
+{
+    for (size_t i = 0;
+         i < spec->claims_count && !place->nowhere && place->node == 0 && place->leader == NULL;
+         i++) {
+        const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
+        struct model_binding binding;
+        if (pvc != NULL && !volumes_binding(view, pvc, &binding))
+            note_siblings(view, pvc, place);
+    }
+}
+
 void volume_constraints(const struct control_view *view, const struct model_workload *spec,
                         uint32_t ordinal, struct volume_constraints *ret_place)
 {
@@ -163,6 +235,7 @@ void volume_constraints(const struct control_view *view, const struct model_work
         else
             note_binding(ret_place, pvc, &binding);
     }
+    note_unplaced(view, spec, ordinal, ret_place);
 }
 
 bool volumes_allow(const struct volume_constraints *place, const struct wire_member *member,

@@ -26,10 +26,14 @@ bool volumes_binding(const struct control_view *view, const struct store_object 
 struct volume_constraints {
     /* No node qualifies, for example because a PVC is missing or two are on different nodes. */
     bool nowhere;
-    uint64_t node; /* The node with the data of the bound PVCs; 0 if none is bound. */
-    const struct store_object *pvc; /* One of those PVCs. */
+    /* The node with the data of the bound PVCs, or else the one that the annotations of the unbound
+     * ones choose (claims/siblings.h), or else 0. */
+    uint64_t node;
+    const struct store_object *pvc; /* The PVC that `node` follows from. */
     bool fails_over;                /* Its failover is automatic. */
     uint64_t size_bytes;            /* Size of the largest unbound PVC. */
+    /* An unbound PVC that must be bound before the pod's own, or NULL. */
+    const struct store_object *leader;
     /* The PersistentVolumes and StorageClasses that allow only some nodes. */
     const struct store_object *topologies[VOLUME_TOPOLOGIES_MAX];
     size_t topologies_count;

@@ -497,6 +497,13 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
         }
         if (i == spec->claims_count)
             break;
+        if (place.leader != NULL) {
+            /* The constraints are computed again, because another node may win. */
+            const bool is_bound = bind_pvc(&binder, place.leader);
+            workload_schedule(ctx->control, workload,
+                              is_bound ? ctx->view->now.boot_ms : binder.again_boot_ms);
+            return false;
+        }
         if (pvc == NULL || !bind_pvc(&binder, pvc)) {
             workload_schedule(ctx->control, workload, binder.again_boot_ms);
             return false;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "claims/siblings.h"
 #include "controllers/storage_classes.h"
 #include "model/encoding/json_search.h"
 #include "placement/eligibility.h"
@@ -98,6 +99,17 @@ static void add_volume(const struct control_view *view, struct volume_group *gro
         volume->binding = binding;
         add_settings(view->store, group, pvc);
     }
+}
+
+static void add_siblings(struct control *control, const struct control_view *view,
+                         struct volume_group *group, const char *key)
+{
+    struct siblings siblings;
+    siblings_find(view, store_object(view->store, key), &siblings);
+    control->run_bytes += siblings.read_bytes;
+    for (size_t i = 0; i < siblings.count; i++)
+        if (siblings.items[i].is_mutual)
+            add_volume(view, group, siblings.items[i].pvc);
 }
 
 /* ---- Workloads */
@@ -206,8 +218,10 @@ struct volume_group *group_find(struct control *control, const struct control_vi
     if (pvc != NULL)
         add_volume(view, group, pvc);
     bool is_known = group->count > 0;
-    for (size_t i = 0; i < group->count && is_known; i++)
+    for (size_t i = 0; i < group->count && is_known; i++) {
+        add_siblings(control, view, group, group->volumes[i].key);
         is_known = add_companions(control, view, group, group->volumes[i].key);
+    }
     if (!is_known) {
         group_free(group);
         return NULL;

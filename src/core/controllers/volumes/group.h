@@ -1,5 +1,6 @@
 /* Groups of PVCs that pods mount together, directly or through other PVCs. A pod cannot run if its
- * volumes are on two nodes, so a group has one set of replica nodes and fails over as a whole. */
+ * volumes are on two nodes, so a group has one set of replica nodes and fails over as a whole. PVCs
+ * that list each other (claims/siblings.h) count as mounted together. */
 #ifndef SHOAL_CONTROLLERS_VOLUMES_GROUP_H
 #define SHOAL_CONTROLLERS_VOLUMES_GROUP_H
 

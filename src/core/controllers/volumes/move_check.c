@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "claims/constraints.h"
+#include "claims/siblings.h"
 #include "controllers/volume_moves.h"
+#include "placement/eligibility.h"
 
 bool mounter_mounts(const struct control_view *view, const struct mounter *mounter, const char *key)
 {
@@ -38,16 +40,31 @@ bool mounter_needs_data(const struct control_view *view, const struct mounter *m
     return activity.found;
 }
 
+static void report_companion(const struct control_view *view, const struct store_object *pvc,
+                             const struct control_pvc_move *move)
+{
+    struct model_binding binding;
+    if (pvc != NULL && strcmp(pvc->key, move->pvc_key) != 0 &&
+        volumes_binding(view, pvc, &binding) && !binding.anywhere && binding.node != move->node)
+        move->companion(move->context, pvc->key);
+}
+
 static void report_companions(const struct control_view *view, const struct mounter *mounter,
                               const struct control_pvc_move *move)
 {
-    for (size_t i = 0; i < mounter->spec->claims_count; i++) {
-        struct model_binding binding;
-        const struct store_object *pvc = volumes_pvc(view, mounter->spec, i, mounter->ordinal);
-        if (pvc != NULL && strcmp(pvc->key, move->pvc_key) != 0 &&
-            volumes_binding(view, pvc, &binding) && !binding.anywhere && binding.node != move->node)
-            move->companion(move->context, pvc->key);
-    }
+    for (size_t i = 0; i < mounter->spec->claims_count; i++)
+        report_companion(view, volumes_pvc(view, mounter->spec, i, mounter->ordinal), move);
+}
+
+static void report_siblings(const struct control_view *view, const struct control_pvc_move *move)
+{
+    const struct store_object *pvc = store_object(view->store, move->pvc_key);
+    struct siblings siblings = {.count = 0};
+    if (pvc != NULL)
+        siblings_find(view, pvc, &siblings);
+    for (size_t i = 0; i < siblings.count; i++)
+        if (siblings.items[i].is_mutual)
+            report_companion(view, siblings.items[i].pvc, move);
 }
 
 static bool has_capacity(const struct model_workload *spec, const struct control_member *member,
@@ -119,6 +136,7 @@ bool control_pvc_can_move(const struct control *control, const struct control_vi
         buf_append_text(why, "that node is down");
         return false;
     }
+    report_siblings(view, move);
     for (const struct control_workload *workload = workloads_first(control); workload != NULL;
          workload = workloads_after(workload)) {
         struct version version;
@@ -161,6 +179,16 @@ static bool fits_elsewhere(const struct control *control, const struct control_v
     return false;
 }
 
+/* Returns true if other nodes are up, but the pod selects none. Moving its data would not help. */
+static bool selects_only(const struct control_view *view, const struct model_workload *spec,
+                         uint64_t node)
+{
+    for (size_t i = 0; i < view->members_count; i++)
+        if (view->members[i].node != node && place_matches_node(spec, view->members[i].record))
+            return false;
+    return view->members_count > 1;
+}
+
 bool control_pod_would_strand(const struct control *control, const struct control_view *view,
                               const uint8_t pod_uid[static 16], bool *ret_by_volume,
                               struct buf *why)
@@ -180,7 +208,8 @@ bool control_pod_would_strand(const struct control *control, const struct contro
         return false;
     mounter.spec = version.spec;
     volume_constraints(view, mounter.spec, mounter.ordinal, &place);
-    *ret_by_volume = !place.nowhere && place.node == node;
+    *ret_by_volume =
+        !place.nowhere && place.node == node && !selects_only(view, mounter.spec, node);
     if (*ret_by_volume)
         buf_append_text(why, place.reason);
     const bool strands = *ret_by_volume || !fits_elsewhere(control, view, &mounter, node, why);

@@ -104,8 +104,7 @@ static void *open_source(void *context)
     return NULL;
 }
 
-/* Sets `ret_fd` to -1 if the image has no such directory. */
-static int open_in_image(const struct seed *seed, int *ret_fd, struct error *error)
+int seed_open_in_image(const struct seed *seed, int *ret_fd, struct error *error)
 {
     struct source source = {.seed = seed, .fd = -1};
     pthread_t thread;
@@ -205,7 +204,7 @@ static int fill(const struct seed *seed, int volume_fd, struct error *error)
         return -1;
     if (!is_empty(volume_fd, "."))
         return 0;
-    int result = open_in_image(seed, &source_fd, error);
+    int result = seed_open_in_image(seed, &source_fd, error);
     if (source_fd >= 0)
         result = copy_directory(seed, source_fd, staging, volume_fd, error);
     fd_close(source_fd);

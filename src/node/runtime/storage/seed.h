@@ -20,6 +20,10 @@ struct seed {
 /* Returns true if the volume is empty, or if seeding it has begun and not finished. */
 bool seed_is_needed(const char *volume_dir);
 
+/* Opens the directory `image_path`, or sets `ret_fd` to -1 if the image has none. Does not use
+ * `volume_dir`. */
+int seed_open_in_image(const struct seed *seed, int *ret_fd, struct error *error);
+
 /* Finishes an interrupted call. Then, if the volume is empty and `image_path` is a directory, gives
  * the volume that directory's owner, mode and contents. Never replaces a file, although other pods
  * may write to the volume meanwhile. Calls for one volume must not overlap. */

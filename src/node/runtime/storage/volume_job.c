@@ -1,4 +1,4 @@
-/* Seeds a pod's volumes from its images, and applies its fsGroup to them. Both visit an unbounded
+/* Seeds a pod's volumes, copies files into them, and applies its fsGroup. These visit an unbounded
  * number of files, so they have their own thread. On the main worker they would delay the starts
  * and exec probes of all other pods. The single thread also keeps two pods from seeding one volume
  * at once. */
@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "common/arena.h"
 #include "dirtree/dirtree.h"
+#include "file_copy.h"
 #include "os/file.h"
 #include "runtime_internal.h"
 #include "seed.h"
@@ -25,6 +26,8 @@ struct volume_job {
     struct arena arena;
     struct seed *seeds;
     size_t seeds_count, seeds_capacity;
+    struct file_copy *copies;
+    size_t copies_count, copies_capacity;
     gid_t group;
     const char *group_paths[RUNTIME_VOLUMES_MAX];
     size_t group_paths_count;
@@ -54,6 +57,19 @@ static const char *copy_volume_path(struct volume_job *job, const struct runtime
                               : copy_pod_path(job, rest);
 }
 
+static struct seed describe_seed(struct volume_job *job, const struct runtime_container *container,
+                                 const char *volume_dir, const char *image_path)
+{
+    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, container->layers_count);
+    for (size_t i = 0; i < container->layers_count; i++)
+        layers[i] = arena_text(&job->arena, container->layers[i]);
+    return (struct seed){.volume_dir = volume_dir,
+                         .image_path = arena_text(&job->arena, image_path),
+                         .image = {.layers = layers, .layers_count = container->layers_count},
+                         .empty_dir = copy_pod_path(job, "empty"),
+                         .is_canceled = &job->is_canceled};
+}
+
 /* Adds a seed for the container's first mount of the whole volume, if it has one. */
 static void add_seed(struct volume_job *job, const struct runtime_container *container,
                      const char *volume, const char *path)
@@ -63,16 +79,33 @@ static void add_seed(struct volume_job *job, const struct runtime_container *con
         mount++;
     if (mount == end)
         return;
-    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, container->layers_count);
-    for (size_t i = 0; i < container->layers_count; i++)
-        layers[i] = arena_text(&job->arena, container->layers[i]);
     MEM_GROW(job->seeds, job->seeds_count, job->seeds_capacity);
-    job->seeds[job->seeds_count++] =
-        (struct seed){.volume_dir = path,
-                      .image_path = arena_text(&job->arena, mount->target),
-                      .image = {.layers = layers, .layers_count = container->layers_count},
-                      .empty_dir = copy_pod_path(job, "empty"),
-                      .is_canceled = &job->is_canceled};
+    job->seeds[job->seeds_count++] = describe_seed(job, container, path, mount->target);
+}
+
+static const char *copy_optional(struct volume_job *job, const char *text)
+{
+    return arena_text(&job->arena, text != NULL ? text : "");
+}
+
+static void add_copies(struct volume_job *job, const struct runtime_container *container,
+                       const char *volume, const char *path)
+{
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        const struct runtime_mount *mount = &container->mounts[i];
+        if (!mount->gets_files || strcmp(mount->volume, volume) != 0)
+            continue;
+        MEM_GROW(job->copies, job->copies_count, job->copies_capacity);
+        job->copies[job->copies_count++] =
+            (struct file_copy){.files_dir = copy_optional(job, mount->files_dir),
+                               .sub_path = copy_optional(job, mount->sub_path),
+                               .seed = describe_seed(job, container, path, "/etc"),
+                               .container = {.name = copy_optional(job, container->name),
+                                             .user = copy_optional(job, container->user),
+                                             .run_as_uid = container->run_as_uid,
+                                             .run_as_gid = container->run_as_gid},
+                               .is_writer = !mount->read_only};
+    }
 }
 
 static void add_volume(struct volume_job *job, const struct runtime_volume *volume)
@@ -84,6 +117,8 @@ static void add_volume(struct volume_job *job, const struct runtime_volume *volu
     bool needs_seed = volume->is_seeded && seed_is_needed(path);
     for (size_t i = 0; i < spec->containers_count && needs_seed; i++)
         add_seed(job, &spec->containers[i], volume->name, path);
+    for (size_t i = 0; i < spec->containers_count; i++)
+        add_copies(job, &spec->containers[i], volume->name, path);
     if (spec->has_fs_group && (needs_seed || !has_group(path, spec->fs_group)))
         job->group_paths[job->group_paths_count++] = path;
 }
@@ -109,6 +144,8 @@ static void run(struct worker_job *worker_job)
     struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
     for (size_t i = 0; i < job->seeds_count && should_continue(job); i++)
         (void)seed_volume(&job->seeds[i], &job->error);
+    for (size_t i = 0; i < job->copies_count && should_continue(job); i++)
+        (void)file_copy_run(&job->copies[i], &job->error);
     for (size_t i = 0; i < job->group_paths_count && should_continue(job); i++)
         (void)apply_group(job->group_paths[i], job->group, &job->error);
 }
@@ -133,7 +170,7 @@ struct volume_job *volume_job_new(struct managed_pod *pod)
     arena_init(&job->arena, SIZE_MAX); /* The size of the pod limits it. */
     for (size_t i = 0; i < pod->spec.volumes_count; i++)
         add_volume(job, &pod->spec.volumes[i]);
-    if (job->seeds_count > 0 || job->group_paths_count > 0)
+    if (job->seeds_count > 0 || job->copies_count > 0 || job->group_paths_count > 0)
         return job;
     volume_job_free(job);
     return NULL;
@@ -145,6 +182,7 @@ void volume_job_free(struct volume_job *job)
         return;
     arena_fini(&job->arena);
     mem_free(job->seeds);
+    mem_free(job->copies);
     mem_free(job);
 }
 

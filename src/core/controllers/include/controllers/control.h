@@ -87,6 +87,7 @@ struct control_view {
     bool (*all_know_classes)(void *context);
     /* Likewise for CORE_FEATURE_GANG_ATTEMPTS. If NULL, some node lacks it. */
     bool (*all_know_attempts)(void *context);
+    bool (*all_know_groups)(void *context); /* Likewise for CORE_FEATURE_VOLUME_GROUPS. */
     /* Returns the node that decides the coordinated writes of `key`. O(members). */
     uint64_t (*coordinator)(void *context, const char *key);
     /* Processes at most `steps_max` changes of the Services. Returns NULL if more remain. */

@@ -7,6 +7,11 @@
 
 #define MODEL_ANNOTATION_SEED_VOLUMES "shoal.dev/seed-volumes"
 
+/* A pod annotation with a JSON object. Each key is a path at which the first container mounts a
+ * PVC. Its value names the ConfigMap or Secret volume whose files are copied there, or is "" if
+ * there are none (docs/adr/0224). */
+#define MODEL_ANNOTATION_COPY_FILES "shoal.dev/copy-files"
+
 /* Returns true if the annotation's value lists `volume`. `list` may be NULL. */
 bool model_seed_volumes_has(const char *list, const char *volume);
 

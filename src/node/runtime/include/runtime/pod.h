@@ -189,6 +189,10 @@ struct runtime_mount {
     bool read_only;
     /* Propagation requires a privileged container and hostUsers. */
     enum runtime_propagation propagation;
+    /* For a persistent volume: before the pod starts, apply the changes that the files in the host
+     * directory `files_dir` have had since the last copy. NULL stands for no files. */
+    bool gets_files;
+    const char *files_dir;
 };
 
 /* A device file to add to the default ones in a container's /dev. */
