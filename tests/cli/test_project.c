@@ -58,6 +58,138 @@ START_TEST(up_refuses_to_switch_the_storage_of_a_service)
 }
 END_TEST
 
+/* The project is named after its directory, and has the service "db". */
+static const struct {
+    const char *workload, *directory, *option;
+    bool is_refused;
+} origins[] = {
+    {"other", "/elsewhere", "--dry-run", true},
+    {"other", "", "--dry-run", true},
+    {"other", "/elsewhere", "--remove-orphans", false},
+    {"other", NULL, "--dry-run", false},
+    {"db", "/elsewhere", "--dry-run", false},
+    {"db", "/elsewhere", "--volumes", true},
+    {"db", "", "--volumes", false},
+    {"tool", "/elsewhere", "--dry-run", false},
+};
+
+START_TEST(down_leaves_the_project_of_another_directory_alone)
+{
+    char body[512];
+    const char *file = fake_file(
+        "compose.yaml", "services: {db: {image: 'db:1'}, tool: {image: t, profiles: [p]}}\n");
+    (void)snprintf(body, sizeof(body),
+                   "{\"items\":[{" METADATA
+                   "\"%s\",\"annotations\":{\"compose.shoal.dev/directory\":\"%s\"}}}]}",
+                   origins[_i].workload,
+                   origins[_i].directory != NULL ? origins[_i].directory : fake_directory());
+    const struct fake_exchange script[] = {
+        {.status = 200, .body = body}, NO_WORKLOADS, NOTHING, NOTHING, NO_USERS};
+    const bool lists_users =
+        !origins[_i].is_refused && strcmp(origins[_i].option, "--volumes") == 0;
+    struct fake_run run = fake_run_list(
+        script, lists_users ? 14 : 9,
+        (const char *const[]){"down", "-f", file, "--dry-run", origins[_i].option, NULL});
+    ck_assert_int_eq(run.code, origins[_i].is_refused);
+    EXPECT_HAS(origins[_i].is_refused ? run.err : run.out,
+               origins[_i].is_refused ? "was deployed from" : "deleted");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* The validation of a new object, the reading of an image, and the validation of a Deployment. */
+#define ACCEPTED                                                                                   \
+    {.status = 404},                                                                               \
+    {                                                                                              \
+        .status = 200, .body = "{}"                                                                \
+    }
+#define IMAGE(volumes)                                                                             \
+    {.status = 200, .body = "{\"config\":{\"digest\":\"sha256:1\"}}"},                             \
+    {                                                                                              \
+        .status = 200, .body = "{\"config\":{\"Volumes\":{" volumes "}}}"                          \
+    }
+#define RUNNING_DB                                                                                 \
+    {.status = 200,                                                                                \
+     .body = "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},\"spec\":{" \
+             "\"replicas\":1,\"template\":{\"spec\":{\"containers\":[{\"image\":\"db:1\"}]}}}}"},  \
+    {                                                                                              \
+        .status = 200, .body = "{}"                                                                \
+    }
+
+START_TEST(up_asks_before_it_replaces_a_container_that_has_data)
+{
+    static const struct fake_exchange script[] = {ACCEPTED, RUNNING_DB, IMAGE("\"/data\":{}"),
+                                                  ACCEPTED, ACCEPTED,   RUNNING_DB};
+    struct fake_run run =
+        FAKE_RUN(script, "up", "-f",
+                 fake_file("compose.yaml", "{name: shop, services: {db: {image: 'db:1'}}}"));
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "service db has no volume at /data yet");
+    EXPECT_HAS(run.err, "nothing was changed: not confirmed");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(up_needs_an_agent_that_copies_files)
+{
+    const struct fake_exchange script[] = {
+        {.status = 404},
+        {.status = 200,
+         .headers = "Warning: 299 - \"metadata.annotations[shoal.dev/copy-files]: ignored\"\r\n",
+         .body = "{}"}};
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    EXPECT_HAS(run.err, "upgrade the cluster first");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define POD_ON(node)                                                                               \
+    "{\"metadata\":{\"labels\":{\"app\":\"db\",\"shoal.dev/compose-project\":\"shop\"}},\"spec\":" \
+    "{\"nodeName\":\"" node "\",\"volumes\":[{\"hostPath\":{\"path\":\"/srv/db\"}}]}}"
+
+/* The last request fails, which ends the run once the node is known. */
+static const struct {
+    const char *constraint, *record, *pods;
+    const char *expected;
+    bool is_pinned;
+} hosts[] = {
+    {"", "{\\\"/srv\\\":\\\"m2\\\"}", "", "db stays on node m2", true},
+    {"", "{\\\"/srv/dbx\\\":\\\"m2\\\"}", POD_ON("m3"), "db stays on node m3", true},
+    {"node.hostname == m3", "{}", POD_ON("m3"), "db stays on node m3", true},
+    {"", "{}", POD_ON("m1") "," POD_ON("m3"), "on node m1 and /srv/db on node m3", false},
+    {"node.hostname == m1", "{}", POD_ON("m3"), "will use node m1 instead", false},
+};
+
+START_TEST(up_keeps_a_service_with_its_host_directory)
+{
+    char text[256], record[256], pods[1024];
+    (void)snprintf(text, sizeof(text),
+                   "{name: shop, services: {db: {image: 'db:1', volumes: ['/srv/db:/data'], "
+                   "deploy: {placement: {constraints: [%s]}}}}}",
+                   hosts[_i].constraint);
+    (void)snprintf(record, sizeof(record), "{\"data\":{\"nodes\":\"%s\"}}", hosts[_i].record);
+    (void)snprintf(pods, sizeof(pods), "{\"items\":[%s]}", hosts[_i].pods);
+    const struct fake_exchange script[] = {
+        ACCEPTED,
+        ACCEPTED,
+        IMAGE(""),
+        NOTHING,
+        {.request = "GET " CORE "configmaps/shop-host-paths", .status = 200, .body = record},
+        {.status = 200, .body = pods},
+        {.status = 200, .body = record},
+        {.request = "PATCH " CORE "configmaps/shop-host-paths",
+         .contains = "/srv/db",
+         .status = 403},
+    };
+    struct fake_run run =
+        fake_run_list(script, hosts[_i].is_pinned ? 11 : 9,
+                      (const char *const[]){"up", "-f", fake_file("compose.yaml", text), NULL});
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(hosts[_i].is_pinned ? run.out : run.err, hosts[_i].expected);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(up_rejects_an_unknown_service)
 {
     struct fake_run run = FAKE_RUN_ALONE("up", "-f", project_file(), "web");
@@ -266,6 +398,12 @@ int main(void)
     TCase *tests = tcase_create("project");
     tcase_add_test(tests, up_refuses_the_volume_of_another_project);
     tcase_add_test(tests, up_refuses_to_switch_the_storage_of_a_service);
+    tcase_add_loop_test(tests, down_leaves_the_project_of_another_directory_alone, 0,
+                        sizeof(origins) / sizeof(origins[0]));
+    tcase_add_test(tests, up_asks_before_it_replaces_a_container_that_has_data);
+    tcase_add_test(tests, up_needs_an_agent_that_copies_files);
+    tcase_add_loop_test(tests, up_keeps_a_service_with_its_host_directory, 0,
+                        sizeof(hosts) / sizeof(hosts[0]));
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, a_repeated_down_keeps_policies_while_pods_terminate);

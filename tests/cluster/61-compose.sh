@@ -104,7 +104,7 @@ services:
   outsider: {SLEEPER, networks: [front]}
 networks: {back: {internal: true}, front: {}}
 YAML
-    expect_match "the warning" 'service web: The image declares a VOLUME.*: /site' "$(compose_run one up 2>&1)"
+    expect_match "the image's VOLUME" 'web-image-site created' "$(compose_run one up 2>&1)"
     before=$(pods m1 '[.items[] | {(.metadata.labels.app): (.status.containerStatuses[0].state.running.startedAt | fromdate)}] | add | .proxy - .web')
     ((before >= 4)) || fail "proxy started $before s after web, which was not healthy yet"
     address=$(machine_exec m1 shoal get service web -o 'jsonpath={.spec.clusterIP}')

@@ -4,6 +4,7 @@
 
 #include "base/json_foreach.h"
 #include "base/memory.h"
+#include "compose/groups.h"
 #include "convert/convert.h"
 #include "load/load.h"
 
@@ -32,15 +33,21 @@ struct compose_project *compose_project_load(const struct compose_options *optio
     return project;
 }
 
-void compose_project_free(struct compose_project *project)
+static void clear_services(struct compose_project *project)
 {
-    if (project == NULL)
-        return;
     for (size_t i = 0; i < project->services_count; i++) {
         mem_free(project->services[i].build);
         mem_free(project->services[i].dependencies);
         mem_free(project->services[i].endpoints);
     }
+    project->services_count = 0;
+}
+
+void compose_project_free(struct compose_project *project)
+{
+    if (project == NULL)
+        return;
+    clear_services(project);
     mem_free(project->services);
     json_decref(project->objects);
     json_decref(project->model);
@@ -76,10 +83,51 @@ void compose_project_print_model(const struct compose_project *project, FILE *ou
     (void)fputc('\n', out);
 }
 
+static bool has_service_named(json_t *services, const char *workload_name)
+{
+    char name[NAME_BYTES_MAX];
+    JSON_OBJECT_FOREACH (key, service, services) {
+        convert_name(name, "%s", key);
+        if (strcmp(name, workload_name) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool compose_project_has_workload(const struct compose_project *project, const char *name)
+{
+    return has_service_named(json_object_get(project->model, "services"), name) ||
+           has_service_named(project->source->inactive_services, name);
+}
+
 int compose_project_convert(struct compose_project *project)
 {
-    convert_project(project);
+    convert_project(project, NULL);
     return project->source->errors_count == 0 ? 0 : -1;
+}
+
+static json_t *container_in(const json_t *workload)
+{
+    return json_array_get(json_object_get(compose_pod_spec(workload), "containers"), 0);
+}
+
+int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes)
+{
+    json_auto_t *images = json_array(), *earlier = project->objects;
+    for (size_t i = 0; i < project->services_count; i++)
+        push(images,
+             json_incref(json_object_get(container_in(project->services[i].workload), "image")));
+    clear_services(project);
+    convert_project(project, volumes);
+    for (size_t i = 0; i < project->services_count; i++)
+        put(container_in(project->services[i].workload), "image",
+            json_incref(json_array_get(images, i)));
+    return project->source->errors_count == 0 ? 0 : -1;
+}
+
+bool compose_workload_lacks_volume(const json_t *workload, const char *path)
+{
+    return volumes_lack(compose_pod_spec(workload), path);
 }
 
 bool compose_service_runs_image_of(const struct compose_service *service,

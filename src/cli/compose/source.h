@@ -39,6 +39,8 @@ struct compose_source {
     json_t *private_texts;   /* The set of strings that contain such a value. */
     json_t *local_paths;     /* The set of paths that were relative to a project or to "~". */
     json_t *kept;            /* Values that `struct compose_project` points into. */
+    /* By name, the services without an active profile. One of `kept`. */
+    json_t *inactive_services;
 };
 
 struct compose_source *source_new(const struct compose_options *options);

@@ -36,6 +36,10 @@ void images_blob_path(const struct images_scope *scope, const char *image, const
 /* Gets an image's manifest. An image of a namespace is first pulled to the responding node. */
 int images_get_manifest(const struct images_scope *scope, const char *image, struct buf *manifest,
                         struct error *error);
+/* Gets a new reference to an image's configuration. With `may_pull`, the responding node pulls an
+ * image that it lacks. */
+int images_get_config(const struct images_scope *scope, const char *image, bool may_pull,
+                      json_t **ret_config, struct error *error);
 /* Requests that the agent pull an image, shows progress, and appends the node's name to `node`. */
 int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
                     struct error *error);

@@ -4,6 +4,7 @@
 
 #include "client/resource.h"
 #include "images.h"
+#include "model/encoding/json_field.h"
 
 const struct cli_option images_options_namespace[] = {IMAGES_OPTION_NAMESPACE, {.name = NULL}};
 
@@ -91,4 +92,22 @@ int images_get_manifest(const struct images_scope *scope, const char *image, str
         images_pull_one(scope, image, &node, error) == 0)
         result = request_manifest(scope, image, manifest, error);
     return result;
+}
+
+int images_get_config(const struct images_scope *scope, const char *image, bool may_pull,
+                      json_t **ret_config, struct error *error)
+{
+    buf_auto_t text = BUF_INIT, node = BUF_INIT, path = BUF_INIT;
+    int result = request_manifest(scope, image, &text, error);
+    if (result < 0 && error->code == ERROR_NOT_FOUND && may_pull) {
+        *error = ERROR_INIT;
+        if (images_pull_one(scope, image, &node, error) == 0)
+            result = request_manifest(scope, image, &text, error);
+    }
+    if (result < 0)
+        return -1;
+    json_auto_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    images_blob_path(scope, image, field_text(manifest, "config.digest"),
+                     (uint64_t)field_number(manifest, "config.size", 0), &path);
+    return client_get(scope->client, buf_text(&path), ret_config, error);
 }

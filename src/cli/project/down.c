@@ -5,7 +5,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/identity.h"
 #include "objects/convert.h"
-#include "project.h"
+#include "origin.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
@@ -13,7 +13,8 @@ static const struct cli_option options[] = {
     {.name = "volumes",
      .letter = 'v',
      .help = "Also delete the volumes that the file declares, with their data"},
-    {.name = "remove-orphans", .help = "Accepted for compatibility: all services are removed"},
+    {.name = "remove-orphans",
+     .help = "Also remove the services that were deployed from another directory"},
     {.name = "timeout",
      .value = "DURATION",
      .help = "Time to wait for the pods to terminate (default: 10m)"},
@@ -83,7 +84,8 @@ static void explain_keeping(const struct project *project, const json_t *claim, 
                    project_name(claim));
     else if (!deletes_volumes)
         buf_append_text(reason, "kept; `shoal down --volumes` deletes its data");
-    else if (project_find(project->compose->objects, claim) == NULL)
+    else if (project_find(project->compose->objects, claim) == NULL &&
+             project_annotation(claim, COMPOSE_ANNOTATION_IMAGE_VOLUME)[0] == '\0')
         buf_printf(reason,
                    "kept: no active service uses it; `shoal delete pvc %s` deletes its data",
                    project_name(claim));
@@ -111,11 +113,14 @@ static int remove_volumes(const struct project *project, const json_t *objects,
     return project_delete(project, doomed, is_volume_kind, error);
 }
 
-static int remove_project(const struct project *project, bool deletes_volumes, struct error *error)
+static int remove_project(const struct project *project, const struct cli_arguments *arguments,
+                          struct error *error)
 {
+    const bool deletes_volumes = cli_flag(arguments, "volumes", false);
     json_auto_t *objects = NULL;
     /* NetworkPolicies and configuration stay for as long as the pods run. */
     bool has_failed = project_list(project, &objects, error) < 0 ||
+                      origin_check_objects(project, arguments, objects, error) < 0 ||
                       project_delete(project, objects, project_is_running_kind, error) < 0 ||
                       project_delete(project, objects, project_is_supporting_kind, error) < 0 ||
                       remove_volumes(project, objects, deletes_volumes, error) < 0;
@@ -138,7 +143,7 @@ static int run_down(struct cli *cli, const struct cli_arguments *arguments)
         (deletes_volumes && compose_project_convert(project.compose) < 0))
         code = CLI_FAILURE;
     else if (cli_connect(cli, arguments, &project.client, &error) < 0 ||
-             remove_project(&project, deletes_volumes, &error) < 0)
+             remove_project(&project, arguments, &error) < 0)
         code = cli_fail(cli, &error);
     compose_project_free(project.compose);
     return code;

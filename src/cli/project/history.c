@@ -18,14 +18,9 @@ long project_history_number(const json_t *revision)
     return number > 0 && number < INT32_MAX ? number : 0;
 }
 
-const char *project_history_annotation(const json_t *revision, const char *key)
-{
-    return json_text(json_object_get(field_at(revision, "metadata.annotations"), key));
-}
-
 bool project_history_is_by_tenant(const json_t *revision)
 {
-    return project_history_annotation(revision, "shoal.dev/written-by-tenant")[0] != '\0';
+    return project_annotation(revision, "shoal.dev/written-by-tenant")[0] != '\0';
 }
 
 static const char *snapshot_text(const json_t *revision)
@@ -69,7 +64,7 @@ static json_t *newest_of(const json_t *revisions)
 
 bool project_history_has_succeeded(const json_t *revision)
 {
-    const char *result = project_history_annotation(revision, HISTORY_ANNOTATION_RESULT);
+    const char *result = project_annotation(revision, HISTORY_ANNOTATION_RESULT);
     return strcmp(result, HISTORY_COMPLETE) == 0 || strcmp(result, HISTORY_UNVERIFIED) == 0;
 }
 
@@ -92,8 +87,7 @@ json_t *project_history_last_success(const json_t *revisions)
 
 static bool is_reverted(const json_t *revision)
 {
-    return strcmp(project_history_annotation(revision, HISTORY_ANNOTATION_RESULT),
-                  HISTORY_REVERTED) == 0;
+    return strcmp(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_REVERTED) == 0;
 }
 
 json_t *project_history_deployed(const json_t *revisions)
@@ -155,8 +149,7 @@ int project_history_set_result(const struct project *project, json_t *revisions,
                                struct error *error)
 {
     json_t *revision = newest_of(revisions);
-    if (strcmp(project_history_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_COMPLETE) ==
-        0)
+    if (strcmp(project_annotation(revision, HISTORY_ANNOTATION_RESULT), HISTORY_COMPLETE) == 0)
         return 0;
     json_auto_t *patch =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", HISTORY_ANNOTATION_RESULT, result);
@@ -243,8 +236,7 @@ int project_history_collect(const struct project *project, struct error *error)
     bool has_failed = project_list_configs(project, &configs, error) < 0 ||
                       project_history_list(project, &revisions, error) < 0;
     JSON_ARRAY_FOREACH (config, configs) {
-        long user =
-            strtol(project_history_annotation(config, HISTORY_ANNOTATION_USED_BY), NULL, 10);
+        long user = strtol(project_annotation(config, HISTORY_ANNOTATION_USED_BY), NULL, 10);
         if (field_true(config, "immutable") && project_history_number(config) == 0 &&
             user <= project_history_number(newest_of(revisions)))
             (void)json_object_set(unused, project_name(config), config);

@@ -26,9 +26,8 @@
 int project_history_list(const struct project *project, json_t **ret_revisions,
                          struct error *error);
 
-/* These accept NULL, and return 0, "" or NULL for it. */
+/* These accept NULL, and return 0 or NULL for it. */
 long project_history_number(const json_t *revision);
-const char *project_history_annotation(const json_t *revision, const char *key);
 json_t *
 project_history_snapshot(const json_t *revision); /* A new reference, or NULL if malformed. */
 

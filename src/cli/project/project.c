@@ -49,6 +49,11 @@ const char *project_label(const json_t *object, const char *key)
     return json_text(json_object_get(field_at(object, "metadata.labels"), key));
 }
 
+const char *project_annotation(const json_t *object, const char *key)
+{
+    return json_text(json_object_get(field_at(object, "metadata.annotations"), key));
+}
+
 json_t *project_find(const json_t *objects, const json_t *object)
 {
     JSON_ARRAY_FOREACH (other, objects) {

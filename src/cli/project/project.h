@@ -25,7 +25,8 @@ int project_init(struct project *project, struct cli *cli, const struct cli_argu
 /* `object` is a manifest, or an object from project_list(). */
 const struct model_kind_info *project_kind(const json_t *object);
 const char *project_name(const json_t *object);
-const char *project_label(const json_t *object, const char *key); /* "" if it is missing. */
+const char *project_label(const json_t *object, const char *key);      /* "" if it is missing. */
+const char *project_annotation(const json_t *object, const char *key); /* Likewise. */
 /* Returns the element of `objects` with the kind and name of `object`, or NULL. */
 json_t *project_find(const json_t *objects, const json_t *object);
 /* Prints a line such as "deployment.apps/web RESULT". */

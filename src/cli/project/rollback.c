@@ -29,7 +29,7 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
     table_auto_t table = TABLE_INIT;
     TABLE_COLUMNS(&table, "REVISION", "AGE", "RESULT", "CHANGE-CAUSE");
     JSON_ARRAY_FOREACH (revision, revisions) {
-        const char *result = project_history_annotation(revision, HISTORY_ANNOTATION_RESULT);
+        const char *result = project_annotation(revision, HISTORY_ANNOTATION_RESULT);
         char age[TIMESTAMP_TEXT_BYTES_MAX];
         table_cell(&table, TONE_NONE, "%ld", project_history_number(revision));
         table_cell(&table, TONE_NONE, "%s",
@@ -40,8 +40,7 @@ static void print_revisions(struct cli *cli, const json_t *revisions)
                        ? TONE_BAD
                        : TONE_NONE,
                    "%s", result);
-        table_cell(&table, TONE_NONE, "%s",
-                   project_history_annotation(revision, MODEL_ANNOTATION_CAUSE));
+        table_cell(&table, TONE_NONE, "%s", project_annotation(revision, MODEL_ANNOTATION_CAUSE));
     }
     table_print(&table, cli, true);
 }
@@ -85,7 +84,8 @@ static int deploy_revision(struct up *up, const json_t *target, struct error *er
     int result = up_check_references(up, error);
     if (result < 0)
         (void)error_prefix(error, "nothing was changed: revision %ld is incomplete", number);
-    else if (up_validate(up, error) < 0 || project_list(&up->project, &objects, error) < 0)
+    else if (up_validate(up, error) < 0 || up_place(up, error) < 0 ||
+             project_list(&up->project, &objects, error) < 0)
         result = -1;
     if (result == 0) {
         orphans = up_orphans(objects, up->project.compose->objects);

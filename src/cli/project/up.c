@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "objects/convert.h"
+#include "origin.h"
 #include "output/output.h"
 
 static const struct cli_option options[] = {
@@ -110,10 +111,13 @@ static int deploy(struct up *up, struct error *error)
 {
     json_auto_t *objects = NULL, *orphans = NULL;
     bool has_failed = up_name_configs(up, error) < 0 || up_validate(up, error) < 0 ||
-                      up_build(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
+                      origin_check(&up->project, up->arguments, error) < 0 ||
+                      up_build(up, error) < 0 || up_add_image_volumes(up, error) < 0 ||
+                      up_place(up, error) < 0 || project_list(&up->project, &objects, error) < 0;
     if (!has_failed) {
         orphans = find_orphans(up, objects);
         has_failed = up_deploy(up, objects, orphans, "shoal up", error) < 0;
+        origin_record(&up->project);
     }
     return has_failed ? -1 : 0;
 }

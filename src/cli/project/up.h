@@ -104,6 +104,14 @@ int up_build(struct up *up, struct error *error);
 /* Returns true if only a cluster administrator may create its pods. `workload` may be NULL. */
 bool up_needs_administrator(const json_t *workload);
 
+/* up_images.c: gives the services a volume for each VOLUME of their images. That may replace all
+ * manifests, which are then named and validated again. Call it after up_build(). */
+int up_add_image_volumes(struct up *up, struct error *error);
+
+/* up_placement.c: decides where the services that share storage run, and records that in their
+ * manifests. Moves volumes that are apart. */
+int up_place(struct up *up, struct error *error);
+
 /* up_start.c: applies each service once its dependencies allow it, and waits until all are ready.
  * Explains each failure. */
 int up_start(struct up *up, struct error *error);
@@ -122,7 +130,7 @@ int up_check_storage(const json_t *live, const json_t *manifest, struct error *e
 /* Returns true if the workload can write to storage that outlives its pods. */
 bool up_writes_data(const json_t *workload);
 /* Raises the request of a PVC's `manifest` to that of the `live` one, which cannot shrink. */
-void up_keep_size(const struct project *project, const json_t *live, json_t *manifest);
+void up_keep_size(const struct up *up, const json_t *live, json_t *manifest);
 /* Prints the nodes' warnings about VOLUMEs without a mount. */
 void up_warn_unmounted(const struct up *up);
 

@@ -4,6 +4,7 @@
 #include "base/json_foreach.h"
 #include "client/patch.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/seed_volumes.h"
 #include "objects/apply.h"
 #include "output/output.h"
 #include "up.h"
@@ -28,6 +29,17 @@ static void print_warnings(const struct up *up, const struct client_response *re
             (void)json_object_set_new(up->warnings, response->warnings[i], json_true());
             output_warning(up->project.cli, response->warnings[i]);
         }
+}
+
+/* Version 0.2.0 only warns about the annotation, and would start the pod without its files. */
+static int check_support(const struct client_response *response, struct error *error)
+{
+    for (size_t i = 0; i < response->warnings_count; i++)
+        if (strstr(response->warnings[i], MODEL_ANNOTATION_COPY_FILES) != NULL)
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "copying files into a volume needs a newer agent on every node; "
+                             "upgrade the cluster first");
+    return 0;
 }
 
 struct applied {
@@ -62,6 +74,8 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     if (is_dry_run == up->project.is_dry_run)
         print_warnings(up, &response);
     int result = client_response_check(&response, error);
+    if (result == 0)
+        result = check_support(&response, error);
     if (result == 0)
         ret_applied->object =
             json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
@@ -139,15 +153,17 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
     if (result == 0)
         result = up_check_storage(live, manifest, error);
     if (result == 0 && project_kind(manifest)->owns_volume_data)
-        up_keep_size(project, live, manifest);
+        up_keep_size(up, live, manifest);
     if (result == 0 && project_kind(manifest)->has_rollouts)
         result = up_reclaim_template(up, live, error);
     if (result == 0)
         result = try_manifest(up, manifest, live, error);
-    if (service != NULL && service->compose->workload == manifest)
+    if (service != NULL && service->compose->workload == manifest) {
+        json_decref(service->live);
         service->live = json_incref(live);
-    else if (service != NULL && live != NULL && is_route(manifest))
+    } else if (service != NULL && live != NULL && is_route(manifest)) {
         (void)json_array_append(service->routes, manifest);
+    }
     json_decref(live);
     return result < 0 ? prefix_title(manifest, error) : 0;
 }
@@ -155,6 +171,8 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
 int up_validate(struct up *up, struct error *error)
 {
     const json_t *manifests = up->project.compose->objects;
+    for (size_t i = 0; i < up->services_count; i++)
+        (void)json_array_clear(up->services[i].routes);
     JSON_ARRAY_FOREACH (manifest, manifests) {
         if (up_is_selected(up, manifest) && validate(up, manifest, error) < 0)
             return error_prefix(error, "nothing was changed");

@@ -76,7 +76,7 @@ static uint64_t requested_bytes(const json_t *claim)
     return model_quantity_parse_whole(text, &size_bytes) == MODEL_QUANTITY_OK ? size_bytes : 0;
 }
 
-void up_keep_size(const struct project *project, const json_t *live, json_t *manifest)
+void up_keep_size(const struct up *up, const json_t *live, json_t *manifest)
 {
     const char *size = field_text(live, "spec.resources.requests.storage");
     buf_auto_t text = BUF_INIT;
@@ -84,7 +84,9 @@ void up_keep_size(const struct project *project, const json_t *live, json_t *man
         return;
     buf_printf(&text, "keeps its size of %s, because a volume cannot shrink to %s", size,
                field_text(manifest, "spec.resources.requests.storage"));
-    project_print(project, manifest, buf_text(&text));
+    if (json_object_get(up->warnings, project_name(manifest)) == NULL)
+        project_print(&up->project, manifest, buf_text(&text));
+    (void)json_object_set_new(up->warnings, project_name(manifest), json_true());
     (void)json_object_set_new(field_at(manifest, "spec.resources.requests"), "storage",
                               json_string(size));
 }

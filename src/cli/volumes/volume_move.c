@@ -259,8 +259,7 @@ static int execute_plan(const struct volume_mover *mover, const struct volume_pl
     return 0;
 }
 
-/* Moves a PVC to `node`, or to any suitable node if it is NULL. */
-static int move(const struct volume_mover *mover, json_t *claim, const char *node,
+int volume_move(const struct volume_mover *mover, json_t *claim, const char *node,
                 struct error *error)
 {
     struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace"),
@@ -306,7 +305,7 @@ static int move_off(const struct volume_mover *mover, const json_t *listed, cons
                               field_text(listed, "metadata.namespace"),
                               field_text(listed, "metadata.name"), &claim, error);
     if (result == 0 && is_on(claim, node))
-        result = move(mover, claim, NULL, error);
+        result = volume_move(mover, claim, NULL, error);
     return result;
 }
 
@@ -373,7 +372,7 @@ static int run_move(struct cli *cli, const struct cli_arguments *arguments)
     if (resource_get(mover.client, &model_kind_persistentvolumeclaim, resource_namespace(arguments),
                      name, &claim, &error) < 0 ||
         (is_on(claim, node) ? stay(&mover, claim, node, &error)
-                            : move(&mover, claim, node, &error)) < 0)
+                            : volume_move(&mover, claim, node, &error)) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }

@@ -43,6 +43,9 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
 
 /* ---- volume_move.c */
 
+/* Moves a PVC and its companions to `node`, or to any suitable node if it is NULL. */
+int volume_move(const struct volume_mover *mover, json_t *claim, const char *node,
+                struct error *error);
 /* Lists the PVCs of all namespaces whose data is on the node. */
 int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
                      struct error *error);

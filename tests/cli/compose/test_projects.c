@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json_foreach.h"
 #include "base/memory.h"
 #include "os/file.h"
 #include "source.h"
@@ -254,6 +255,51 @@ START_TEST(a_changed_value_or_file_changes_the_pod_template)
 }
 END_TEST
 
+static const struct {
+    const char *fields, *path;
+    const char *claim; /* Of the mount at `path`: "" for another kind of volume, NULL for none. */
+} image_volumes[] = {
+    {"", "/data/", "db-image-data"},
+    {"", "/tmp", NULL},
+    {"", "data", NULL},
+    {"volumes: ['db-data:/data/']", "/data", "db-data"},
+    {"volumes: ['db-data:/data']", "/data/db", NULL},
+    {"volumes: ['db-data:/data:ro']", "/data/db", "db-image-data-db"},
+    {"volumes: ['db-data:/data/db']", "/data", "db-image-data"},
+    {"tmpfs: /data", "/data", ""},
+    {"tmpfs: /data", "/data/db", "db-image-data-db"},
+    {"scale: 2", "/data", ""},
+    {"deploy: {mode: global}", "/data", NULL},
+    {"volumes_from: [a]", "/data", "a-image-data"},
+};
+
+START_TEST(a_volume_of_the_image_gets_storage_unless_it_has_some)
+{
+    const char *path = image_volumes[_i].path, *claim = NULL;
+    json_auto_t *text = json_sprintf(
+        "services: {a: {image: i}, db: {image: i, depends_on: [a], %s}}\nvolumes: {db-data: }\n",
+        image_volumes[_i].fields);
+    json_auto_t *volumes = json_pack("{s:[s], s:[s]}", "a", path, "db", path);
+    write_file("compose.yaml", json_text(text));
+    struct compose_project *project = convert();
+    struct compose_service *db = &project->services[1];
+    compose_service_set_image(db, "built");
+    ck_assert_int_eq(compose_project_add_image_volumes(project, volumes), 0);
+    const json_t *pod = field_at(db->workload, "spec.template.spec");
+    const json_t *container = field_find(field_at(pod, "containers"), "image", "built");
+    ck_assert_ptr_nonnull(container);
+    JSON_ARRAY_FOREACH (mount, field_at(container, "volumeMounts")) {
+        const char *target = field_text(mount, "mountPath");
+        if (strncmp(target, path, strlen(path) - 1) == 0 && strlen(target) <= strlen(path) + 1)
+            claim =
+                field_text(field_find(field_at(pod, "volumes"), "name", field_text(mount, "name")),
+                           "persistentVolumeClaim.claimName");
+    }
+    ck_assert_pstr_eq(claim, image_volumes[_i].claim);
+    compose_project_free(project);
+}
+END_TEST
+
 START_TEST(a_snapshot_restores_the_services)
 {
     write_file("compose.yaml",
@@ -340,6 +386,8 @@ int main(void)
     tcase_add_checked_fixture(generated, enter_directory, leave_directory);
     tcase_add_test(generated, services_are_described_in_dependency_order);
     tcase_add_loop_test(generated, a_changed_value_or_file_changes_the_pod_template, 0, 5);
+    tcase_add_loop_test(generated, a_volume_of_the_image_gets_storage_unless_it_has_some, 0,
+                        sizeof(image_volumes) / sizeof(image_volumes[0]));
     tcase_add_test(generated, a_snapshot_restores_the_services);
     tcase_add_test(generated, a_link_does_not_copy_other_files);
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);

@@ -8,6 +8,8 @@
 #include "convert/convert.h"
 #include "load/load.h"
 
+#define HOST_PATH_NOTE "host path"
+
 static bool is_local(const struct conversion *conversion, const char *path)
 {
     return has_key(conversion->source->local_paths, path) ||
@@ -32,21 +34,34 @@ json_t *binds_index(json_t *services)
 
 /* ---- Paths of the node */
 
+bool binds_is_on_every_host(const char *path)
+{
+    static const char *const trees[] = {"/dev",
+                                        "/proc",
+                                        "/sys",
+                                        "/lib/modules",
+                                        "/usr/lib/modules",
+                                        "/usr/share/zoneinfo",
+                                        "/etc/ssl/certs",
+                                        NULL};
+    static const char *const roots[] = {"/", "/run", "/var/run", NULL};
+    for (const char *const *tree = trees; *tree != NULL; tree++)
+        if (path_is_within(path, *tree))
+            return true;
+    return string_in_list(path, roots);
+}
+
 void binds_mount_host(struct service *service, const char *from, const char *type,
                       const struct mount *mount, const struct model_path *path)
 {
-    static const char *const on_every_host[] = {"/dev", "/proc", "/sys", "/run", "/var/run", NULL};
-    bool is_common = strcmp(from, "/") == 0;
-    for (const char *const *directory = on_every_host; *directory != NULL; directory++)
-        is_common = is_common || path_is_within(from, *directory);
     volumes_add(service, mount->target, "hostPath",
                 json_pack("{s:s, s:s*}", "path", from, "type", type), mount);
     service->writes_data = service->writes_data || !mount->read_only;
-    if (!is_common)
-        source_note(service->source, path,
-                    "%s %s the node that runs the service, and is not shared between nodes; use a "
-                    "named volume for data",
-                    from, type != NULL ? "must exist on" : "is a path on");
+    if (!binds_is_on_every_host(from))
+        source_note_as(service->source, HOST_PATH_NOTE, path,
+                       "%s %s the node that runs the service, and is not shared between nodes or "
+                       "backed up; use a named volume for data",
+                       from, type != NULL ? "must exist on" : "is a path on");
 }
 
 static const char *propagation_of(const json_t *entry)
@@ -128,11 +143,20 @@ static void mount_claim(struct service *service, const char *from, struct mount 
                 mount.target, name);
 }
 
-static void mount_copy(struct service *service, const char *from, struct files files,
-                       const char *target, bool one_by_one, const struct model_path *path)
+/* Returns the files, marked as private if they are outside the project. */
+static struct files classify(const struct service *service, const char *from, struct files files,
+                             const struct model_path *path)
 {
-    files.is_private = copies_note_foreign(service, from, path) || files.is_private;
-    copies_mount(service, &files, target, one_by_one, path);
+    if (json_array_size(files.items) > 0)
+        files.is_private = copies_note_foreign(service, from, path) || files.is_private;
+    return files;
+}
+
+static void mount_copy(struct service *service, const char *from, const struct files *files,
+                       const char *target, const struct model_path *path)
+{
+    const struct files classified = classify(service, from, *files, path);
+    copies_mount(service, &classified, target, path);
 }
 
 static void mount_directory(struct service *service, const char *from, const struct files *files,
@@ -143,20 +167,21 @@ static void mount_directory(struct service *service, const char *from, const str
     bool is_empty = json_array_size(files->items) == 0;
     if (is_written && files->has_data) {
         binds_mount_host(service, from, "Directory", mount, path);
+    } else if (is_written && service->kind == SERVICE_DAEMON_SET && !is_empty) {
+        mount_copy(service, from, files, mount->target, path);
+        source_note(service->source, path, "a global service gets a read-only copy of %s", from);
     } else if (is_written) {
         mount_claim(service, from, *mount, path);
-        if (!is_empty)
-            mount_copy(service, from, *files, mount->target, true, path);
+        /* A checkout may lack the directory, which must not delete the files in the volume. */
+        if (service->kind != SERVICE_DAEMON_SET && !is_missing(from)) {
+            const struct files classified = classify(service, from, *files, path);
+            copies_deliver(service, &classified, mount->target, path);
+        }
     } else if (is_empty) {
         volumes_add(service, mount->target, "emptyDir", json_object(), mount);
     } else {
-        mount_copy(service, from, *files, mount->target, false, path);
+        mount_copy(service, from, files, mount->target, path);
     }
-    if (!mount->read_only && !is_empty && !files->has_data)
-        source_note(service->source, path,
-                    "the files in %s are copied, and are read-only; add :ro if the service writes "
-                    "nothing there",
-                    from);
 }
 
 /* A missing ":ro" does not prove that a file is written to, because users often omit it. */
@@ -169,7 +194,7 @@ static void mount_file(struct service *service, const char *from, const struct f
         binds_mount_host(service, from, "File", mount, path);
         return;
     }
-    mount_copy(service, from, *files, mount->target, false, path);
+    mount_copy(service, from, files, mount->target, path);
     if (!mount->read_only)
         source_note(service->source, path,
                     "%s is copied, and is read-only; add :ro, or use a named volume if the service "
@@ -190,10 +215,10 @@ static void mount_local(struct service *service, const char *from, bool may_crea
     if (result < 0 && is_missing(from)) {
         source_error(service->source, path, "%s does not exist", from);
     } else if (result < 0) {
-        source_note(service->source, path, "not copied: %s%s", error.message,
-                    has_key(service->model, "build")
-                        ? "; remove the mount if the image has the files"
-                        : "");
+        source_note_as(service->source, HOST_PATH_NOTE, path, "not copied: %s%s", error.message,
+                       has_key(service->model, "build")
+                           ? "; remove the mount if the image has the files"
+                           : "");
         /* The type keeps a node that lacks the files from starting with an empty directory. */
         binds_mount_host(service, from, is_regular_file(from) ? "File" : "Directory", mount, path);
     } else if (files.is_directory) {
@@ -211,7 +236,7 @@ static void mount_time_zone(struct service *service, const char *from, const cha
     struct files files;
     struct error error = ERROR_INIT;
     if (copies_read(from, &files, &error) == 0)
-        copies_mount(service, &files, target, false, path);
+        copies_mount(service, &files, target, path);
     else
         source_note(service->source, path, "ignored: %s", error.message);
     json_decref(files.items);

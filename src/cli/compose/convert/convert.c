@@ -208,7 +208,7 @@ void convert_fields(struct compose_source *source, struct service *service,
               &(struct walk){.source = source, .service = service});
 }
 
-void convert_project(struct compose_project *project)
+void convert_project(struct compose_project *project, const json_t *image_volumes)
 {
     struct compose_source *source = project->source;
     json_t *services = json_object_get(project->model, "services"), *index = NULL;
@@ -221,18 +221,21 @@ void convert_project(struct compose_project *project)
                                     .workloads = json_array(),
                                     .origins = json_object(),
                                     .mounts = json_object(),
-                                    .binds = binds_index(services)};
+                                    .binds = binds_index(services),
+                                    .image_volumes = image_volumes};
     if (json_object_size(services) == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no active services");
     convert_fields(source, NULL, spec_project, project->model, MODEL_PATH_ROOT);
     networks_add_names(&conversion);
     networks_add_policies(&conversion);
-    project->services = MEM_NEW_ARRAY(struct compose_service, json_object_size(services) + 1);
+    if (project->services == NULL)
+        project->services = MEM_NEW_ARRAY(struct compose_service, json_object_size(services) + 1);
     json_object_foreach(conversion.order, name, index)
     {
         if (source_charge(source, 0))
             service_convert(&conversion, name, &project->services[project->services_count++]);
     }
+    groups_annotate(&conversion);
     (void)json_array_extend(conversion.data, conversion.workloads);
     project->objects = conversion.data;
     (void)source_keep(source, conversion.order); /* It has the names of the services. */

@@ -20,6 +20,7 @@ struct conversion {
     json_t *origins;   /* Maps the kind and then the name of each object to its origin. */
     json_t *mounts;    /* Maps service names to their mounts, for `volumes_from`. */
     json_t *binds;     /* Maps the source of each bind mount to whether a service writes to it. */
+    const json_t *image_volumes; /* Maps service names to their images' VOLUMEs; may be NULL. */
 };
 
 enum service_kind { SERVICE_DEPLOYMENT, SERVICE_DAEMON_SET, SERVICE_JOB };
@@ -45,7 +46,7 @@ struct service {
 /* ---- convert.c */
 
 /* Sets the project's objects and services. */
-void convert_project(struct compose_project *project);
+void convert_project(struct compose_project *project, const json_t *image_volumes);
 /* Converts the fields that are honored, and reports the others. `service` is NULL at the top level,
  * where the fields have no converters. */
 void convert_fields(struct compose_source *source, struct service *service,
@@ -129,6 +130,11 @@ void networks_add_policies(struct conversion *conversion);
 /* Returns true if the service has no network that leads outside the project. */
 bool networks_are_internal(const struct conversion *conversion, const json_t *service);
 
+/* ---- groups.c */
+
+/* Makes the PVCs that services mount together name each other. */
+void groups_annotate(struct conversion *conversion);
+
 /* ---- volumes.c, binds.c and copies.c */
 
 /* Where and how a volume is mounted. */
@@ -142,6 +148,9 @@ struct mount {
 
 spec_converter volumes_inherit, volumes_mount, volumes_shared_memory, volumes_tmpfs, copies_shared;
 
+/* Adds a volume to the pod without a mount, unless the pod has it. Gets its unique name. */
+void volumes_declare(struct service *service, const char *wanted, const char *type,
+                     json_t *settings, char ret_name[static NAME_BYTES_MAX]);
 /* Mounts a volume of type `type`, such as "emptyDir". Takes ownership of `settings`. */
 void volumes_add(struct service *service, const char *name, const char *type, json_t *settings,
                  const struct mount *mount);
@@ -150,6 +159,13 @@ void volumes_add(struct service *service, const char *name, const char *type, js
 void volumes_add_storage(struct service *service, struct manifest claim, json_t *size,
                          const struct mount *mount, const struct model_path *path);
 
+/* See compose_workload_lacks_volume(). */
+bool volumes_lack(const json_t *pod, const char *path);
+/* Mounts a volume at each VOLUME of the image that the other mounts leave uncovered. */
+void volumes_add_from_image(struct service *service);
+
+/* Returns true for a path such as /proc, whose contents are not data of one node. */
+bool binds_is_on_every_host(const char *path);
 /* Returns a new value for `conversion.binds`. */
 json_t *binds_index(json_t *services);
 void binds_mount(struct service *service, const json_t *entry, struct mount mount,
@@ -175,9 +191,12 @@ int copies_read(const char *path, struct files *ret_files, struct error *error);
  * project. Its copy must be a Secret. */
 bool copies_note_foreign(const struct service *service, const char *from,
                          const struct model_path *path);
-/* Mounts the files read-only. With `one_by_one`, they leave their directory visible. */
+/* Mounts the files read-only. */
 void copies_mount(struct service *service, const struct files *files, const char *target,
-                  bool one_by_one, const struct model_path *path);
+                  const struct model_path *path);
+/* Makes the node copy the files into the PVC that is mounted at `target`. */
+void copies_deliver(struct service *service, const struct files *files, const char *target,
+                    const struct model_path *path);
 /* Appends the contents of a config or secret. Returns false after reporting an error. */
 bool copies_content(struct compose_source *source, const json_t *resource,
                     const struct model_path *path, struct buf *content);

@@ -10,6 +10,7 @@
 #include "base/memory_auto.h"
 #include "convert/convert.h"
 #include "load/load.h"
+#include "model/pod/seed_volumes.h"
 #include "os/file.h"
 
 #define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
@@ -182,45 +183,47 @@ static json_t *store_files(const struct files *files, const char *single_name, j
     return items;
 }
 
-/* Returns true if another mount below `directory` hides `file`. */
-static bool is_covered(const struct service *service, const char *directory, const char *file)
+/* Emits the object with the files, and returns the settings of a volume for it. */
+static json_t *emit_files(struct service *service, const struct files *files, const char *target,
+                          const struct model_path *path)
 {
-    JSON_ARRAY_FOREACH (entry, json_object_get(service->model, "volumes")) {
-        const char *other = field_text(entry, "target");
-        if (strlen(other) > strlen(directory) && path_is_within(file, other))
-            return true;
-    }
-    return false;
-}
-
-void copies_mount(struct service *service, const struct files *files, const char *target,
-                  bool one_by_one, const struct model_path *path)
-{
-    const char *type = files->is_private ? "secret" : "configMap";
     char name[NAME_BYTES_MAX];
-    json_t *body = json_object(), *origin = json_sprintf("%s%s", service->result->name, target);
-    json_t *items = store_files(files, "file", body);
+    json_auto_t *origin = json_sprintf("%s%s", service->result->name, target);
+    json_t *body = json_object(), *items = store_files(files, "file", body);
     convert_name(name, "%s", json_text(origin));
-    json_auto_t *settings =
+    json_t *settings =
         emit(service,
              (struct manifest){
                  .name = name, .app = service->name, .origin = json_text(origin), .body = body},
              files->is_private, path);
     put(settings, "items", items);
-    for (size_t i = 0; one_by_one && i < json_array_size(items); i++) {
-        const char *relative = field_text(json_array_get(items, i), "path");
-        json_auto_t *full = json_sprintf("%s/%s", target, relative);
-        if (!is_covered(service, target, json_text(full)))
-            volumes_add(
-                service, target, type, json_incref(settings),
-                &(struct mount){.target = json_text(full), .subpath = relative, .read_only = true});
+    return settings;
+}
+
+void copies_mount(struct service *service, const struct files *files, const char *target,
+                  const struct model_path *path)
+{
+    volumes_add(service, target, files->is_private ? "secret" : "configMap",
+                emit_files(service, files, target, path),
+                &(struct mount){.target = target,
+                                .subpath = files->is_directory ? NULL : "file",
+                                .read_only = true});
+}
+
+void copies_deliver(struct service *service, const struct files *files, const char *target,
+                    const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX] = "";
+    const json_t *listed = json_object_get(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES);
+    json_auto_t *sources = json_loads(listed != NULL ? json_text(listed) : "{}", 0, NULL);
+    if (json_array_size(files->items) > 0) {
+        json_auto_t *settings = emit_files(service, files, target, path);
+        volumes_declare(service, target, files->is_private ? "secret" : "configMap", settings,
+                        name);
     }
-    if (!one_by_one)
-        volumes_add(service, target, type, json_incref(settings),
-                    &(struct mount){.target = target,
-                                    .subpath = files->is_directory ? NULL : "file",
-                                    .read_only = true});
-    json_decref(origin);
+    put(sources, target, json_string(name));
+    MEM_AUTO char *text = json_dumps(sources, JSON_COMPACT | JSON_SORT_KEYS);
+    put(service->pod_annotations, MODEL_ANNOTATION_COPY_FILES, json_string(text));
 }
 
 /* ---- Configs and secrets */

@@ -264,6 +264,7 @@ void service_convert(struct conversion *conversion, const char *name,
     environment_add_command(&service, path);
     convert_fields(service.source, &service, spec_find(spec_project, "services")->fields, model,
                    path);
+    volumes_add_from_image(&service);
     environment_finish(&service, path);
     use_image_health_check(&service);
     add_default_hostname(&service);

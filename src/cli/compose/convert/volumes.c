@@ -9,13 +9,14 @@
 #define CLAIM_SIZE     "1Gi" /* A PVC must specify a size, which is not enforced. */
 #define HOST_DIRECTORY "/var/lib/compose"
 #define MOUNTS_MAX     1000 /* Per service. Finding a name for each takes quadratic time. */
+/* Marks an entry of `volumes` that stands for a VOLUME. No file can have such a key. */
+#define FROM_IMAGE "from image"
 
 /* ---- Pod volumes */
 
-/* Adds a volume under a unique name. Names can collide, as with a volume "data" and a tmpfs at
- * /data. */
-static void add_pod_volume(struct service *service, const char *wanted, const char *type,
-                           json_t *settings, char ret_name[static NAME_BYTES_MAX])
+/* Names can collide, as with a volume "data" and a tmpfs at /data. */
+void volumes_declare(struct service *service, const char *wanted, const char *type,
+                     json_t *settings, char ret_name[static NAME_BYTES_MAX])
 {
     json_t *volumes = list_at(service->pod, "volumes");
     convert_name(ret_name, "%s", wanted);
@@ -51,7 +52,7 @@ void volumes_add(struct service *service, const char *name, const char *type, js
         json_decref(settings);
         return;
     }
-    add_pod_volume(service, name, type, settings, unique);
+    volumes_declare(service, name, type, settings, unique);
     json_decref(settings);
     bool has_subpath = mount->subpath != NULL && mount->subpath[0] != '\0';
     push(mounts,
@@ -214,8 +215,8 @@ static void mount_named(struct service *service, const char *key, const struct m
 }
 
 /* As in Compose, each replica has its own, and the data survives when the container is replaced. */
-static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
-                            const struct model_path *path)
+static void mount_anonymous(struct service *service, const char *owner, bool is_from_image,
+                            const struct mount *mount, const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
     if (replicas_of(json_object_get(service->conversion->services, owner)) > 1) {
@@ -226,10 +227,18 @@ static void mount_anonymous(struct service *service, const char *owner, const st
                     mount->target);
         return;
     }
-    json_auto_t *origin = json_sprintf("%s%s", owner, mount->target);
+    /* The user cannot rename the volume of an image, so its name avoids those such as "db-data". */
+    json_auto_t *origin =
+        json_sprintf("%s%s%s", owner, is_from_image ? " image" : "", mount->target);
+    json_auto_t *annotations = json_object();
+    if (is_from_image)
+        put(annotations, COMPOSE_ANNOTATION_IMAGE_VOLUME,
+            json_sprintf("%s:%s", owner, mount->target));
     convert_name(name, "%s", json_text(origin));
-    volumes_add_storage(service, (struct manifest){.name = name, .origin = json_text(origin)}, NULL,
-                        mount, path);
+    volumes_add_storage(
+        service,
+        (struct manifest){.name = name, .origin = json_text(origin), .annotations = annotations},
+        NULL, mount, path);
 }
 
 /* ---- Entries */
@@ -250,7 +259,7 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
         if (from[0] != '\0')
             mount_named(service, from, &mount);
         else
-            mount_anonymous(service, owner, &mount, path);
+            mount_anonymous(service, owner, has_key(entry, FROM_IMAGE), &mount, path);
     } else if (strcmp(type, "bind") == 0) {
         binds_mount(service, entry, mount, path);
     } else if (strcmp(type, "tmpfs") == 0) {
@@ -286,5 +295,50 @@ void volumes_inherit(struct service *service, json_t *value, const struct model_
                             field_true(item, "read_only") || strcmp(text_at(parts, 1), "ro") == 0,
                             MODEL_PATH_INDEX(path, i));
         }
+    }
+}
+
+/* ---- The VOLUMEs of the image */
+
+/* A PVC for one of these would tie the service to a node for nothing. */
+static bool is_transient(const char *path)
+{
+    static const char *const trees[] = {"/dev", "/proc", "/sys", NULL};
+    static const char *const directories[] = {"/", "/tmp", "/run", "/run/lock", "/var/run", NULL};
+    for (const char *const *tree = trees; *tree != NULL; tree++)
+        if (path_is_within(path, *tree))
+            return true;
+    return string_in_list(path, directories);
+}
+
+/* Docker would hide a part of a volume that is mounted above the VOLUME. Here that volume keeps the
+ * data, as it always has. */
+bool volumes_lack(const json_t *pod, const char *path)
+{
+    json_auto_t *simple = path_simplify(path);
+    const json_t *container = json_array_get(json_object_get(pod, "containers"), 0);
+    if (path[0] != '/' || is_transient(json_text(simple)))
+        return false;
+    JSON_ARRAY_FOREACH (mount, json_object_get(container, "volumeMounts")) {
+        json_auto_t *target = path_simplify(field_text(mount, "mountPath"));
+        const json_t *volume =
+            field_find(json_object_get(pod, "volumes"), "name", field_text(mount, "name"));
+        const bool keeps_data = !field_true(mount, "readOnly") && !has_key(volume, "emptyDir");
+        if (json_equal(target, simple) ||
+            (keeps_data && path_is_within(json_text(simple), json_text(target))))
+            return false;
+    }
+    return true;
+}
+
+/* A global service gets none, because only a hostPath could keep its data. */
+void volumes_add_from_image(struct service *service)
+{
+    const char *name = service->result->name;
+    JSON_ARRAY_FOREACH (path, json_object_get(service->conversion->image_volumes, name)) {
+        json_auto_t *entry = json_pack("{s:s, s:o, s:b}", "type", "volume", "target",
+                                       path_simplify(json_text(path)), FROM_IMAGE, true);
+        if (service->kind != SERVICE_DAEMON_SET && volumes_lack(service->pod, json_text(path)))
+            mount_entry(service, name, entry, false, SERVICE_PATH(name));
     }
 }

@@ -146,8 +146,8 @@ static char *clean_name(const char *name)
     return (char *)buf_take(&clean, &(size_t){0});
 }
 
-/* Returns the last `name` in the files, or else that of the directory. */
-static const char *implied_name(const struct scope *scope, const json_t *files)
+/* Returns the last `name` in the files, or NULL. */
+static const char *declared_name(const struct scope *scope, const json_t *files)
 {
     const char *name = "";
     for (size_t i = 0; i < json_array_size(files); i++) {
@@ -158,18 +158,20 @@ static const char *implied_name(const struct scope *scope, const json_t *files)
                 name = field_text(file->documents.items[j].json, "name");
     }
     if (name[0] == '\0')
-        return strrchr(scope->directory, '/') + 1;
+        return NULL;
     json_t *text = scope_interpolate(scope, NULL, name, MODEL_PATH_KEY(MODEL_PATH_ROOT, "name"));
     return json_text(source_keep(scope->source, text));
 }
 
-static void find_name(const struct scope *scope, const char *given, const json_t *files)
+/* Returns true if the project is named after its directory. */
+static bool find_name(const struct scope *scope, const char *given, const json_t *files)
 {
     struct compose_source *source = scope->source;
     if (given == NULL || given[0] == '\0')
         given = scope_variable(scope, "COMPOSE_PROJECT_NAME");
     bool is_given = given != NULL && given[0] != '\0';
-    source->project_name = clean_name(is_given ? given : implied_name(scope, files));
+    const char *name = is_given ? given : declared_name(scope, files);
+    source->project_name = clean_name(name != NULL ? name : strrchr(scope->directory, '/') + 1);
     if (is_given && strcmp(source->project_name, given) != 0)
         source_error(source, MODEL_PATH_ROOT,
                      "invalid project name '%s': use lowercase letters, digits, '-' and '_', and "
@@ -177,6 +179,7 @@ static void find_name(const struct scope *scope, const char *given, const json_t
                      given);
     else if (source->project_name[0] == '\0' && source->errors_count == 0)
         source_error(source, MODEL_PATH_ROOT, "the project has no name; specify one with -p");
+    return name == NULL;
 }
 
 static void load(struct compose_project *project, const struct compose_options *options,
@@ -192,7 +195,7 @@ static void load(struct compose_project *project, const struct compose_options *
     project->directory = scope->directory = find_directory(source, options, text_at(files, 0));
     if (options->env_files.count == 0 && strcmp(start, scope->directory) != 0)
         read_variables(scope, options->env_files);
-    find_name(scope, options->project_name, files);
+    project->has_directory_name = find_name(scope, options->project_name, files);
     project->name = source->project_name;
     project->model = load_files(scope, files);
     if (source->errors_count == 0 && json_object_size(project->model) == 0)

@@ -274,7 +274,7 @@ void normalize_project(const struct scope *scope, const json_t *profiles, json_t
 {
     struct compose_source *source = scope->source;
     json_t *services = json_object_get(model, "services"), *service = NULL;
-    json_auto_t *disabled = json_object();
+    json_t *disabled = source->inactive_services = source_keep(source, json_object());
     const char *name = NULL;
     void *next = NULL;
     put(model, "name", json_string(source->project_name));
@@ -286,7 +286,7 @@ void normalize_project(const struct scope *scope, const json_t *profiles, json_t
         }
         source_detail(source, MODEL_PATH_KEY(SERVICE_PATH(name), "profiles"),
                       "skipped; use --profile to include the service");
-        put(disabled, name, json_null());
+        put(disabled, name, json_incref(service));
         (void)json_object_del(services, name);
     }
     for (const char *const *section = resource_sections; *section != NULL; section++)

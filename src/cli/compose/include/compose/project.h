@@ -17,6 +17,8 @@
 #define COMPOSE_LABEL_PROJECT "shoal.dev/compose-project"
 /* Marks a PVC that takes the place of a bind mount. Compose never deletes such a directory. */
 #define COMPOSE_ANNOTATION_BIND "shoal.dev/compose-bind"
+/* Marks the PVC of an image's VOLUME. The value is "SERVICE:PATH". */
+#define COMPOSE_ANNOTATION_IMAGE_VOLUME "compose.shoal.dev/image-volume"
 /* On a pod template, a password hash of the contents of its ConfigMaps and Secrets. */
 #define COMPOSE_ANNOTATION_CHECKSUM "shoal.dev/config-checksum"
 /* How long a new container must run before it counts as started successfully. */
@@ -91,8 +93,9 @@ struct compose_service {
 
 struct compose_project {
     const char *name;
-    const char *label;     /* `name` as a valid label value. */
-    const char *directory; /* An absolute path. */
+    const char *label;       /* `name` as a valid label value. */
+    const char *directory;   /* An absolute path. */
+    bool has_directory_name; /* Nobody has chosen the name, so other projects may have it too. */
     json_t *model;
 
     /* The results of `compose_project_convert`. */
@@ -109,11 +112,21 @@ void compose_project_free(struct compose_project *project); /* Accepts NULL. */
 /* Prints the model as JSON, with "$" escaped so that it is a valid Compose file. */
 void compose_project_print_model(const struct compose_project *project, FILE *out);
 
+/* Returns true if a service of any profile would have a workload of this name. */
+bool compose_project_has_workload(const struct compose_project *project, const char *name);
+
 /* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
  * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */
 int compose_project_convert(struct compose_project *project);
 /* Prints each kind of note that changes behavior once, or all notes with `is_verbose`. */
 void compose_project_print_notes(const struct compose_project *project, bool is_verbose);
+/* Converts the project again, with a volume at each VOLUME of its images that nothing else covers.
+ * `volumes` maps the names of services to lists of paths. The services keep their addresses and
+ * images, but all JSON in them is replaced. Returns like compose_project_convert(). */
+int compose_project_add_image_volumes(struct compose_project *project, const json_t *volumes);
+/* Returns true if a workload has no storage at the absolute `path`, and needs some if that is a
+ * VOLUME of its image. */
+bool compose_workload_lacks_volume(const json_t *workload, const char *path);
 /* Returns true if `service` is `builder`, or uses its image without building it. */
 bool compose_service_runs_image_of(const struct compose_service *service,
                                    const struct compose_service *builder);

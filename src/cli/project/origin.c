@@ -1,0 +1,87 @@
+#include "origin.h"
+
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "client/patch.h"
+#include "output/output.h"
+
+#define ANNOTATION_DIRECTORY "compose.shoal.dev/directory"
+
+static bool is_in_files(const struct project *project, const json_t *object)
+{
+    return model_kind_is_workload(project_kind(object)) &&
+           compose_project_has_workload(project->compose, project_name(object));
+}
+
+/* A workload without a record is from an earlier version. It counts as foreign only if the files
+ * have none of the project's workloads. */
+static bool is_foreign(const struct project *project, const json_t *object, bool has_overlap)
+{
+    const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
+    return model_kind_is_workload(project_kind(object)) &&
+           (directory[0] != '\0' ? strcmp(directory, project->compose->directory) != 0
+                                 : !has_overlap);
+}
+
+int origin_check_objects(const struct project *project, const struct cli_arguments *arguments,
+                         const json_t *objects, struct error *error)
+{
+    const bool deletes_data =
+        arguments_accepts(arguments, "volumes") && cli_flag(arguments, "volumes", false);
+    buf_auto_t text = BUF_INIT;
+    bool has_overlap = false;
+    if (!project->compose->has_directory_name || cli_values_count(arguments, "remove-orphans") > 0)
+        return 0;
+    JSON_ARRAY_FOREACH (object, objects)
+        has_overlap = has_overlap || is_in_files(project, object);
+    JSON_ARRAY_FOREACH (object, objects) {
+        const char *directory = project_annotation(object, ANNOTATION_DIRECTORY);
+        if (!is_foreign(project, object, has_overlap))
+            continue;
+        buf_clear(&text);
+        buf_printf(&text, "service %s of project %s was deployed from %.120s", project_name(object),
+                   project->compose->name, directory[0] != '\0' ? directory : "other files");
+        if (deletes_data || !is_in_files(project, object))
+            return error_set(error, ERROR_CONFLICT,
+                             "nothing was changed: %s; if this is another project, set `name` in "
+                             "its file or use --namespace; if it is the same, add --remove-orphans",
+                             buf_text(&text));
+    }
+    if (text.size_bytes > 0) {
+        buf_append_text(&text, "; if this is another project, set `name` in its file");
+        output_warning(project->cli, buf_text(&text));
+    }
+    return 0;
+}
+
+int origin_check(const struct project *project, const struct cli_arguments *arguments,
+                 struct error *error)
+{
+    json_auto_t *objects = NULL;
+    if (project->compose->has_directory_name && project_list(project, &objects, error) < 0)
+        return -1;
+    return origin_check_objects(project, arguments, objects, error);
+}
+
+/* The record is not in the manifests, so that another checkout makes no new revision and runs no
+ * Job again. */
+void origin_record(const struct project *project)
+{
+    struct error error = ERROR_INIT;
+    const char *directory = project->compose->directory;
+    json_auto_t *objects = NULL, *patch = json_pack("{s:{s:{s:s}}}", "metadata", "annotations",
+                                                    ANNOTATION_DIRECTORY, directory);
+    if (!project->compose->has_directory_name || patch == NULL)
+        return;
+    int result = project_list(project, &objects, &error);
+    JSON_ARRAY_FOREACH (object, objects) {
+        if (result == 0 && is_in_files(project, object) &&
+            strcmp(project_annotation(object, ANNOTATION_DIRECTORY), directory) != 0)
+            result = project_write(project, "PATCH", object, PATCH_MERGE, patch, &error);
+    }
+    if (result < 0) {
+        (void)error_prefix(&error, "cannot record the project's directory");
+        output_warning(project->cli, error.message);
+    }
+}

@@ -1,0 +1,20 @@
+/* Tells apart projects that have the same name only because their directories do (docs/adr/0223).
+ * Each workload records the directory from which it was last deployed. Nothing here applies to a
+ * project whose name was chosen. */
+#ifndef SHOAL_CLI_PROJECT_ORIGIN_H
+#define SHOAL_CLI_PROJECT_ORIGIN_H
+
+#include "project.h"
+
+/* Fails with ERROR_CONFLICT if the cluster has a workload that the files lack and that came from
+ * another directory, or if --volumes would delete the data of such a directory's project. Any value
+ * of --remove-orphans overrides that. `objects` is from project_list(). */
+int origin_check_objects(const struct project *project, const struct cli_arguments *arguments,
+                         const json_t *objects, struct error *error);
+/* The same, but lists the objects. */
+int origin_check(const struct project *project, const struct cli_arguments *arguments,
+                 struct error *error);
+/* Records the directory in the workloads that the files have. Prints a warning if it fails. */
+void origin_record(const struct project *project);
+
+#endif

@@ -1,0 +1,197 @@
+#include "up_hosts.h"
+
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_list.h"
+#include "base/memory_auto.h"
+#include "client/patch.h"
+#include "compose/groups.h"
+#include "confirm.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+
+struct up_service *up_group_service(const struct up *up, const json_t *index)
+{
+    return &up->services[json_integer_value(index)];
+}
+
+/* ---- The record */
+
+static json_t *record_manifest(const struct project *project, const json_t *nodes)
+{
+    char name[96];
+    MEM_AUTO char *text = json_dumps(nodes, JSON_SORT_KEYS);
+    (void)snprintf(name, sizeof(name), "%s-host-paths", project->compose->label);
+    for (char *c = name; (c = strchr(c, '_')) != NULL;)
+        *c = '-';
+    return json_pack("{s:s, s:s, s:{s:s}, s:{s:s*}}", "apiVersion", "v1", "kind", "ConfigMap",
+                     "metadata", "name", name, "data", "nodes", text);
+}
+
+/* Gets a new map from paths to the names of nodes, or NULL if there is no record. */
+static int read_record(const struct project *project, json_t **ret_nodes, struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_auto_t *manifest = record_manifest(project, NULL), *live = NULL;
+    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
+                     project_name(manifest), &live, &failure) < 0 &&
+        failure.code != ERROR_NOT_FOUND) {
+        *error = failure;
+        return -1;
+    }
+    *ret_nodes = json_loads(field_text(live, "data.nodes"), 0, NULL);
+    if (live == NULL || json_is_object(*ret_nodes))
+        return 0;
+    return error_set(error, ERROR_CORRUPT, "configmap %s does not list the nodes of host paths",
+                     project_name(manifest));
+}
+
+/* ---- Finding the node */
+
+/* Returns the group's path that overlaps `path`, or NULL. Accepts NULL. */
+static const char *find_overlap(const json_t *group, const char *path)
+{
+    JSON_ARRAY_FOREACH (own, field_at(group, "paths"))
+        if (path != NULL && compose_paths_overlap(json_text(own), path))
+            return json_text(own);
+    return NULL;
+}
+
+static bool is_in_group(const struct up *up, const json_t *group, const struct up_service *service)
+{
+    JSON_ARRAY_FOREACH (index, field_at(group, "services"))
+        if (up_group_service(up, index) == service)
+            return true;
+    return false;
+}
+
+/* Pods of an earlier version have no record. Those of a service that spans nodes prove nothing. */
+static void add_pod_places(const struct up *up, const json_t *group, const json_t *pod,
+                           json_t *places)
+{
+    const struct up_service *service = up_service_of(up, pod);
+    const char *node = field_text(pod, "spec.nodeName");
+    if (strcmp(project_label(pod, COMPOSE_LABEL_PROJECT), up->project.compose->label) != 0 ||
+        node[0] == '\0' || field_at(pod, "metadata.deletionTimestamp") != NULL ||
+        (service != NULL && !is_in_group(up, group, service)))
+        return;
+    JSON_ARRAY_FOREACH (volume, field_at(pod, "spec.volumes")) {
+        const char *path = find_overlap(group, compose_host_path(volume));
+        if (path != NULL)
+            (void)json_object_set_new(places, node, json_string(path));
+    }
+}
+
+/* Maps each node on which the group has had a path to one such path. */
+static int find_places(const struct up *up, const json_t *group, json_t *places,
+                       struct error *error)
+{
+    json_auto_t *record = NULL, *pods = NULL;
+    if (read_record(&up->project, &record, error) < 0 ||
+        project_list_pods(&up->project, &pods, error) < 0)
+        return -1;
+    JSON_OBJECT_FOREACH (path, node, record)
+        if (find_overlap(group, path) != NULL)
+            (void)json_object_set_new(places, json_text(node),
+                                      json_string(find_overlap(group, path)));
+    JSON_ARRAY_FOREACH (pod, pods)
+        add_pod_places(up, group, pod, places);
+    return 0;
+}
+
+/* Returns the node in a constraint "node.hostname == NODE" of one of the services, or NULL. */
+static const char *find_named_node(const struct up *up, const json_t *group)
+{
+    JSON_ARRAY_FOREACH (index, field_at(group, "services")) {
+        JSON_ARRAY_FOREACH (item, up_node_requirements(up_group_service(up, index)))
+            if (strcmp(field_text(item, "key"), UP_LABEL_HOSTNAME) == 0 &&
+                strcmp(field_text(item, "operator"), "In") == 0)
+                return json_text(json_array_get(field_at(item, "values"), 0));
+    }
+    return NULL;
+}
+
+const json_t *up_node_requirements(const struct up_service *service)
+{
+    const json_t *terms = field_at(compose_pod_spec(service->compose->workload),
+                                   "affinity.nodeAffinity."
+                                   "requiredDuringSchedulingIgnoredDuringExecution."
+                                   "nodeSelectorTerms");
+    return field_at(json_array_get(terms, 0), "matchExpressions");
+}
+
+int up_hosts_find(const struct up *up, const json_t *group, struct buf *node,
+                  bool *ret_is_relocated, struct error *error)
+{
+    json_auto_t *places = json_object();
+    buf_auto_t text = BUF_INIT;
+    const char *named = find_named_node(up, group);
+    if (find_places(up, group, places, error) < 0)
+        return -1;
+    if (named != NULL)
+        (void)json_object_del(places, named);
+    JSON_OBJECT_FOREACH (name, path, places)
+        buf_printf(&text, "%s%.80s on node %s", text.size_bytes > 0 ? " and " : "", json_text(path),
+                   name);
+    if (named == NULL && json_object_size(places) > 1)
+        return error_set(error, ERROR_CONFLICT,
+                         "services that must run together have used %.200s; copy the files to one "
+                         "node, and name it in the placement constraint `node.hostname == NODE`",
+                         buf_text(&text));
+    if (named == NULL && json_object_size(places) == 1)
+        buf_append_text(node, json_object_iter_key(json_object_iter(places)));
+    if (named == NULL)
+        return 0;
+    buf_append_text(node, named);
+    *ret_is_relocated = json_object_size(places) > 0;
+    if (!*ret_is_relocated)
+        return 0;
+    json_auto_t *message =
+        json_sprintf("the project has used %s, and will use node %s instead; Shoal does not copy "
+                     "the files",
+                     buf_text(&text), named);
+    output_warning(up->project.cli, json_text(message));
+    return up->project.is_dry_run ? 0 : cli_confirm(up->project.cli, up->arguments, error);
+}
+
+/* ---- Pinning */
+
+static void pin_service(const struct up *up, const struct up_service *service, const json_t *group,
+                        const char *node)
+{
+    json_t *pod = compose_pod_spec(service->compose->workload);
+    const json_t *earlier = field_at(compose_pod_spec(service->live), "nodeSelector");
+    const char *path = NULL;
+    JSON_ARRAY_FOREACH (volume, field_at(pod, "volumes"))
+        path = path != NULL ? path : find_overlap(group, compose_host_path(volume));
+    if (path == NULL)
+        return;
+    json_auto_t *pin = json_pack("{s:{s:s}}", "nodeSelector", UP_LABEL_HOSTNAME, node);
+    json_auto_t *text = json_sprintf("stays on node %s, because it mounts %s", node, path);
+    (void)json_object_update_recursive(pod, pin);
+    if (service->stage != UP_SKIPPED &&
+        strcmp(json_text(json_object_get(earlier, UP_LABEL_HOSTNAME)), node) != 0)
+        project_print(&up->project, service->compose->workload, json_text(text));
+}
+
+int up_hosts_pin(const struct up *up, const json_t *group, const char *node, struct error *error)
+{
+    json_auto_t *record = NULL, *nodes = json_object();
+    if (read_record(&up->project, &record, error) < 0)
+        return -1;
+    /* A path that overlaps one of the group's is on its node too, even if nothing mounts it now. */
+    JSON_OBJECT_FOREACH (path, earlier, record)
+        (void)json_object_set_new(nodes, path,
+                                  find_overlap(group, path) != NULL ? json_string(node)
+                                                                    : json_incref(earlier));
+    JSON_ARRAY_FOREACH (path, field_at(group, "paths"))
+        (void)json_object_set_new(nodes, json_text(path), json_string(node));
+    JSON_ARRAY_FOREACH (index, field_at(group, "services"))
+        pin_service(up, up_group_service(up, index), group, node);
+    json_auto_t *manifest = record_manifest(&up->project, nodes);
+    if (json_equal(nodes, record))
+        return 0;
+    return project_write(&up->project, record != NULL ? "PATCH" : "POST", manifest,
+                         record != NULL ? PATCH_MERGE : "application/json", manifest, error);
+}
