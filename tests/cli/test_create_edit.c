@@ -167,6 +167,10 @@ START_TEST(test_create)
     ck_assert_str_eq(run.out, "apiVersion: v1\ndata:\n  a: Yg==\nkind: Secret\nmetadata:\n"
                               "  name: s\n");
     fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("create", "secret", "s", "-n", "shop", "--from-literal", "a=b", "-o",
+                         "yaml");
+    EXPECT_HAS(run.out, "  namespace: shop\n");
+    fake_run_fini(&run);
     run = FAKE_RUN_ALONE("create", "deployment", "web");
     ck_assert_int_eq(run.code, 2);
     EXPECT_HAS(run.err, "--image IMAGE is required");

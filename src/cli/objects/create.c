@@ -68,6 +68,9 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     bool dry = cli_flag(arguments, "dry-run", false);
     int result = 0;
     if (output != NULL) {
+        if (kind->namespaced && cli_value(arguments, "namespace") != NULL)
+            (void)json_object_set_new(json_object_get(object, "metadata"), "namespace",
+                                      json_string(resource_namespace(arguments)));
         result = output_document(cli, object, strcmp(output, "yaml") == 0, &error);
         json_decref(object);
         return result < 0 ? cli_fail(cli, &error) : CLI_OK;
