@@ -32,5 +32,7 @@
 #define CORE_FEATURE_HUGE_PAGES 13
 /* ES256 service account tokens, and several authority keys at once (docs/adr/0210). */
 #define CORE_FEATURE_SIGNING_KEYS 13
+/* The field dns01 of ACMEIssuers (docs/adr/0229). */
+#define CORE_FEATURE_DNS_CHALLENGES 13
 
 #endif

@@ -1,4 +1,5 @@
-/* Tests which Ingresses with an auth-url the API accepts, and the problems that it reports. */
+/* Tests which Ingresses with an auth-url the API accepts, and the problems that it reports. Also
+ * tests the other feature of Ingresses that needs every node to be upgraded. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include "client.h"
 
 #define INGRESSES "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
+#define ISSUERS   "/apis/shoal.dev/v1/acmeissuers"
 #define PROBLEMS  "/shoal/v1/problems"
 
 static struct rig rig;
@@ -69,7 +71,7 @@ START_TEST(a_missing_server_is_reported)
 }
 END_TEST
 
-START_TEST(a_new_auth_url_waits_until_all_nodes_are_upgraded)
+START_TEST(auth_url_and_dns01_wait_until_all_nodes_are_upgraded)
 {
     buf_auto_t payload = BUF_INIT;
     const struct wire_member old = {.node = 0x77,
@@ -81,6 +83,12 @@ START_TEST(a_new_auth_url_waits_until_all_nodes_are_upgraded)
     rig_datagram(&rig, old.node, bytes_of_buf(&payload));
     write_ingress("POST", INGRESSES, "https://$host/auth", 422);
     ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
+    expect("POST", ISSUERS "?dryRun=All", "{\"metadata\":{\"name\":\"a\"}}", 201);
+    expect("POST", ISSUERS,
+           "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"dns01\":{\"domains\":[{\"name\":\"a\"}],"
+           "\"httpreq\":{\"endpoint\":\"https://a\"}}}}",
+           422);
+    ck_assert_ptr_nonnull(strstr(response.text, "finish the upgrade"));
 }
 END_TEST
 
@@ -91,7 +99,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_service_of_another_namespace_must_consent);
     tcase_add_test(tcase, a_missing_server_is_reported);
-    tcase_add_test(tcase, a_new_auth_url_waits_until_all_nodes_are_upgraded);
+    tcase_add_test(tcase, auth_url_and_dns01_wait_until_all_nodes_are_upgraded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
+#include "dns/update.h"
 
 static struct dns_zone *zone;
 static struct dns_domains domains;
@@ -56,6 +57,17 @@ static void follow(const struct dns_query *query, struct dns_plan *plan, struct 
     dns_cache_free(cache);
 }
 
+/* No input has the signature of this key. */
+static void read_as_update_response(struct bytes response)
+{
+    const struct dns_tsig_key key = {own_domain, false, {(const uint8_t *)"secret", 6}};
+    const uint8_t mac[DNS_MAC_BYTES_MAX] = {0};
+    struct dns_name found;
+    struct error error = ERROR_INIT;
+    ASSERT(dns_tsig_check(&key, mac, response, &error) < 0);
+    (void)dns_update_read_zone(response, &own_domain, &found, &error);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -68,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t query_bytes = size < 2 ? 0 : (size_t)(data[0] << 8 | data[1]) % 301;
     if (size < 2 + query_bytes)
         return 0;
+    read_as_update_response((struct bytes){data + 2 + query_bytes, size - 2 - query_bytes});
     enum dns_code code = dns_query_read((struct bytes){data + 2, query_bytes}, &query, &response);
     if (!response)
         return 0;

@@ -7,6 +7,7 @@
 #include "api/vault.h"
 #include "base/memory.h"
 #include "jobs.h"
+#include "record_worker.h"
 #include "state/step.h"
 
 /* A worker that has not reported this long after its own deadline is killed. */
@@ -29,12 +30,27 @@ struct acme_calls {
 
 /* ---- Jobs */
 
+static wall_ms_t read_job_clock(void *context)
+{
+    (void)context;
+    return agent_now().wall_ms;
+}
+
+static int change_job_record(void *context, const json_t *provider,
+                             const struct acme_record *record, struct error *error)
+{
+    struct acme_job *job = context;
+    return record_worker_change(provider, record, agent_now().wall_ms, &job->cancelled, error);
+}
+
 static void run_call(void *context)
 {
     struct acme_job *job = context;
     job->error = ERROR_INIT;
-    if (job->step.needs_key)
-        acme_call(&job->step, &acme_openssl, NULL);
+    if (job->step.kind != ACME_STEP_AUTHORITY)
+        acme_call(&job->step, &acme_openssl,
+                  &(struct acme_transport){
+                      .context = job, .now = read_job_clock, .change_record = change_job_record});
     else
         (void)acme_worker_call(&job->step, agent_now().wall_ms, job->duration_ms, &job->cancelled,
                                &job->error);

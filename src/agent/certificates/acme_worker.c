@@ -141,7 +141,7 @@ static int run_acme_worker(struct worker_task *task, struct error *error)
 {
     struct https *https = task->state;
     acme_call(&https->step, &acme_openssl,
-              &(struct acme_transport){https, send_request, read_clock});
+              &(struct acme_transport){.context = https, .send = send_request, .now = read_clock});
     MEM_AUTO char *text = json_dumps(https->step.object, JSON_COMPACT);
     return worker_send(&task->channel, 1, text, text != NULL ? strlen(text) : 0, error);
 }
@@ -152,17 +152,24 @@ WORKER_REGISTER(acme_client)
 
 /* ---- In the agent */
 
-/* Takes only what a call may change. Every node will serve the challenges, so one for another host
- * would prove the ownership of that host. */
+static bool is_only_for(const json_t *challenges, const json_t *hosts)
+{
+    JSON_ARRAY_FOREACH (challenge, challenges)
+        if (!json_list_has(hosts, field_text(challenge, "host")))
+            return false;
+    return json_array_size(challenges) <= json_array_size(hosts);
+}
+
+/* Takes only what a call may change. The challenges and records will be published, so one for
+ * another host would prove the ownership of that host. */
 static int take_outcome(json_t *order, struct bytes text, struct error *error)
 {
     json_auto_t *outcome = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     json_t *status = json_object_get(outcome, "status");
-    if (!json_is_object(status))
+    if (!json_is_object(status) ||
+        !is_only_for(json_object_get(status, "challenges"), field_at(order, "spec.hosts")) ||
+        !is_only_for(json_object_get(status, "records"), field_at(order, "spec.dns01.hosts")))
         return worker_reject(error);
-    JSON_ARRAY_FOREACH (challenge, json_object_get(status, "challenges"))
-        if (!json_list_has(field_at(order, "spec.hosts"), field_text(challenge, "host")))
-            return worker_reject(error);
     (void)json_object_set(order, "status", status);
     if (json_object_get(outcome, "data") == NULL)
         (void)json_object_del(order, "data");

@@ -16,6 +16,7 @@
 #include "ingress_faults.h"
 #include "kinds.h"
 #include "lookup/lookup.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "service/ingress.h"
@@ -275,8 +276,10 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress,
     ingress_certificate_fini(&certificate);
 }
 
-static void add_certificate_problems(void *faults, const struct acme_certificate *certificate)
+static void add_certificate_problems(void *context, const struct acme_certificate *certificate)
 {
+    struct ingress_faults *faults = context;
+    faults->is_ordering |= certificate->is_ordering && certificate->problem[0] == '\0';
     add_fault(faults, INGRESS_FAULT_CERTIFICATE_FAILED, certificate->secret, "%s",
               certificate->problem);
     add_fault(faults, INGRESS_FAULT_CERTIFICATE_EXPIRING, certificate->secret, "%s",
@@ -531,6 +534,8 @@ void ingress_diagnose(struct api *api, const struct core_object *object, json_t 
                                         "certified", (int)faults.is_certified, "problems", messages,
                                         "canary", faults.canary, "localRequests",
                                         count_requests(api, object->key)));
+    if (faults.is_ordering)
+        (void)json_object_set_new(field_at(item, "status.shoal"), "ordering", json_true());
     ingress_faults_fini(&faults);
 }
 

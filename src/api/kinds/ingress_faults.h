@@ -37,6 +37,7 @@ struct ingress_faults {
     bool is_served;
     bool is_routed;    /* Nothing is wrong, except possibly with its certificates. */
     bool is_certified; /* Every TLS Secret has a usable certificate. */
+    bool is_ordering;  /* A certificate is being ordered, so far without a problem. */
     json_t *canary;    /* The canary's status, or NULL if the Ingress is not a canary. */
 };
 

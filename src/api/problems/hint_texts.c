@@ -219,8 +219,8 @@ static const char *const templates[HINT_FIRST_CONDITION] = {
         "Store a valid certificate and key in the Secret `{other}` in namespace {namespace}, or "
         "let Shoal obtain them. `shoal describe {object}` shows the progress.",
     [HINT_CERTIFICATE_FAILED] =
-        "Fix the error in the message. The host's DNS name must point to the cluster, and port 80 "
-        "must be reachable. `shoal describe {object}` shows earlier attempts.",
+        "Fix the error in the message. For HTTP-01, the host's DNS name must point to the cluster, "
+        "and port 80 must be reachable. `shoal describe {object}` shows earlier attempts.",
     [HINT_CERTIFICATE_EXPIRING] =
         "Store a new certificate in the Secret `{other}` in namespace {namespace}. If Shoal should "
         "renew it, `shoal describe {object}` shows why it has not.",

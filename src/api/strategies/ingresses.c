@@ -23,3 +23,14 @@ bool ingress_admit(struct api_request *request, const struct model_object *objec
                   "auth-url needs a newer agent on every node; finish the upgrade first");
     return false;
 }
+
+bool acmeissuer_admit(struct api_request *request, const struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    if (slice_member(slice_from_member(body, "spec"), "dns01").size_bytes == 0 ||
+        core_all_support(request->api->host.core, CORE_FEATURE_DNS_CHALLENGES))
+        return true;
+    respond_error(request, ERROR_UNSUPPORTED,
+                  "dns01 needs a newer agent on every node; finish the upgrade first");
+    return false;
+}

@@ -40,6 +40,7 @@ static const struct strategy strategies[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_LIMITRANGE] = {.choose = limitrange_choose},
     [MODEL_KIND_SECRET] = {.grant = secret_grant},
     [MODEL_KIND_INGRESS] = {.admit = ingress_admit},
+    [MODEL_KIND_ACMEISSUER] = {.admit = acmeissuer_admit},
     [MODEL_KIND_SERVICE] = {.choose = service_choose},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.choose = pvc_choose, .admit = pvc_admit},
     [MODEL_KIND_PERSISTENTVOLUME] = {.choose = volume_choose},

@@ -63,6 +63,8 @@ bool secret_grant(struct api_request *request, const struct resource_path *path,
 /* ---- ingresses.c */
 /* Rejects a new auth-url while an older agent would deny every request because of it. */
 bool ingress_admit(struct api_request *request, const struct model_object *object);
+/* Rejects dns01 while an older agent would ignore it, and with it the limits on its domains. */
+bool acmeissuer_admit(struct api_request *request, const struct model_object *object);
 
 /* ---- jobs.c */
 bool job_choose(struct api_request *request, const struct resource_path *path, json_t *json);

@@ -133,7 +133,8 @@ void reach_check_ingress(const struct reach_view *view, const struct compose_end
     if (reach->problem.size_bytes > 0) {
         reach->state = REACH_TAKEN;
     } else if (!field_true(ingress, "status.shoal.certified")) {
-        reach->state = REACH_UNCERTIFIED;
+        reach->state =
+            field_true(ingress, "status.shoal.ordering") ? REACH_ORDERING : REACH_UNCERTIFIED;
         buf_printf(&reach->problem, "it has no certificate yet (%s)", problem);
     }
 }

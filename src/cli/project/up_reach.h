@@ -17,6 +17,7 @@ enum reach_state {
     REACH_OK,
     REACH_TAKEN,       /* Requests go elsewhere or nowhere. */
     REACH_UNCERTIFIED, /* The host has no certificate. */
+    REACH_ORDERING,    /* Likewise, but its order is making progress. */
     REACH_REFUSED,     /* Requests arrive at the pod, but nothing listens there. */
 };
 

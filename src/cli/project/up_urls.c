@@ -11,7 +11,7 @@
 #include "up_reach.h"
 
 #define CHECK_INTERVAL_MS 500
-/* A certificate authority normally needs a few seconds. */
+/* An order that has no problem is awaited longer, because DNS-01 takes more than this. */
 #define CERTIFICATE_WAIT_MS 60000
 /* A port or host that a deleted object had changes hands almost at once. */
 #define TAKEN_WAIT_MS 5000
@@ -199,7 +199,8 @@ static int await_urls(const struct up *up, struct survey *ret_survey, struct err
     while ((result = take_survey(up, ret_survey, error)) == 0 && ret_survey->state != REACH_OK) {
         uint64_t waited_ms = client_now_ms(project->client) - start_ms;
         if (waited_ms >= project->timeout_ms ||
-            waited_ms >= (ret_survey->state == REACH_TAKEN ? TAKEN_WAIT_MS : CERTIFICATE_WAIT_MS))
+            (ret_survey->state != REACH_ORDERING &&
+             waited_ms >= (ret_survey->state == REACH_TAKEN ? TAKEN_WAIT_MS : CERTIFICATE_WAIT_MS)))
             break;
         project_wait_for(project, &wait, "the URLs", buf_text(&ret_survey->problem));
         survey_fini(ret_survey);
@@ -225,11 +226,11 @@ int up_print_urls(const struct up *up, struct error *error)
         table_print(&survey.table, up->project.cli, true);
     }
     if (result == 0 && survey.state != REACH_OK)
-        result =
-            error_set(error, ERROR_UNAVAILABLE, "%s%s", buf_text(&survey.problem),
-                      survey.state == REACH_UNCERTIFIED
-                          ? "; the name must resolve to the nodes, and their port 80 must be open"
-                          : "");
+        result = error_set(error, ERROR_UNAVAILABLE, "%s%s", buf_text(&survey.problem),
+                           survey.state == REACH_UNCERTIFIED
+                               ? "; without DNS-01, the name must resolve to the nodes, and their "
+                                 "port 80 must be open"
+                               : "");
     survey_fini(&survey);
     return result;
 }

@@ -9,7 +9,7 @@
 #include "base/json_list.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
-#include "order.h"
+#include "records.h"
 #include "schedule.h"
 #include "session.h"
 
@@ -28,6 +28,7 @@ struct call {
     struct session session;
     json_t *order, *status;
     const json_t *hosts;
+    bool is_invalid;  /* The order is, so no challenge is answered. */
     uint64_t wait_ms; /* Until the next call, if this one succeeds. */
 };
 
@@ -142,51 +143,92 @@ static bool is_token(const char *text)
     return length > 0 && length <= ACME_TOKEN_BYTES_MAX && strspn(text, alphabet) == length;
 }
 
+static int answer_challenge(struct call *call, const char *host, const json_t *challenge,
+                            struct error *error)
+{
+    if (!has_status(challenge, "pending") ||
+        session_send(&call->session, field_text(challenge, "url"), json_object(), error) == 0)
+        return 0;
+    error->code =
+        ERROR_UNAVAILABLE; /* The validation may have just ended. The next call finds out. */
+    return error_prefix(error, "cannot start the validation of %s", host);
+}
+
+static json_t *key_authorization_of(struct call *call, const json_t *challenge)
+{
+    return json_sprintf("%s.%s", field_text(challenge, "token"),
+                        buf_text(&call->session.thumbprint));
+}
+
+/* Lists the challenge's record. Asks the CA to validate it only if another step has published it.
+ */
+static int take_record(struct call *call, const char *host, const json_t *challenge,
+                       struct error *error)
+{
+    json_t *record = field_find(json_object_get(call->status, "records"), "host", host);
+    if (json_object_get(call->status, "records") == NULL)
+        (void)json_object_set_new(call->status, "records", json_array());
+    if (record == NULL) {
+        (void)json_array_append_new(json_object_get(call->status, "records"),
+                                    json_pack("{s:s, s:o, s:s}", "host", host, "keyAuthorization",
+                                              key_authorization_of(call, challenge), "state",
+                                              RECORD_WANTED));
+    } else if (strcmp(field_text(record, "state"), RECORD_PUBLISHED) == 0) {
+        if (answer_challenge(call, host, challenge, error) < 0)
+            return -1;
+        (void)json_object_set_new(record, "state", json_string(RECORD_ANSWERED));
+    }
+    return 0;
+}
+
 /* Adds the challenge to `open`. Asks the CA to validate it only if an earlier call has published
  * it. */
 static int take_challenge(struct call *call, const char *host, const json_t *challenge,
                           json_t *open, struct error *error)
 {
     const char *token = field_text(challenge, "token");
-    if (!is_token(token))
-        return error_set(error, ERROR_DENIED, "the CA offers no valid http-01 challenge for %s",
-                         host);
     const json_t *published = field_find(json_object_get(call->status, "challenges"), "host", host);
     bool is_published = strcmp(field_text(published, "token"), token) == 0;
-    if (!is_published) {
+    if (!is_published)
         call->wait_ms = PUBLISH_MS;
-    } else if (!field_true(published, "answered") && has_status(challenge, "pending") &&
-               session_send(&call->session, field_text(challenge, "url"), json_object(), error) <
-                   0) {
-        /* The validation may have just ended. The next call finds out. */
-        error->code = ERROR_UNAVAILABLE;
-        return error_prefix(error, "cannot start the validation of %s", host);
-    }
-    json_t *response = json_sprintf("%s.%s", token, buf_text(&call->session.thumbprint));
-    (void)json_array_append_new(open, json_pack("{s:s, s:s, s:o, s:b}", "host", host, "token",
-                                                token, "keyAuthorization", response, "answered",
-                                                (int)is_published));
+    else if (!field_true(published, "answered") &&
+             answer_challenge(call, host, challenge, error) < 0)
+        return -1;
+    (void)json_array_append_new(
+        open, json_pack("{s:s, s:s, s:o, s:b}", "host", host, "token", token, "keyAuthorization",
+                        key_authorization_of(call, challenge), "answered", (int)is_published));
     return 0;
 }
 
 static int take_authorization(struct call *call, const json_t *authorization, json_t *open,
                               struct error *error)
 {
-    const char *host = field_text(authorization, "identifier.value");
+    buf_auto_t name = BUF_INIT;
+    buf_printf(&name, "%s%s", field_true(authorization, "wildcard") ? "*." : "",
+               field_text(authorization, "identifier.value"));
+    const char *host = buf_text(&name);
+    const bool uses_dns = json_list_has(field_at(call->order, "spec.dns01.hosts"), host);
+    const char *type = uses_dns ? "dns-01" : "http-01";
     const json_t *challenge =
-        field_find(json_object_get(authorization, "challenges"), "type", "http-01");
+        field_find(json_object_get(authorization, "challenges"), "type", type);
     if (!json_list_has(call->hosts, host))
         return error_set(error, ERROR_DENIED,
                          "the CA sent an authorization for a name that was not ordered");
-    if (has_status(authorization, "valid"))
+    if (has_status(authorization, "valid") ||
+        (has_status(authorization, "pending") && call->is_invalid))
         return 0;
-    if (has_status(authorization, "pending"))
-        return take_challenge(call, host, challenge, open, error);
-    (void)acme_problem(json_object_get(challenge, "error"), ERROR_DENIED, error);
-    return error_prefix(error,
-                        "the CA could not validate %s, which must resolve to the cluster and be "
-                        "reachable on port 80",
-                        host);
+    if (!has_status(authorization, "pending")) {
+        (void)acme_problem(json_object_get(challenge, "error"), ERROR_DENIED, error);
+        return error_prefix(error, "the CA could not validate %s, %s", host,
+                            uses_dns ? "whose TXT record must be public within propagationSeconds"
+                                     : "which must resolve to the cluster and be reachable on "
+                                       "port 80");
+    }
+    if (!is_token(field_text(challenge, "token")))
+        return error_set(error, ERROR_DENIED, "the CA offers no valid %s challenge for %s", type,
+                         host);
+    return uses_dns ? take_record(call, host, challenge, error)
+                    : take_challenge(call, host, challenge, open, error);
 }
 
 static int authorize(struct call *call, const json_t *order, struct error *error)
@@ -209,7 +251,7 @@ static int authorize(struct call *call, const json_t *order, struct error *error
 /* Fails with the reason why an order is invalid, which is usually in an authorization. */
 static int explain_invalid(struct call *call, const json_t *order, struct error *error)
 {
-    (void)json_object_del(call->status, "challenges"); /* Keeps `authorize` from answering them. */
+    call->is_invalid = true;
     if (authorize(call, order, error) < 0 && error->code == ERROR_DENIED)
         return -1;
     (void)acme_problem(json_object_get(order, "error"), ERROR_DENIED, error);
@@ -331,21 +373,34 @@ static void record_error(struct call *call, uint64_t revision, struct error *err
     if (error->code == ERROR_DENIED || errors_count >= ERRORS_MAX) {
         uint64_t failures_count = count_up(call->status, "failures");
         backoff = schedule_after_failure(failures_count);
-        call->status =
-            json_pack("{s:s, s:I}", "state", ORDER_FAILED, "failures", (json_int_t)failures_count);
+        call->status = json_pack("{s:s, s:I, s:O*}", "state", ORDER_FAILED, "failures",
+                                 (json_int_t)failures_count, "records",
+                                 json_object_get(call->status, "records"));
         (void)json_object_set_new(call->order, "status", call->status);
         (void)json_object_del(call->order, "data");
     }
-    for (char *at = error->message; *at != '\0'; at++) /* The CA chooses part of the message. */
-        if (*at < ' ' || *at > '~')
-            *at = '?';
-    (void)json_object_set_new(call->status, "message", json_string(error->message));
+    (void)json_object_set_new(call->status, "message", acme_message(error));
     (void)json_object_set_new(call->status, "revision", json_string(acme_hex(revision, text)));
     set_attempt(call, "nextAttempt", backoff.wait_ms);
     set_attempt(call, "earliestAttempt", backoff.least_ms);
 }
 
-static void call_authority(struct acme_step *step, const struct acme_crypto *crypto,
+static int call_authority(struct call *call, struct acme_step *step, struct error *error)
+{
+    call->wait_ms = schedule_poll_ms((uint64_t)field_number(call->status, "polls", 0));
+    int result = session_open(&call->session, field_text(call->status, "accountURL"),
+                              buf_text(&step->email), error);
+    if (result == 0)
+        result = field_text(call->status, "url")[0] == '\0'
+                     ? place(call, step->may_be_placed, error)
+                     : advance(call, error);
+    if (result == 0 && order_is(call->order, ORDER_PENDING) &&
+        count_up(call->status, "polls") > POLLS_MAX)
+        return error_set(error, ERROR_DENIED, "the CA did not complete the order in time");
+    return result;
+}
+
+static void continue_order(struct acme_step *step, const struct acme_crypto *crypto,
                            const struct acme_transport *transport)
 {
     struct error error = ERROR_INIT;
@@ -355,17 +410,11 @@ static void call_authority(struct acme_step *step, const struct acme_crypto *cry
                                     .key = buf_text(&step->account_key)},
                         .order = step->object,
                         .status = json_object_get(step->object, "status"),
-                        .hosts = field_at(step->object, "spec.hosts")};
-    call.wait_ms = schedule_poll_ms((uint64_t)field_number(call.status, "polls", 0));
-    int result = session_open(&call.session, field_text(call.status, "accountURL"),
-                              buf_text(&step->email), &error);
-    if (result == 0)
-        result = field_text(call.status, "url")[0] == '\0'
-                     ? place(&call, step->may_be_placed, &error)
-                     : advance(&call, &error);
-    if (result == 0 && order_is(call.order, ORDER_PENDING) &&
-        count_up(call.status, "polls") > POLLS_MAX)
-        result = error_set(&error, ERROR_DENIED, "the CA did not complete the order in time");
+                        .hosts = field_at(step->object, "spec.hosts"),
+                        .wait_ms = (uint64_t)field_number(step->provider, "propagationSeconds", 0) *
+                                   SECOND_MS};
+    int result = step->kind == ACME_STEP_PUBLISH ? records_publish(step, transport, &error)
+                                                 : call_authority(&call, step, &error);
     if (result == 0)
         record_success(&call);
     else
@@ -377,11 +426,13 @@ void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
                const struct acme_transport *transport)
 {
     struct buf key = BUF_INIT;
-    if (!step->needs_key) {
-        call_authority(step, crypto, transport);
-        return;
+    if (step->kind == ACME_STEP_KEY) {
+        crypto->generate_key(&key);
+        acme_set_data(step->object, "key", buf_text(&key));
+        acme_wipe(&key);
+    } else if (step->kind == ACME_STEP_WITHDRAW) {
+        records_withdraw(step, transport);
+    } else {
+        continue_order(step, crypto, transport);
     }
-    crypto->generate_key(&key);
-    acme_set_data(step->object, "key", buf_text(&key));
-    acme_wipe(&key);
 }

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "model/object/acme.h"
 #include "service/ingress.h"
 #include "store/quarantine.h"
 
@@ -149,7 +150,9 @@ void acme_object_changed(struct certificates *certificates, const struct store *
         return;
     const enum role role = roles[parsed.kind];
     certificates->now_boot_ms = now_boot_ms;
-    if (role == SECRET)
+    if (role == SECRET && strcmp(parsed.namespace_name, MODEL_ACME_SECRETS_NAMESPACE) == 0)
+        acme_all_changed(certificates, now_boot_ms); /* An issuer may name it. */
+    else if (role == SECRET)
         mark_in_namespace(certificates, parsed.namespace_name, "", parsed.name);
     else if (role == INGRESS)
         mark_ingress(certificates, key);
@@ -312,6 +315,7 @@ void acme_each_certificate(struct certificates *certificates, const char *ingres
                                          .ingress = subject->ingress,
                                          .secret = subject->secret,
                                          .expires_wall_ms = certificate->expires_wall_ms,
+                                         .is_ordering = certificate->is_ordering,
                                          .problem = buf_text(&certificate->problem),
                                          .expiry_warning = buf_text(&certificate->expiry_warning)});
     }

@@ -17,7 +17,7 @@ struct certificate {
     boot_ms_t hold_boot_ms; /* After a failed step, no change makes it due before this time. */
     enum acme_progress progress;
     /* From the last plan. */
-    bool is_deferred;
+    bool is_deferred, is_ordering;
     wall_ms_t expires_wall_ms;
     struct buf problem, expiry_warning;
 };

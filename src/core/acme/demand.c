@@ -10,6 +10,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/owner.h"
+#include "records.h"
 #include "service/ingress.h"
 #include "store/quarantine.h"
 
@@ -26,6 +27,24 @@ static void add_host(json_t *hosts, const char *host)
     while (at < count && strcmp(json_text(json_array_get(hosts, at)), host) < 0)
         at++;
     (void)json_array_insert_new(hosts, at, json_string(host));
+}
+
+static bool has_wildcard_for(const json_t *hosts, const char *host)
+{
+    JSON_ARRAY_FOREACH (wildcard, hosts)
+        if (ingress_wildcard_covers(json_text(wildcard), host))
+            return true;
+    return false;
+}
+
+/* Let's Encrypt rejects an order with a host that one of its wildcards covers. */
+static void drop_covered_hosts(json_t *hosts)
+{
+    for (size_t i = json_array_size(hosts); i > 0; i--) {
+        const char *host = json_text(json_array_get(hosts, i - 1));
+        if (host[0] != '*' && has_wildcard_for(hosts, host))
+            (void)json_array_remove(hosts, i - 1);
+    }
 }
 
 /* Collects the hosts of the TLS entries that name the Secret. Returns false if there is no such
@@ -56,10 +75,6 @@ static int check_hosts(const struct services *services, const char *namespace_na
     JSON_ARRAY_FOREACH (item, hosts) {
         const char *host = json_text(item);
         const char *owner = services_host_owner(services, host);
-        if (host[0] == '*')
-            return error_set(error, ERROR_UNSUPPORTED,
-                             "HTTP-01 cannot validate the wildcard %s; list the hosts instead",
-                             host);
         if (owner == NULL)
             return error_set(error, ERROR_INVALID, "%s has no rule; add one to the Ingress", host);
         if (strcmp(owner, namespace_name) != 0)
@@ -120,8 +135,14 @@ static void name_account(struct demand *demand)
 static void check(const struct acme_node *node, const struct acme_subject *subject,
                   struct demand *demand)
 {
+    if (json_array_size(demand->hosts) <= ACME_HOSTS_MAX) /* Otherwise some are missing. */
+        drop_covered_hosts(demand->hosts);
     if (check_hosts(node->services, subject->namespace_name, demand->hosts, &demand->error) == 0)
         choose_issuer(node, demand);
+    if (demand->error.code == ERROR_NONE)
+        (void)records_authorize(node->services, subject->namespace_name, demand->issuer,
+                                demand->hosts, &demand->dns01, &demand->error);
+    (void)json_object_set(demand->dns01, "issuer", json_object_get(demand->issuer_owner, "name"));
     name_account(demand);
 }
 
@@ -156,8 +177,14 @@ bool demand_is_valid(const struct demand *demand)
     return demand->is_requested && demand->error.code == ERROR_NONE;
 }
 
+bool demand_covers(const struct demand *demand, const char *host)
+{
+    return json_list_has(demand->hosts, host) || has_wildcard_for(demand->hosts, host);
+}
+
 void demand_fini(struct demand *demand)
 {
+    json_decref(demand->dns01);
     json_decref(demand->hosts);
     json_decref(demand->issuer);
     json_decref(demand->issuer_owner);

@@ -31,6 +31,14 @@ const char *acme_fingerprint(const char *chain, char text[static FINGERPRINT_BYT
     return acme_hex(hash64(chain, strlen(chain), 0), text);
 }
 
+json_t *acme_message(struct error *error)
+{
+    for (char *at = error->message; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~')
+            *at = '?';
+    return json_string(error->message);
+}
+
 size_t acme_list_hosts(const json_t *hosts, const char *ret_names[static ACME_HOSTS_MAX])
 {
     size_t count = 0;
@@ -81,14 +89,15 @@ const char *acme_order_key(const char *namespace_name, const char *secret,
     return model_key_format(&key, text);
 }
 
-json_t *order_new(const struct acme_subject *subject, const char *account, json_t *hosts)
+json_t *order_new(const struct acme_subject *subject, const char *account, json_t *hosts,
+                  json_t *dns01)
 {
     const struct model_key key = key_of(subject->namespace_name, subject->secret);
-    return json_pack("{s:s, s:s, s:{s:s}, s:{s:o, s:s, s:s, s:O}}", "apiVersion",
+    return json_pack("{s:s, s:s, s:{s:s}, s:{s:o, s:s, s:s, s:O, s:O*}}", "apiVersion",
                      model_kind_acmeorder.api_version, "kind", model_kind_acmeorder.name,
                      "metadata", "name", key.name, "spec", "secret",
                      json_sprintf("%s/%s", subject->namespace_name, subject->secret), "ingress",
-                     subject->ingress, "account", account, "hosts", hosts);
+                     subject->ingress, "account", account, "hosts", hosts, "dns01", dns01);
 }
 
 bool acme_order_subject(struct bytes body, struct acme_subject *ret_subject)
@@ -181,8 +190,9 @@ void acme_plan_fini(struct acme_plan *plan)
 
 struct acme_step acme_step_copy(const struct acme_step *step)
 {
-    struct acme_step copy = {.object = json_deep_copy(step->object),
-                             .needs_key = step->needs_key,
+    struct acme_step copy = {.kind = step->kind,
+                             .object = json_deep_copy(step->object),
+                             .provider = json_deep_copy(step->provider),
                              .revision = step->revision,
                              .may_be_placed = step->may_be_placed};
     buf_append_bytes(&copy.server, bytes_of_buf(&step->server));
@@ -199,5 +209,6 @@ void acme_step_fini(struct acme_step *step)
     buf_fini(&step->email);
     acme_wipe(&step->account_key);
     json_decref(step->object);
-    step->object = NULL;
+    json_decref(step->provider);
+    step->object = step->provider = NULL;
 }

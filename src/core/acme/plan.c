@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_list.h"
+#include "base/hash.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 #include "planner.h"
+#include "records.h"
 #include "store/quarantine.h"
 
 /* The longest wait, which bounds the effect of a clock change. */
@@ -59,7 +60,9 @@ bool planner_acts_on(struct planner *planner, const struct stored *target)
 bool planner_order_fits(const struct planner *planner)
 {
     const json_t *spec = json_object_get(planner->order.json, "spec");
+    const json_t *dns01 = json_object_get(spec, "dns01");
     return json_equal(json_object_get(spec, "hosts"), planner->demand.hosts) &&
+           (dns01 == planner->demand.dns01 || json_equal(dns01, planner->demand.dns01)) &&
            strcmp(field_text(spec, "account"), planner->demand.account) == 0;
 }
 
@@ -93,6 +96,22 @@ static void read_named(struct planner *planner, enum model_kind kind, const char
     }
     (void)model_key_format(&key, stored->key);
     read_stored(planner, stored);
+}
+
+/* Reads the issuer's settings for DNS-01 and their Secret. Returns false if either is missing. */
+static bool read_provider(struct planner *planner, const json_t *issuer)
+{
+    const char *name = field_text(issuer, "dns01.secretName");
+    if (name[0] != '\0')
+        read_named(planner, MODEL_KIND_SECRET, MODEL_ACME_SECRETS_NAMESPACE, name,
+                   &planner->credentials);
+    if (name[0] != '\0' && planner->credentials.json == NULL)
+        return false;
+    planner->provider = json_copy(json_object_get(issuer, "dns01"));
+    (void)json_object_del(planner->provider, "domains");
+    (void)json_object_set(planner->provider, "data", field_at(planner->credentials.json, "data"));
+    planner->demand.revision = hash64_pair(planner->demand.revision, planner->credentials.hlc);
+    return planner->provider != NULL;
 }
 
 /* ---- The Secret */
@@ -213,8 +232,8 @@ static void settle(struct planner *planner, bool is_installed)
     if (!planner_acts_on(planner, &planner->order))
         return;
     const json_t *old = json_object_get(planner->order.json, "status");
-    json_auto_t *order =
-        order_new(planner->subject, planner->demand.account, planner->demand.hosts);
+    json_auto_t *order = order_new(planner->subject, planner->demand.account, planner->demand.hosts,
+                                   planner->demand.dns01);
     /* What a certificate has earned outlasts a new account, a new Ingress and fewer hosts. */
     json_t *status =
         strcmp(field_text(old, "fingerprint"), planner->fingerprint) == 0
@@ -235,10 +254,15 @@ static void call(struct planner *planner)
     struct acme_step *step = &planner->plan->step;
     const json_t *issuer = planner->demand.issuer;
     planner->plan->action = ACME_CALL;
-    buf_append_text(&step->server, field_text(issuer, "server"));
-    buf_append_text(&step->email, field_text(issuer, "email"));
-    base64_decode(field_text(issuer, "caBundle"), &step->ca_bundle);
-    acme_get_data(planner->account.json, "key", &step->account_key);
+    if (field_find(field_at(planner->order.json, "status.records"), "state", RECORD_WANTED)) {
+        step->kind = ACME_STEP_PUBLISH;
+        step->provider = json_incref(planner->provider);
+    } else {
+        buf_append_text(&step->server, field_text(issuer, "server"));
+        buf_append_text(&step->email, field_text(issuer, "email"));
+        base64_decode(field_text(issuer, "caBundle"), &step->ca_bundle);
+        acme_get_data(planner->account.json, "key", &step->account_key);
+    }
     step->object = json_deep_copy(planner->order.json);
     (void)json_object_set_new(json_object_get(step->object, "spec"), "ingress",
                               json_string(planner->subject->ingress));
@@ -269,6 +293,7 @@ static void obtain(struct planner *planner)
 {
     const json_t *order = planner_order_fits(planner) ? planner->order.json : NULL;
     struct validity issued = {0};
+    planner->plan->is_ordering = true;
     if (order != NULL && is_waiting(planner))
         return;
     if (order_is(order, ORDER_ISSUED))
@@ -302,6 +327,31 @@ static void maintain(struct planner *planner)
         settle(planner, is_installed);
 }
 
+static bool has_stale_records(const struct planner *planner)
+{
+    const json_t *order = planner->order.json;
+    return json_array_size(field_at(order, "status.records")) > 0 && is_own_order(planner) &&
+           !(order_is(order, ORDER_PENDING) && demand_is_valid(&planner->demand) &&
+             planner_order_fits(planner));
+}
+
+/* Uses the issuer that the order names, because the Ingress may be gone or name another. */
+static void withdraw_records(struct planner *planner)
+{
+    struct stored issuer = {.json = NULL};
+    planner->plan->is_ordering = order_is(planner->order.json, ORDER_ISSUED);
+    if (!planner_acts_on(planner, &planner->order))
+        return;
+    read_named(planner, MODEL_KIND_ACMEISSUER, "",
+               field_text(planner->order.json, "spec.dns01.issuer"), &issuer);
+    (void)read_provider(planner, json_object_get(issuer.json, "spec"));
+    json_decref(issuer.json);
+    planner->plan->action = ACME_CALL;
+    planner->plan->step = (struct acme_step){.kind = ACME_STEP_WITHDRAW,
+                                             .object = json_incref(planner->order.json),
+                                             .provider = json_incref(planner->provider)};
+}
+
 /* Deletes an order that nothing needs, once its backoff is over. */
 static void release(struct planner *planner)
 {
@@ -332,7 +382,7 @@ static bool is_left_to_other(struct planner *planner)
     bool is_taken = demand_is_valid(&demand);
     for (size_t i = 0; i < json_array_size(planner->demand.hosts) && is_taken; i++) {
         const char *host = json_text(json_array_get(planner->demand.hosts, i));
-        if (!json_list_has(demand.hosts, host))
+        if (!demand_covers(&demand, host))
             planner_report(planner,
                            "Ingress %s orders it without %s; add the host there, or use another "
                            "Secret",
@@ -350,8 +400,15 @@ static bool is_allowed(struct planner *planner)
         return false;
     }
     read_named(planner, MODEL_KIND_ACMEACCOUNT, "", planner->demand.account, &planner->account);
+    bool lacks_provider =
+        planner->demand.dns01 != NULL && !read_provider(planner, planner->demand.issuer);
     if (planner->unreadable.code != ERROR_NONE)
         planner_report(planner, "%s", planner->unreadable.message);
+    else if (lacks_provider)
+        planner_report(planner,
+                       "an administrator must create the Secret %s in " MODEL_ACME_SECRETS_NAMESPACE
+                       ", which the ACMEIssuer names",
+                       field_text(planner->demand.issuer, "dns01.secretName"));
     else if (!may_write_secret(planner))
         planner_report(planner, "the Secret was created or changed by someone else; delete it, or "
                                 "remove the annotation that requests the certificate");
@@ -376,7 +433,9 @@ void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
         read_certificate(&planner);
         watch_expiry(&planner);
     }
-    if (!planner.demand.is_requested) {
+    if (has_stale_records(&planner)) {
+        withdraw_records(&planner);
+    } else if (!planner.demand.is_requested) {
         release(&planner);
     } else if (is_allowed(&planner)) {
         maintain(&planner);
@@ -388,5 +447,7 @@ void acme_plan(const struct acme_node *node, const struct acme_subject *subject,
     json_decref(planner.secret.json);
     json_decref(planner.order.json);
     json_decref(planner.account.json);
+    json_decref(planner.credentials.json);
+    json_decref(planner.provider);
     buf_fini(&planner.chain);
 }

@@ -34,6 +34,7 @@ struct acme_plan {
     wall_ms_t wake_wall_ms;
     bool is_coordinator; /* Only the coordinator acts, and records Events. */
     bool is_deferred;    /* This node would act if it were the coordinator. */
+    bool is_ordering;    /* An order is due or under way, whether or not it has a problem. */
     bool is_obsolete;    /* Nothing refers to the subject any longer. */
     /* When the Secret's certificate expires; 0 if there is none, or no Ingress serves it. */
     wall_ms_t expires_wall_ms;

@@ -18,7 +18,9 @@ struct planner {
     struct acme_plan *plan;
     struct demand demand;
     struct stored secret, order, account;
-    struct error unreadable; /* Set if one of these exists but cannot be read. */
+    struct stored credentials; /* The Secret of the DNS provider. */
+    struct error unreadable;   /* Set if one of these exists but cannot be read. */
+    json_t *provider;          /* See `struct acme_step`. */
     /* The Secret's certificate. */
     struct buf chain;
     char fingerprint[FINGERPRINT_BYTES];
@@ -32,7 +34,7 @@ void planner_report(struct planner *planner, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Returns true, and aims the step at `target`, if this node is to act. */
 bool planner_acts_on(struct planner *planner, const struct stored *target);
-/* Returns true if the stored order is for the hosts and the account that are wanted now. */
+/* Returns true if the stored order is for the hosts, account and challenges that are wanted now. */
 bool planner_order_fits(const struct planner *planner);
 
 /* Plans the next step toward a new order (prepare.c). */

@@ -103,7 +103,7 @@ static bool charge_all(struct planner *planner)
 static void write_with_key(struct acme_plan *plan, json_t *object)
 {
     plan->action = ACME_CALL;
-    plan->step = (struct acme_step){.object = json_incref(object), .needs_key = true};
+    plan->step = (struct acme_step){.kind = ACME_STEP_KEY, .object = json_incref(object)};
 }
 
 /* Returns an account without a key. It is deleted with its issuer. */
@@ -120,8 +120,8 @@ static json_t *account_new(const struct demand *demand)
 static void record_intent(struct planner *planner)
 {
     const json_t *status = is_retry(planner) ? field_at(planner->order.json, "status") : NULL;
-    json_auto_t *order =
-        order_new(planner->subject, planner->demand.account, planner->demand.hosts);
+    json_auto_t *order = order_new(planner->subject, planner->demand.account, planner->demand.hosts,
+                                   planner->demand.dns01);
     (void)json_object_set_new(order, "status",
                               json_pack("{s:s, s:s, s:O*, s:O*}", "state", ORDER_PENDING,
                                         "replaces", planner->fingerprint, "failures",

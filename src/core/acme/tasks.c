@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "certificates.h"
+#include "model/encoding/json_field.h"
 #include "order.h"
 
 /* The limit for one call, which has up to three requests for each of 100 names. It stops a CA that
@@ -80,7 +81,12 @@ void acme_take_event(struct certificates *certificates, struct instant now,
         finish(task, now, ERROR_UNAVAILABLE, result->error, output->effects);
         return;
     }
-    plan_write(&task->plan, result->object);
+    json_auto_t *object = json_deep_copy(result->object);
+    buf_auto_t warning = BUF_INIT;
+    buf_append_text(&warning, field_text(object, "status.warning"));
+    if (json_object_del(json_object_get(object, "status"), "warning") == 0)
+        record_event(output->effects, task->certificate, true, "RecordNotRemoved", &warning);
+    plan_write(&task->plan, object);
     submit(task, now, output);
 }
 
@@ -100,6 +106,7 @@ static void take_findings(struct certificate *certificate, struct acme_plan *pla
                           struct effects *effects)
 {
     certificate->is_deferred = plan->is_deferred;
+    certificate->is_ordering = plan->is_ordering;
     certificate->expires_wall_ms = plan->expires_wall_ms;
     if (update_text(&certificate->problem, &plan->problem) && plan->is_coordinator)
         record_event(effects, certificate, true, "CertificateFailed", &plan->problem);

@@ -72,6 +72,23 @@ const char *services_host_owner(const struct services *services, const char *hos
     return owner != NULL ? owner->record->namespace_name : NULL;
 }
 
+bool ingress_wildcard_covers(const char *wildcard, const char *host)
+{
+    return wildcard[0] == '*' && strcmp(host + strcspn(host, "."), wildcard + 1) == 0;
+}
+
+const char *services_foreign_host_under(const struct services *services, const char *wildcard,
+                                        const char *namespace_name)
+{
+    for (size_t i = 0; i < services->ingresses.owners_count; i++) {
+        const struct host_owner *owner = &services->ingresses.owners[i];
+        if (ingress_wildcard_covers(wildcard, owner->host->name) &&
+            is_foreign(owner, namespace_name))
+            return owner->host->name;
+    }
+    return NULL;
+}
+
 /* ---- Budgets */
 
 static struct ingress_usage add(struct ingress_usage a, struct ingress_usage b)

@@ -7,7 +7,8 @@ dns_lib = static_library('dns', files(
     'plan.c',
     'reply.c',
     'resolve.c',
+    'update.c',
     'zone.c',
   ),
-  include_directories: dns_inc, dependencies: [base_dep])
+  include_directories: dns_inc, dependencies: [base_dep, sodium_dep])
 dns_dep = declare_dependency(link_with: dns_lib, include_directories: dns_inc, dependencies: [base_dep])

@@ -170,35 +170,70 @@ static json_t *identifier_of(const struct request *request)
     return json_array_get(json_object_get(request->order, "identifiers"), request->name_index);
 }
 
+static const char *base_of(const char *host)
+{
+    return host[0] == '*' ? host + strlen("*.") : host;
+}
+
+/* A wildcard and its base have different records under one name. */
+static json_t *token_of(const struct request *request)
+{
+    const char *host = field_text(identifier_of(request), "value");
+    return json_sprintf("token-%zu%s", request->order_index, host[0] == '*' ? "-all" : "");
+}
+
 static json_t *serve_authorization(struct request *request)
 {
     const char *host = field_text(identifier_of(request), "value");
     const char *result = json_text(json_object_get(field_at(request->order, "results"), host));
     const char *status = result[0] != '\0' ? result : "pending";
-    return json_pack(
-        "{s:s, s:O, s:[{s:s, s:s, s:o, s:o, s:{s:s}}]}", "status", status, "identifier",
-        identifier_of(request), "challenges", "type", "http-01", "status", status, "url",
-        url_of("challenge", request->order_index, request->name_index), "token",
-        json_sprintf("token-%zu", request->order_index), "error", "detail", "wrong response");
+    static const char *const types[] = {"dns", "http"};
+    json_t *challenges = json_array();
+    for (size_t i = 0; i < (host[0] == '*' ? 1u : 2u); i++)
+        (void)json_array_append_new(
+            challenges, json_pack("{s:o, s:s, s:o, s:o, s:{s:s}}", "type",
+                                  json_sprintf("%s-01", types[i]), "status", status, "url",
+                                  url_of(i == 0 ? "dns-challenge" : "challenge",
+                                         request->order_index, request->name_index),
+                                  "token", token_of(request), "error", "detail", "wrong response"));
+    return json_pack("{s:s, s:{s:s}, s:b, s:o}", "status", status, "identifier", "value",
+                     base_of(host), "wildcard", host[0] == '*', "challenges", challenges);
+}
+
+static json_t *end_validation(struct request *request, bool is_valid)
+{
+    json_t *results = json_object_get(request->order, "results");
+    (void)json_object_set_new(results, field_text(identifier_of(request), "value"),
+                              json_string(is_valid ? "valid" : "invalid"));
+    if (!is_valid)
+        set_status(request->order, "invalid");
+    else if (json_object_size(results) == json_array_size(field_at(request->order, "identifiers")))
+        set_status(request->order, "ready");
+    return json_object();
 }
 
 static json_t *serve_challenge(struct request *request)
 {
     const struct acme_server *server = request->server;
     const char *host = field_text(identifier_of(request), "value");
-    json_t *results = json_object_get(request->order, "results");
-    char token[32], expected[64];
+    json_auto_t *token = token_of(request);
+    json_auto_t *expected = json_sprintf("%s." THUMBPRINT, json_text(token));
     if (!has_status(request->order, "pending"))
         return NULL;
-    (void)snprintf(token, sizeof(token), "token-%zu", request->order_index);
-    (void)snprintf(expected, sizeof(expected), "%s." THUMBPRINT, token);
-    bool is_valid = server->validate(server->context, host, token, expected);
-    (void)json_object_set_new(results, host, json_string(is_valid ? "valid" : "invalid"));
-    if (!is_valid)
-        set_status(request->order, "invalid");
-    else if (json_object_size(results) == json_array_size(field_at(request->order, "identifiers")))
-        set_status(request->order, "ready");
-    return json_object();
+    return end_validation(
+        request, server->validate(server->context, host, json_text(token), json_text(expected)));
+}
+
+static json_t *serve_dns_challenge(struct request *request)
+{
+    json_auto_t *token = token_of(request);
+    json_auto_t *record =
+        json_sprintf("_acme-challenge.%s %s." THUMBPRINT,
+                     base_of(field_text(identifier_of(request), "value")), json_text(token));
+    if (!has_status(request->order, "pending"))
+        return NULL;
+    return end_validation(request,
+                          json_object_get(request->server->zone, json_text(record)) != NULL);
 }
 
 static json_t *serve_finalize(struct request *request)
@@ -229,15 +264,11 @@ static json_t *serve(struct request *request, const char *path)
         const char *kind;
         json_t *(*serve)(struct request *request);
     } resources[] = {
-        {"directory", serve_directory},
-        {"account", serve_account},
-        {"list", serve_list},
-        {"new-order", serve_new_order},
-        {"order", serve_order},
-        {"authorization", serve_authorization},
-        {"challenge", serve_challenge},
-        {"finalize", serve_finalize},
-        {"certificate", serve_certificate},
+        {"directory", serve_directory}, {"account", serve_account},
+        {"list", serve_list},           {"new-order", serve_new_order},
+        {"order", serve_order},         {"authorization", serve_authorization},
+        {"challenge", serve_challenge}, {"dns-challenge", serve_dns_challenge},
+        {"finalize", serve_finalize},   {"certificate", serve_certificate},
     };
     size_t kind_bytes = strcspn(path, "/");
     if (path[kind_bytes] == '/') {
@@ -281,18 +312,32 @@ static wall_ms_t read_clock(void *context)
     return ((const struct acme_server *)context)->now_wall_ms;
 }
 
+static int change_zone(void *context, const json_t *provider, const struct acme_record *record,
+                       struct error *error)
+{
+    json_t *zone = ((struct acme_server *)context)->zone;
+    json_auto_t *key = json_sprintf("%s %s", record->name, record->key_authorization);
+    (void)provider, (void)error;
+    if (record->adds)
+        (void)json_object_set_new(zone, json_text(key), json_true());
+    else
+        (void)json_object_del(zone, json_text(key));
+    return 0;
+}
+
 void acme_server_init(struct acme_server *server)
 {
-    *server = (struct acme_server){.orders = json_array()};
+    *server = (struct acme_server){.zone = json_object(), .orders = json_array()};
     keys_count = 0;
 }
 
 void acme_server_fini(struct acme_server *server)
 {
+    json_decref(server->zone);
     json_decref(server->orders);
 }
 
 struct acme_transport acme_server_transport(struct acme_server *server)
 {
-    return (struct acme_transport){server, send_request, read_clock};
+    return (struct acme_transport){server, send_request, read_clock, change_zone};
 }

@@ -1,5 +1,5 @@
-/* A simulated ACME server, and stand-ins for keys and certificates. A certificate is the text
- * "BEGIN END KEY ,HOST,HOST,", with times in milliseconds. */
+/* A simulated ACME server, a DNS zone, and stand-ins for keys and certificates. A certificate is
+ * the text "BEGIN END KEY ,HOST,HOST,", with times in milliseconds. */
 #ifndef SHOAL_SIM_CLUSTER_ACME_SERVER_H
 #define SHOAL_SIM_CLUSTER_ACME_SERVER_H
 
@@ -18,6 +18,7 @@ struct acme_server {
     /* Returns true if the host responds to the challenge with `expected`. */
     bool (*validate)(void *context, const char *host, const char *token, const char *expected);
     void *context;
+    json_t *zone;   /* Its keys are the TXT records, as "NAME KEY_AUTHORIZATION". */
     json_t *orders; /* All orders that were placed, oldest first. */
 };
 

@@ -1,5 +1,6 @@
 /* Invariant 57: a certificate takes one order, also if the ordering node fails between any two
- * steps. The run lasts until a certificate has been issued and renewed. */
+ * steps. The run lasts until a certificate has been issued and renewed. If DNS-01 validates one of
+ * its hosts, no TXT record may remain. */
 #include <string.h>
 
 #include "acme/call.h"
@@ -180,6 +181,8 @@ static void check_orders(struct sim *sim)
     wall_ms_t begin_wall_ms = 0, end_wall_ms = 0;
     if (previous == NULL || sim->certificates->disagreed)
         return;
+    if (json_object_size(server->zone) > 0)
+        sim_break(sim, "invariant 57: a TXT record has outlasted its order");
     if (!acme_server_crypto.read_validity(field_text(previous, "chain"), &begin_wall_ms,
                                           &end_wall_ms) ||
         server->now_wall_ms < begin_wall_ms + LIFETIME_MS / 2)
@@ -223,9 +226,15 @@ static wall_ms_t await_certificate(struct sim *sim, wall_ms_t after_wall_ms)
 
 static bool create_objects(struct sim *sim)
 {
-    request_write(sim, &sim->nodes[0], CORE_APPLY, ISSUER_KEY,
-                  "{apiVersion: shoal.dev/v1, kind: ACMEIssuer, metadata: {name: default},"
-                  " spec: {server: '" ACME_SERVER_URL "'}}");
+    buf_auto_t issuer = BUF_INIT;
+    buf_printf(&issuer,
+               "{apiVersion: shoal.dev/v1, kind: ACMEIssuer, metadata: {name: default},"
+               " spec: {server: '" ACME_SERVER_URL "'%s}}",
+               hash64_pair(sim->options.seed, 2136) % 2 == 0
+                   ? ", dns01: {propagationSeconds: 1, httpreq: {endpoint: 'https://dns'},"
+                     " domains: [{name: b.test, namespaces: [default]}]}"
+                   : "");
+    request_write(sim, &sim->nodes[0], CORE_APPLY, ISSUER_KEY, buf_text(&issuer));
     request_write(sim, &sim->nodes[0], CORE_APPLY, INGRESS_KEY,
                   "{apiVersion: networking.k8s.io/v1, kind: Ingress,"
                   " metadata: {name: acme, annotations: {kubernetes.io/tls-acme: 'true'}},"

@@ -143,6 +143,19 @@ static int send_faulty(void *context, const char *url, const char *body,
     return 0;
 }
 
+/* The fault's path is "add" or "remove". If its status is 0, the change takes effect. */
+static int change_faulty(void *context, const json_t *provider, const struct acme_record *record,
+                         struct error *error)
+{
+    bool strikes = fault.count > 0 && strcmp(fault.path, record->adds ? "add" : "remove") == 0;
+    fault.count -= strikes;
+    ck_assert_str_eq(field_text(provider, "data.password"), "cHc=");
+    ck_assert_uint_eq(step.step.account_key.size_bytes, 0);
+    if (!strikes || fault.status == 0)
+        (void)acme_server_transport(&server).change_record(context, provider, record, error);
+    return strikes ? error_set(error, ERROR_DENIED, "no\n") : 0;
+}
+
 static uint64_t only_node(void *context, const char *key)
 {
     (void)context, (void)key;
@@ -163,7 +176,7 @@ static void submit_plan(void)
 static void run(const struct acme_subject *subject, uint64_t duration_ms)
 {
     const struct acme_transport transport = {&server, send_faulty,
-                                             acme_server_transport(&server).now};
+                                             acme_server_transport(&server).now, change_faulty};
     wall_ms_t end_wall_ms = server.now_wall_ms + duration_ms;
     enum acme_progress progress = ACME_UNPREPARED;
     for (unsigned steps_count = 0; steps_count < 50; steps_count++) {
@@ -175,6 +188,7 @@ static void run(const struct acme_subject *subject, uint64_t duration_ms)
         acme_plan_fini(&step);
         acme_plan(&node, subject, progress, &step);
         if (step.action == ACME_CALL) {
+            ck_assert(step.step.kind != ACME_STEP_AUTHORITY || step.step.provider == NULL);
             acme_call(&step.step, &acme_server_crypto, &transport);
             plan_write(&step, step.step.object);
         }
@@ -421,7 +435,7 @@ START_TEST(only_the_namespaces_own_hosts_are_ordered)
     static const char *const cases[][2] = {
         {"b.test, a.test", "a.test belongs to the namespace default"},
         {"c.test", "c.test has no rule"},
-        {"'*.test'", "cannot validate the wildcard"},
+        {"'*.test'", "*.test has no rule"},
     };
     const struct acme_subject tenant = {"tenant", "web", "tls"};
     put_ingress(&tenant, TLS_ACME, "b.test", cases[_i][0]);
@@ -536,6 +550,112 @@ START_TEST(a_challenge_is_published_early_and_only_for_an_own_host)
 }
 END_TEST
 
+/* ---- DNS-01 */
+
+#define PROVIDER_SECRET "secrets/kube-system/dns"
+
+static void put_provider(const char *domains)
+{
+    char settings[512];
+    (void)snprintf(settings, sizeof(settings),
+                   "dns01: {httpreq: {endpoint: 'https://dns'}, secretName: dns, domains: [%s]}",
+                   domains);
+    put_issuer(settings);
+    apply("{apiVersion: v1, kind: Secret, metadata: {namespace: kube-system, name: dns}, "
+          "stringData: {password: pw}}");
+}
+
+/* Requests a certificate for *.d.test and a host that it covers, and for a.test by HTTP-01. */
+static void request_wildcard(void)
+{
+    put_provider("{name: d.test, namespaces: [default]}");
+    put_ingress(&(struct acme_subject){"default", "http", "none"}, "", "a.test", "");
+    put_ingress(&(struct acme_subject){"default", "base", "none"}, "", "d.test", "");
+    put_ingress(&web, TLS_ACME, "*.d.test", "'*.d.test', x.d.test, d.test, a.test");
+}
+
+START_TEST(a_wildcard_is_validated_after_its_record_has_spread)
+{
+    request_wildcard();
+    run(&web, MINUTE_MS);
+    const json_t *order = json_array_get(server.orders, 0);
+    ck_assert_uint_eq(json_array_size(json_object_get(order, "identifiers")), 3);
+    ck_assert_uint_eq(json_object_size(server.zone), 2);
+    ck_assert_uint_eq(json_object_size(json_object_get(order, "results")), 0);
+    ck_assert_uint_eq(challenges_count(), 1);
+    ck_assert(step.is_ordering);
+    run(&web, MINUTE_MS);
+    ck_assert(!step.is_ordering);
+    expect(1, "");
+    ck_assert_uint_ne(secret_version(), 0);
+    ck_assert_uint_eq(json_object_size(server.zone), 0);
+    skip(60 * DAY_MS);
+    run(&web, 2 * MINUTE_MS);
+    expect(2, "");
+    ck_assert_uint_eq(json_object_size(server.zone), 0);
+}
+END_TEST
+
+START_TEST(a_failing_provider_is_reported_and_the_order_continues)
+{
+    request_wildcard();
+    delete_object(PROVIDER_SECRET);
+    run(&web, MINUTE_MS);
+    expect(0, "must create the Secret dns in kube-system");
+    request_wildcard();
+    fault = (struct fault){"add", 500, .count = UINT32_MAX};
+    run(&web, HOUR_MS);
+    expect(1, "cannot add the TXT record _acme-challenge.d.test: no?; the next attempt");
+    fault = (struct fault){"remove", 500, .count = UINT32_MAX};
+    apply("{apiVersion: v1, kind: Secret, metadata: {namespace: kube-system, name: dns}, "
+          "stringData: {password: pw, username: corrected}}");
+    run(&web, 2 * MINUTE_MS);
+    expect(1, "");
+    ck_assert_uint_ne(secret_version(), 0);
+}
+END_TEST
+
+START_TEST(records_are_removed_however_the_order_ends)
+{
+    request_wildcard();
+    fault = (struct fault){"add", .count = _i == 0}; /* Only the response is lost. */
+    run(&web, 3000);
+    ck_assert_uint_gt(json_object_size(server.zone), 0);
+    if (_i == 0)
+        delete_object("ingresses.networking.k8s.io/default/web");
+    else if (_i == 1)
+        put_ingress(&web, TLS_ACME, "b.test", "");
+    else if (_i == 2)
+        put_provider("{name: d.test}");
+    else
+        is_reachable = false;
+    run(&web, 90000);
+    ck_assert_uint_eq(json_object_size(server.zone), 0);
+}
+END_TEST
+
+START_TEST(a_domain_is_only_for_the_namespaces_that_it_names)
+{
+    static const char *const cases[][3] = {
+        {"*.e.test", "", "HTTP-01 cannot validate the wildcard"},
+        {"*.test", "", "HTTP-01 cannot validate the wildcard"},
+        {"x.d.test", "{name: d.test, namespaces: [default]}", "needs the domain d.test"},
+        {"*.d.test", "{name: d.test}", "needs the domain d.test"},
+        {"y.x.d.test", "{name: d.test, namespaces: ['*']}, {name: x.d.test}", "domain x.d.test"},
+        {"*.d.test", "{name: d.test, namespaces: ['*']}, {name: x.d.test}", "domain x.d.test"},
+        {"*.test", "{name: test, namespaces: [tenant]}", "covers a.test, which belongs to"},
+        {"*.d.test", "{name: test, namespaces: [tenant]}, {name: y.x.d.test}", ""},
+        {"*.d.test", "{name: test}, {name: d.test, namespaces: ['*']}", ""},
+        {"xd.test", "{name: d.test}", ""},
+    };
+    const struct acme_subject tenant = {"tenant", "web", "tls"};
+    put_provider(cases[_i][1][0] != '\0' ? cases[_i][1] : "{name: d.test, namespaces: ['*']}");
+    put_ingress(&tenant, TLS_ACME, cases[_i][0], "");
+    run(&tenant, 2 * MINUTE_MS);
+    expect(cases[_i][2][0] == '\0', cases[_i][2]);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/acme/plan");
@@ -561,6 +681,10 @@ int main(void)
     tcase_add_test(tcase, a_certificate_earns_no_free_renewal_from_another_ca);
     tcase_add_test(tcase, a_forged_secret_earns_no_free_renewal);
     tcase_add_test(tcase, a_challenge_is_published_early_and_only_for_an_own_host);
+    tcase_add_test(tcase, a_wildcard_is_validated_after_its_record_has_spread);
+    tcase_add_test(tcase, a_failing_provider_is_reported_and_the_order_continues);
+    tcase_add_loop_test(tcase, records_are_removed_however_the_order_ends, 0, 4);
+    tcase_add_loop_test(tcase, a_domain_is_only_for_the_namespaces_that_it_names, 0, 10);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

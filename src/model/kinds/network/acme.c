@@ -6,11 +6,14 @@
 
 #include "base/ascii.h"
 #include "base/base64.h"
+#include "base/json_text.h"
 #include "kinds/common.h"
+#include "model/validation/name.h"
 
 #define URL_BYTES_MAX    512
 #define BUNDLE_BYTES_MAX (64 << 10)
 #define BUDGET_MAX       100000
+#define DOMAINS_MAX      256
 #define QUOTE(number)    #number
 #define TEXT_OF(macro)   QUOTE(macro)
 
@@ -23,26 +26,125 @@ static bool is_one_word(const char *text)
     return *text == '\0';
 }
 
-static bool is_bundle(const char *encoded)
+static void check_bundle(struct model_checker *checker, const json_t *object,
+                         const struct model_path *path)
 {
     buf_auto_t pem = BUF_INIT;
-    base64_decode(encoded, &pem);
-    return strstr(buf_text(&pem), "-----BEGIN CERTIFICATE-----") != NULL;
+    base64_decode(field_text(object, "caBundle"), &pem);
+    if (pem.size_bytes > 0 && strstr(buf_text(&pem), "-----BEGIN CERTIFICATE-----") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "caBundle"), MODEL_REASON_INVALID,
+                           "must be base64-encoded PEM certificates");
 }
+
+/* clang-format off */
+#define FIELD_CA_BUNDLE \
+    {.name = "caBundle", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_BASE64, \
+     .bytes_max = BUNDLE_BYTES_MAX}
+/* clang-format on */
+
+static void check_domain(struct model_checker *checker, json_t *object,
+                         const struct model_path *path)
+{
+    const json_t *names = json_object_get(object, "namespaces");
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_text(json_array_get(names, i));
+        if (strcmp(name, "*") != 0 && !model_is_namespace_name(name))
+            model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "namespaces"), i),
+                               MODEL_REASON_INVALID, "must be the name of a namespace, or \"*\"");
+    }
+}
+
+static const struct model_schema_field domain[] = {
+    {.name = "name", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN, .required = true},
+    {.name = "namespaces", .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST},
+};
+static const struct model_schema_object schema_domain = {"ACMEDomain", domain, MODEL_COUNT(domain),
+                                                         check_domain};
+
+static void check_rfc2136(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    const char *server = field_text(object, "nameserver"), *colon = strchr(server, ':');
+    if (!is_one_word(server) || strpbrk(server, "[/") != NULL ||
+        (colon != NULL && strchr(colon + 1, ':') == NULL))
+        model_check_report(checker, MODEL_PATH_KEY(path, "nameserver"), MODEL_REASON_INVALID,
+                           "must be a host name or an IP address, without a port");
+}
+
+static const char *const tsig_algorithms[] = {"hmac-sha256", "hmac-sha512", NULL};
+static const struct model_schema_field rfc2136[] = {
+    {.name = "nameserver", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = 253},
+    {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .default_value = "53"},
+    {.name = "tsigKeyName", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = 253},
+    {.name = "tsigAlgorithm", MODEL_ONE_OF(tsig_algorithms), .default_value = "hmac-sha256"},
+};
+static const struct model_schema_object schema_rfc2136 = {"ACMERFC2136", rfc2136,
+                                                          MODEL_COUNT(rfc2136), check_rfc2136};
+
+static void check_httpreq(struct model_checker *checker, json_t *object,
+                          const struct model_path *path)
+{
+    const char *endpoint = field_text(object, "endpoint");
+    if ((!string_has_prefix(endpoint, "https://") && !string_has_prefix(endpoint, "http://")) ||
+        !is_one_word(endpoint) || strpbrk(endpoint, "@?#") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "endpoint"), MODEL_REASON_INVALID,
+                           "must be an http or https URL without credentials or a query");
+    check_bundle(checker, object, path);
+}
+
+static const struct model_schema_field httpreq[] = {
+    {.name = "endpoint", .type = MODEL_TYPE_STRING, .required = true, .bytes_max = URL_BYTES_MAX},
+    FIELD_CA_BUNDLE,
+};
+static const struct model_schema_object schema_httpreq = {"ACMEHTTPReq", httpreq,
+                                                          MODEL_COUNT(httpreq), check_httpreq};
+
+static void check_dns01(struct model_checker *checker, json_t *object,
+                        const struct model_path *path)
+{
+    const json_t *domains = json_object_get(object, "domains");
+    const bool has_rfc2136 = json_object_get(object, "rfc2136") != NULL;
+    if (has_rfc2136 == (json_object_get(object, "httpreq") != NULL))
+        model_check_report(checker, path, MODEL_REASON_INVALID,
+                           "must have exactly one of rfc2136 and httpreq");
+    else if (has_rfc2136 && json_object_get(object, "secretName") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(path, "secretName"), MODEL_REASON_REQUIRED,
+                           "is required for the TSIG key");
+    for (size_t i = 0; i < json_array_size(domains); i++) {
+        const json_t *item = json_array_get(domains, i);
+        if (field_find(domains, "name", field_text(item, "name")) != item)
+            model_check_report(checker, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "domains"), i),
+                               MODEL_REASON_DUPLICATE, "repeats the name of an earlier domain");
+    }
+}
+
+static const struct model_schema_field dns01[] = {
+    {.name = "domains",
+     MODEL_OBJECT_LIST(schema_domain),
+     .required = true,
+     .items_max = DOMAINS_MAX},
+    {.name = "rfc2136", MODEL_OBJECT(schema_rfc2136)},
+    {.name = "httpreq", MODEL_OBJECT(schema_httpreq)},
+    {.name = "secretName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "propagationSeconds",
+     .type = MODEL_TYPE_INT,
+     .keep_zero = true,
+     .max = 3600,
+     .default_value = "60"},
+};
+static const struct model_schema_object schema_dns01 = {"ACMEDNS01", dns01, MODEL_COUNT(dns01),
+                                                        check_dns01};
 
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const char *server = field_text(object, "server"), *email = model_json_text(object, "email");
-    const char *bundle = model_json_text(object, "caBundle");
     if (!string_has_prefix(server, "https://") || !is_one_word(server))
         model_check_report(checker, MODEL_PATH_KEY(path, "server"), MODEL_REASON_INVALID,
                            "must be the https URL of an ACME directory");
     if (email != NULL && (strchr(email, '@') == NULL || !is_one_word(email)))
         model_check_report(checker, MODEL_PATH_KEY(path, "email"), MODEL_REASON_INVALID,
                            "must be an email address, such as admin@example.com");
-    if (bundle != NULL && !is_bundle(bundle))
-        model_check_report(checker, MODEL_PATH_KEY(path, "caBundle"), MODEL_REASON_INVALID,
-                           "must be base64-encoded PEM certificates");
+    check_bundle(checker, object, path);
 }
 
 static const struct model_schema_field spec[] = {
@@ -51,10 +153,8 @@ static const struct model_schema_field spec[] = {
      .bytes_max = URL_BYTES_MAX,
      .default_value = MODEL_ACME_LETS_ENCRYPT},
     {.name = "email", .type = MODEL_TYPE_STRING, .bytes_max = 254},
-    {.name = "caBundle",
-     .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_BASE64,
-     .bytes_max = BUNDLE_BYTES_MAX},
+    FIELD_CA_BUNDLE,
+    {.name = "dns01", MODEL_OBJECT(schema_dns01)},
     {.name = "namespaceOrdersPerHour",
      .type = MODEL_TYPE_INT,
      .keep_zero = true,

@@ -16,3 +16,22 @@ metadata:
 spec:
   tls: [{hosts: [a.example], secretName: web}]
   defaultBackend: {service: {name: web, port: {number: 80}}}
+---
+apiVersion: shoal.dev/v1
+kind: ACMEIssuer
+metadata: {name: fields}
+spec:
+  dns01:
+    domains: [{name: "*.example.com"}, {name: example.com, namespaces: [Shop]}]
+    rfc2136: {nameserver: "192.0.2.1:53", tsigKeyName: shoal}
+    httpreq: {endpoint: "https://user:password@dns.example.com"}
+---
+apiVersion: shoal.dev/v1
+kind: ACMEIssuer
+metadata: {name: no-provider}
+spec: {dns01: {domains: [{name: example.com}, {name: example.com}]}}
+---
+apiVersion: shoal.dev/v1
+kind: ACMEIssuer
+metadata: {name: no-key}
+spec: {dns01: {domains: [{name: example.com}], rfc2136: {nameserver: "2001:db8::1", tsigKeyName: shoal}}}

@@ -1,5 +1,5 @@
 /* The part of an order that the driver runs, on any thread, for an EFFECT_ACME_CALL: it talks to
- * the CA or generates a key. The controller then writes the resulting object. */
+ * the CA or a DNS provider, or generates a key. The controller then writes the resulting object. */
 #ifndef SHOAL_ACME_CALL_H
 #define SHOAL_ACME_CALL_H
 
@@ -9,10 +9,20 @@
  * only after its result was reported. */
 #define ACME_TASKS_MAX 4
 
+enum acme_step_kind {
+    ACME_STEP_AUTHORITY, /* Takes the order further at the CA. Only this kind uses `send`. */
+    ACME_STEP_KEY,       /* Adds a new key to any object. */
+    ACME_STEP_PUBLISH,   /* Adds the order's missing TXT records. */
+    ACME_STEP_WITHDRAW,  /* Removes all its records. */
+};
+
 struct acme_step {
-    /* The order to take further or, if `needs_key` is set, any object to add a new key to. */
+    enum acme_step_kind kind;
     json_t *object;
-    bool needs_key;
+    /* For records: `spec.dns01` of the issuer, with the `data` of its Secret, or NULL if either is
+     * gone. */
+    json_t *provider;
+    /* For the CA. */
     struct buf server, ca_bundle; /* The directory URL, and its roots (PEM) if they are set. */
     struct buf email, account_key;
     uint64_t revision; /* Changes with the Ingress and the issuer. */
@@ -29,7 +39,7 @@ struct acme_result {
 /* Returns a copy that shares nothing with `step`. Release it with `acme_step_fini`. */
 struct acme_step acme_step_copy(const struct acme_step *step);
 void acme_step_fini(struct acme_step *step);
-/* Updates the step's object. A failure of the CA is recorded in it. */
+/* Updates the step's object. A failure of the CA or the provider is recorded in it. */
 void acme_call(struct acme_step *step, const struct acme_crypto *crypto,
                const struct acme_transport *transport);
 

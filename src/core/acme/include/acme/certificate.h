@@ -16,6 +16,7 @@ struct acme_subject {
 struct acme_certificate {
     const char *namespace_name, *ingress, *secret;
     wall_ms_t expires_wall_ms;  /* 0 if the Secret has no certificate. */
+    bool is_ordering;           /* An order is due or under way. */
     const char *problem;        /* Why ACME cannot provide one, or "". */
     const char *expiry_warning; /* "" unless the certificate expires soon. */
 };

@@ -1,5 +1,5 @@
-/* What the ACME client needs from its driver: cryptography, and HTTPS to the certificate authority
- * (CA). Keys and certificate chains are PEM text. */
+/* What the ACME client needs from its driver: cryptography, HTTPS to the certificate authority
+ * (CA), and access to DNS. Keys and certificate chains are PEM text. */
 #ifndef SHOAL_ACME_IO_H
 #define SHOAL_ACME_IO_H
 
@@ -46,6 +46,13 @@ struct acme_response {
     struct buf links; /* The values of all Link headers, one after another. */
 };
 
+/* The TXT record of a DNS-01 challenge. Its value is the digest of the key authorization (RFC 8555
+ * 8.4). */
+struct acme_record {
+    const char *name, *key_authorization;
+    bool adds; /* Otherwise it is removed. */
+};
+
 struct acme_transport {
     void *context;
     /* Sends a POST of type application/jose+json, or a GET if `body` is NULL, and appends to the
@@ -54,6 +61,10 @@ struct acme_transport {
     int (*send)(void *context, const char *url, const char *body, struct acme_response *response,
                 struct error *error);
     wall_ms_t (*now)(void *context);
+    /* Adds or removes the record through the `provider` of a step. It may block, and may be
+     * repeated. */
+    int (*change_record)(void *context, const json_t *provider, const struct acme_record *record,
+                         struct error *error);
 };
 
 #endif

@@ -17,6 +17,11 @@
 
 /* Returns the namespace that owns exactly this host, or NULL. O(log n). */
 const char *services_host_owner(const struct services *services, const char *host);
+/* Returns true if `wildcard` is one, such as "*.example.com", and matches the host. */
+bool ingress_wildcard_covers(const char *wildcard, const char *host);
+/* Returns a host that the wildcard covers and another namespace owns, or NULL. O(hosts). */
+const char *services_foreign_host_under(const struct services *services, const char *wildcard,
+                                        const char *namespace_name);
 /* Returns true if the Ingress with this key is for Shoal and within the budget. O(log n). */
 bool services_ingress_is_admitted(const struct services *services, const char *key);
 /* Returns true if a namespace other than this one has an Ingress. O(n). */

@@ -13,6 +13,9 @@
 #define MODEL_ACME_ORDERS_PER_HOUR       20
 #define MODEL_ACME_CERTIFICATES_PER_WEEK 25
 
+/* The namespace of the Secrets that ACMEIssuers name (docs/adr/0229). */
+#define MODEL_ACME_SECRETS_NAMESPACE "kube-system"
+
 /* Annotations of an issued Secret: the directory URL of the CA, and a hash of tls.crt. Once the
  * hash no longer matches, the Secret counts as the user's own. */
 #define MODEL_ANNOTATION_ACME_SERVER      "shoal.dev/acme-server"

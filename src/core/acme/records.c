@@ -1,0 +1,120 @@
+#include "records.h"
+
+#include <string.h>
+
+#include "base/json_foreach.h"
+#include "base/json_list.h"
+#include "model/encoding/json_field.h"
+#include "service/ingress.h"
+
+/* ---- Permissions */
+
+/* Returns the longest of the domains that is the host or one of its ancestors, or NULL. */
+static const json_t *find_domain(const json_t *domains, const char *host)
+{
+    const json_t *domain = field_find(domains, "name", host);
+    while (domain == NULL && (host = strchr(host, '.')) != NULL)
+        domain = field_find(domains, "name", ++host);
+    return domain;
+}
+
+static bool is_granted(const json_t *domain, const char *namespace_name)
+{
+    const json_t *namespaces = json_object_get(domain, "namespaces");
+    return json_list_has(namespaces, namespace_name) || json_list_has(namespaces, "*");
+}
+
+static int fail_without_grant(const json_t *domain, const char *host, struct error *error)
+{
+    return error_set(
+        error, ERROR_DENIED,
+        "%s needs the domain %s, which the ACMEIssuer does not grant to this namespace", host,
+        field_text(domain, "name"));
+}
+
+/* The key of a wildcard must not be valid for a name that is someone else's. */
+static int check_wildcard(const struct services *services, const char *namespace_name,
+                          const json_t *domains, const char *wildcard, struct error *error)
+{
+    const char *foreign = services_foreign_host_under(services, wildcard, namespace_name);
+    if (foreign != NULL)
+        return error_set(error, ERROR_DENIED, "%s covers %s, which belongs to the namespace %s",
+                         wildcard, foreign, services_host_owner(services, foreign));
+    JSON_ARRAY_FOREACH (domain, domains)
+        if (ingress_wildcard_covers(wildcard, field_text(domain, "name")) &&
+            !is_granted(domain, namespace_name))
+            return fail_without_grant(domain, wildcard, error);
+    return 0;
+}
+
+/* A host in another namespace's domain does not fall back to HTTP-01, because the CA may remember
+ * that the account has validated it, and would not validate it again. */
+int records_authorize(const struct services *services, const char *namespace_name,
+                      const json_t *issuer, const json_t *hosts, json_t **ret_dns01,
+                      struct error *error)
+{
+    const json_t *domains = field_at(issuer, "dns01.domains");
+    json_auto_t *granted = json_array();
+    JSON_ARRAY_FOREACH (item, hosts) {
+        const char *host = json_text(item);
+        const json_t *domain = find_domain(domains, host);
+        if (domain == NULL && host[0] == '*')
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "HTTP-01 cannot validate the wildcard %s; list the hosts instead, or "
+                             "have an administrator add its domain to dns01 in the ACMEIssuer",
+                             host);
+        if (domain == NULL)
+            continue;
+        if (!is_granted(domain, namespace_name))
+            return fail_without_grant(domain, host, error);
+        if (host[0] == '*' && check_wildcard(services, namespace_name, domains, host, error) < 0)
+            return -1;
+        (void)json_array_append(granted, item);
+    }
+    if (json_array_size(granted) > 0)
+        *ret_dns01 = json_pack("{s:O}", "hosts", granted);
+    return 0;
+}
+
+/* ---- Changes */
+
+static int change_record(const struct acme_step *step, const struct acme_transport *transport,
+                         const json_t *record, struct error *error)
+{
+    const char *host = field_text(record, "host");
+    const bool adds = step->kind == ACME_STEP_PUBLISH;
+    buf_auto_t name = BUF_INIT;
+    buf_printf(&name, "_acme-challenge.%s", host + (host[0] == '*' ? strlen("*.") : 0));
+    const struct acme_record change = {buf_text(&name), field_text(record, "keyAuthorization"),
+                                       adds};
+    if (step->provider == NULL)
+        (void)error_set(error, ERROR_NOT_FOUND, "the ACMEIssuer or its Secret is gone");
+    else if (transport->change_record(transport->context, step->provider, &change, error) == 0)
+        return 0;
+    error->code = ERROR_UNAVAILABLE; /* The order is still good. */
+    return error_prefix(error, "cannot %s the TXT record %s", adds ? "add" : "remove",
+                        buf_text(&name));
+}
+
+int records_publish(const struct acme_step *step, const struct acme_transport *transport,
+                    struct error *error)
+{
+    JSON_ARRAY_FOREACH (record, field_at(step->object, "status.records")) {
+        if (strcmp(field_text(record, "state"), RECORD_WANTED) != 0)
+            continue;
+        if (change_record(step, transport, record, error) < 0)
+            return -1;
+        (void)json_object_set_new(record, "state", json_string(RECORD_PUBLISHED));
+    }
+    return 0;
+}
+
+void records_withdraw(const struct acme_step *step, const struct acme_transport *transport)
+{
+    json_t *status = json_object_get(step->object, "status");
+    struct error error = ERROR_INIT;
+    JSON_ARRAY_FOREACH (record, json_object_get(status, "records"))
+        if (change_record(step, transport, record, &error) < 0)
+            (void)json_object_set_new(status, "warning", acme_message(&error));
+    (void)json_object_del(status, "records");
+}
