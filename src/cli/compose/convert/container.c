@@ -98,6 +98,11 @@ void container_capabilities(struct service *service, json_t *value, const struct
         push(list, constant_name(text_at(value, i), "CAP_", ""));
 }
 
+void container_add_defaults(struct service *service)
+{
+    (void)put_default(security_of(service), "allowPrivilegeEscalation", json_true());
+}
+
 void container_security_options(struct service *service, json_t *value,
                                 const struct model_path *path)
 {

@@ -104,6 +104,8 @@ spec_converter container_capabilities, container_health, container_hook, contain
     container_privileged, container_pull_policy, container_read_only, container_security_options,
     container_stdin, container_stop_signal, container_terminal, container_user,
     container_working_directory;
+/* Applies the defaults in which Docker differs from Shoal: setuid programs work. */
+void container_add_defaults(struct service *service);
 /* Returns a user or group ID as a new integer, or NULL for a name that only the image knows. */
 json_t *container_numeric_id(const char *text);
 spec_converter container_environment;
