@@ -47,7 +47,7 @@ static const struct {
     const char *pod, *settings, *command;
     uint32_t period_ms, failure_threshold;
 } checks[] = {
-    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\",\"b\"]}", "a|b|", 5000, 13},
+    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\",\"b\"]}", "a|b|", 30000, 3},
     {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"a\"],\"Interval\":2000000000}",
      "/bin/sh|-c|a|", 2000, 3},
     {POD(CHECKED),
@@ -56,7 +56,7 @@ static const struct {
     {POD(CHECKED),
      "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\"],\"Interval\":9000000000000000000,"
      "\"Retries\":9000000000000000000}",
-     "a|", 5000, INT32_MAX},
+     "a|", INT32_MAX, INT32_MAX},
     {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"NONE\"]}", "", 0, 0},
     {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD\",1]}", "", 0, 0},
     {POD(CHECKED), "\"Healthcheck\":7", "", 0, 0},

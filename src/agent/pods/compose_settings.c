@@ -10,10 +10,7 @@
 #define HEALTH_INTERVAL_MS 30000 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_MS  30000
 #define HEALTH_RETRIES     3
-/* A server that starts quickly should not wait 30 s for traffic, and an image must not keep the
- * node busy. */
-#define PERIOD_MS_MIN 1000
-#define PERIOD_MS_MAX 5000
+#define PERIOD_MS_MIN      1000 /* An image must not keep the node busy. */
 
 /* Returns `otherwise` if `value` is 0. */
 static uint32_t setting_of(uint64_t value, uint32_t otherwise)
@@ -24,10 +21,8 @@ static uint32_t setting_of(uint64_t value, uint32_t otherwise)
 static struct runtime_probe probe_of(const struct image_health_check *check)
 {
     uint32_t interval_ms = setting_of(check->interval_ms, HEALTH_INTERVAL_MS);
-    uint32_t period_ms = interval_ms < PERIOD_MS_MIN   ? PERIOD_MS_MIN
-                         : interval_ms > PERIOD_MS_MAX ? PERIOD_MS_MAX
-                                                       : interval_ms;
-    /* The check must fail for as long as it would at the full interval. */
+    uint32_t period_ms = interval_ms < PERIOD_MS_MIN ? PERIOD_MS_MIN : interval_ms;
+    /* The check must fail for as long as it would at its own interval. */
     uint64_t failing_ms = (uint64_t)(setting_of(check->retries, HEALTH_RETRIES) - 1) * interval_ms;
     return (struct runtime_probe){.action = {.kind = RUNTIME_ACTION_EXEC,
                                              .argv = (const char *const *)check->command.items,

@@ -9,8 +9,6 @@
 #define HEALTH_INTERVAL_S 30 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_S  30
 #define HEALTH_RETRIES    3
-/* A server that starts quickly should not wait 30 s for traffic. */
-#define READINESS_PERIOD_S_MAX 5
 
 /* Defines a converter that copies its value to a field of `object`. */
 #define COPIES(function, object, field)                                                            \
@@ -149,7 +147,8 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* There is no liveness probe, because Compose does not restart an unhealthy container. */
+/* There is no liveness probe, because Compose does not restart an unhealthy container. A long
+ * interval does not delay the start, because the runtime retries a probe until it first passes. */
 void container_health(struct service *service, json_t *value, const struct model_path *path)
 {
     const json_t *test = json_object_get(value, "test");
@@ -162,19 +161,14 @@ void container_health(struct service *service, json_t *value, const struct model
         return;
     }
     int64_t interval_s = convert_seconds(json_object_get(value, "interval"), HEALTH_INTERVAL_S);
-    int64_t period_s =
-        smaller(smaller(interval_s, READINESS_PERIOD_S_MAX),
-                convert_seconds(json_object_get(value, "start_interval"), INT32_MAX));
     int64_t retries = field_number(value, "retries", 0);
-    retries = retries > 0 ? smaller(retries, INT32_MAX) : HEALTH_RETRIES;
-    /* The check must fail for as long as it would at the full interval. */
-    int64_t threshold = (retries - 1) * smaller(interval_s, INT32_MAX) / period_s + 1;
     put(service->container, "readinessProbe",
         json_pack("{s:{s:o}, s:I, s:I, s:I}", "exec", "command",
                   strcmp(text_at(test, 0), "CMD") == 0
                       ? environment_exec(service, test, 1, MODEL_PATH_KEY(path, "test"))
                       : environment_script(service, text_at(test, 1)),
-                  "periodSeconds", (json_int_t)period_s, "timeoutSeconds",
+                  "periodSeconds", (json_int_t)smaller(interval_s, INT32_MAX), "timeoutSeconds",
                   (json_int_t)convert_seconds(json_object_get(value, "timeout"), HEALTH_TIMEOUT_S),
-                  "failureThreshold", (json_int_t)smaller(threshold, INT32_MAX)));
+                  "failureThreshold",
+                  (json_int_t)(retries > 0 ? smaller(retries, INT32_MAX) : HEALTH_RETRIES)));
 }

@@ -112,9 +112,9 @@ static const struct spec_field extends[] = {
 
 static const struct spec_field health[] = {
     {IS("disable", BOOLEAN, 0)},
-    {IS("interval", DURATION, ZERO), HONORED(NULL, "at most 5 seconds, with more retries")},
+    {IS("interval", DURATION, ZERO)},
     {IS("retries", INTEGER, ZERO)},
-    {IS("start_interval", DURATION, ZERO), HONORED(NULL, "shortens the interval")},
+    {IS("start_interval", DURATION, ZERO), HARMLESS("a check is retried until it first passes")},
     {IS("start_period", DURATION, ZERO), HONORED(NULL, "failures never count before a success")},
     {IS("test", TEST, REPLACE)},
     {IS("timeout", DURATION, ZERO)},
