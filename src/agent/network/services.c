@@ -180,8 +180,10 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .held = held,
                                              .sticky = spec->client_affinity,
                                              .sticky_timeout_s = spec->affinity_timeout_s};
-        put_backends(feed, service, port, places[i].local ? SELECT_LOCAL_READY : SELECT_READY,
-                     frontend);
+        if (places[i].local || spec->prefers_local)
+            put_backends(feed, service, port, SELECT_LOCAL_READY, frontend);
+        if (!places[i].local && frontend->backends_count == 0)
+            put_backends(feed, service, port, SELECT_READY, frontend);
         if (floats && frontend->ip == service->floating_ip && frontend->backends_count == 0)
             put_last_resort(feed, service, port, frontend);
         /* With externalTrafficPolicy Local and no local backends, still serve the host and its
@@ -203,11 +205,14 @@ static void put_all_ports(struct service_feed *feed, const struct service *servi
     struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
     *frontend = (struct podnet_frontend){
         .ip = service->cluster_ip, .protocol = PODNET_ALL_PORTS, .backends = backends};
-    for (int pass = 0; pass < 2 && frontend->backends_count == 0; pass++)
+    enum { LOCAL_READY, READY, ANY };
+    for (int pass = service->spec->prefers_local ? LOCAL_READY : READY;
+         pass <= ANY && frontend->backends_count == 0; pass++)
         for (size_t i = 0; i < service->endpoints_count; i++) {
             const struct service_endpoint *endpoint = &service->endpoints[i];
-            if ((pass == 0 && !endpoint->ready) || endpoint->pod_name[0] == '\0' ||
-                (service->spec->internal_local && !is_local(feed, endpoint)))
+            if ((pass != ANY && !endpoint->ready) || endpoint->pod_name[0] == '\0' ||
+                ((service->spec->internal_local || pass == LOCAL_READY) &&
+                 !is_local(feed, endpoint)))
                 continue;
             backends[frontend->backends_count++] =
                 (struct podnet_backend){.ip = backend_ip_of(feed, endpoint)};

@@ -29,9 +29,10 @@ static json_t *save_service(const struct compose_service *service)
     }
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct compose_endpoint *item = &service->endpoints[i];
-        push(endpoints, json_pack("{s:s*, s:s*, s:i, s:i, s:b, s:b}", "host", item->host, "path",
-                                  item->path, "port", item->port, "containerPort",
-                                  item->container_port, "udp", item->udp, "https", item->https));
+        push(endpoints,
+             json_pack("{s:s*, s:s*, s:s*, s:i, s:i, s:b, s:b}", "address", item->address, "host",
+                       item->host, "path", item->path, "port", item->port, "containerPort",
+                       item->container_port, "udp", item->udp, "https", item->https));
     }
     return json_pack("{s:s, s:o, s:o}", "service", service->name, "dependencies", dependencies,
                      "endpoints", endpoints);
@@ -83,6 +84,7 @@ static void restore_service(struct compose_project *project, const json_t *entry
         service.endpoints[service.endpoints_count++] = (struct compose_endpoint){
             .host = has_key(item, "host") ? field_text(item, "host") : NULL,
             .path = has_key(item, "host") ? field_text(item, "path") : NULL,
+            .address = json_string_value(json_object_get(item, "address")),
             .port = (uint16_t)field_number(item, "port", 0),
             .container_port = (uint16_t)field_number(item, "containerPort", 0),
             .udp = field_true(item, "udp"),

@@ -65,10 +65,15 @@ void reach_check_port(const struct reach_view *view, const json_t *workload,
 {
     const json_t *publisher = find_publisher(view->objects, workload, endpoint->port);
     buf_auto_t part = BUF_INIT;
-    if (publisher == NULL)
+    if (publisher == NULL || endpoint->address != NULL)
         return;
     buf_printf(&part, " port %u of Service %s/%s,", endpoint->port, view->project->namespace_name,
                project_name(publisher));
+    /* The pod's own node is the best choice, because it preserves the client's address. */
+    if (field_find(field_at(publisher, "status.loadBalancer.ingress"), "ip", reach->address) !=
+            NULL &&
+        !node_reports(view, reach->address, "ServicePortInUse", buf_text(&part), &reach->problem))
+        return;
     const char *address =
         working_address(view, publisher, "ServicePortInUse", buf_text(&part), &reach->problem);
     if (address != NULL) {

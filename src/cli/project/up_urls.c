@@ -40,6 +40,9 @@ static void format_url(const struct compose_endpoint *endpoint, const char *addr
     if (endpoint->host != NULL)
         buf_printf(url, "%s://%s%s", scheme_of(endpoint), endpoint->host,
                    strcmp(endpoint->path, "/") != 0 ? endpoint->path : "");
+    else if (endpoint->address != NULL)
+        buf_printf(url, "%s://%s:%u on %s", scheme_of(endpoint), endpoint->address, endpoint->port,
+                   address);
     else
         buf_printf(url, "%s://%s:%u", scheme_of(endpoint), address, endpoint->port);
 }
@@ -103,7 +106,8 @@ static void check_endpoint(const struct up *up, const struct reach_view *view,
                            const struct compose_endpoint *endpoint, struct reach *reach)
 {
     const json_t *pod = find_running_pod(service, view->pods);
-    *reach = (struct reach){.address = pod != NULL ? field_text(pod, "status.hostIP") : "NODE"};
+    const char *node_field = endpoint->address != NULL ? "spec.nodeName" : "status.hostIP";
+    *reach = (struct reach){.address = pod != NULL ? field_text(pod, node_field) : "NODE"};
     if (endpoint->host == NULL)
         reach_check_port(view, service->compose->workload, endpoint, reach);
     else if (up->waits)

@@ -125,6 +125,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
             model_decode_choice(&decoder, spec, "externalTrafficPolicy", policies, 0) == 1,
         .internal_local =
             model_decode_choice(&decoder, spec, "internalTrafficPolicy", policies, 0) == 1,
+        .prefers_local = strcmp(field_text(spec, "trafficDistribution"), "PreferSameNode") == 0,
     };
     decode_ports(&decoder, spec, &service);
     decode_floating_ip(root, &service);

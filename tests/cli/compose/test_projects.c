@@ -302,13 +302,14 @@ END_TEST
 
 START_TEST(a_snapshot_restores_the_services)
 {
-    write_file("compose.yaml",
-               "services:\n"
-               "  app: {image: i, secrets: [s], depends_on: {db: {condition: service_healthy, "
-               "restart: true}},\n"
-               "    ports: ['53:54/udp'], x-shoal: {ingress: {host: a.example, path: /b}}}\n"
-               "  db: {image: i, volumes: [/data]}\n"
-               "secrets: {s: {file: compose.yaml}}\n");
+    write_file(
+        "compose.yaml",
+        "services:\n"
+        "  app: {image: i, secrets: [s], depends_on: {db: {condition: service_healthy, "
+        "restart: true}},\n"
+        "    ports: ['127.0.0.1:53:54/udp'], x-shoal: {ingress: {host: a.example, path: /b}}}\n"
+        "  db: {image: i, volumes: [/data]}\n"
+        "secrets: {s: {file: compose.yaml}}\n");
     struct compose_project *project = convert();
     json_t *snapshot = compose_project_snapshot(project);
     /* Sorting puts app before its dependency. */
@@ -319,6 +320,7 @@ START_TEST(a_snapshot_restores_the_services)
     json_t *again = compose_project_snapshot(restored);
     ck_assert(json_equal(snapshot, again));
     ck_assert_str_eq(restored->services[1].name, "app");
+    ck_assert_str_eq(restored->services[1].endpoints[0].address, "127.0.0.1");
     ck_assert_str_eq(restored->services[1].endpoints[1].path, "/b");
     ck_assert_ptr_null(compose_project_restore("other", stored));
     ck_assert_ptr_null(compose_project_restore("shop", NULL));

@@ -34,6 +34,7 @@ struct service {
     char name[NAME_BYTES_MAX]; /* The name of its objects. */
     enum service_kind kind;
     bool writes_data;    /* Writes to a volume that outlives its pod. */
+    bool is_exclusive;   /* Uses something of its node that a second pod could not use. */
     json_t *workload;    /* The spec of the Deployment, DaemonSet or Job. */
     json_t *annotations; /* Of the workload. */
     json_t *pod_annotations;

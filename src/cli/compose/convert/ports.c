@@ -1,5 +1,5 @@
-/* Makes a service reachable from outside the cluster: on a port of every node, or through an
- * Ingress. Other pods need neither; see networks.c. */
+/* Makes a service reachable from outside the cluster: on a port of every node or of its own, or
+ * through an Ingress. Other pods need neither; see networks.c. */
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -16,19 +16,18 @@ static void add_endpoint(struct service *service, struct compose_endpoint endpoi
     result->endpoints[result->endpoints_count++] = endpoint;
 }
 
-/* Takes ownership of `ports`. */
-static void emit_service(struct service *service, const char *name, const char *type, json_t *ports,
+/* Takes ownership of `spec`, and adds the selector. */
+static void emit_service(struct service *service, const char *name, json_t *spec,
                          const struct model_path *path)
 {
     json_auto_t *origin = json_sprintf("the %s of %s", path->key, service->result->name);
-    json_t *body = json_pack("{s:{s:s, s:o, s:o}}", "spec", "type", type, "selector",
-                             convert_selector(service->conversion, service->name), "ports", ports);
+    put(spec, "selector", convert_selector(service->conversion, service->name));
     (void)convert_emit(service->conversion,
                        &(struct manifest){.kind = "Service",
                                           .name = name,
                                           .app = service->name,
                                           .origin = json_text(origin),
-                                          .body = body},
+                                          .body = json_pack("{s:o}", "spec", spec)},
                        path);
 }
 
@@ -39,6 +38,12 @@ bool ports_is_public(const json_t *port)
     static const char *const every_address[] = {"", "0.0.0.0", "::", NULL};
     return strtol(field_text(port, "published"), NULL, 10) > 0 &&
            string_in_list(field_text(port, "host_ip"), every_address);
+}
+
+static bool is_on_loopback(const json_t *port)
+{
+    return strtol(field_text(port, "published"), NULL, 10) > 0 &&
+           string_has_prefix(field_text(port, "host_ip"), "127.");
 }
 
 const char *ports_protocol(const json_t *port)
@@ -60,20 +65,39 @@ static void publish(struct service *service, const json_t *port, json_t *service
     /* A port may be listed for both 0.0.0.0 and ::. */
     if (json_equal(item, field_find(service_ports, "name", json_text(name))))
         return;
-    if (text_is(port, "mode", "host"))
+    const char *address = is_on_loopback(port) ? field_text(port, "host_ip") : NULL;
+    if (address != NULL || text_is(port, "mode", "host")) {
         push(list_at(service->container, "ports"),
-             json_pack("{s:I, s:I, s:s}", "containerPort", target, "hostPort", published,
-                       "protocol", ports_protocol(port)));
-    else
+             json_pack("{s:I, s:I, s:s*, s:s}", "containerPort", target, "hostPort", published,
+                       "hostIP", address, "protocol", ports_protocol(port)));
+        service->is_exclusive = true;
+    } else {
         push(service_ports, json_incref(item));
-    add_endpoint(service, (struct compose_endpoint){.port = (uint16_t)published,
+    }
+    add_endpoint(service, (struct compose_endpoint){.address = address,
+                                                    .port = (uint16_t)published,
                                                     .container_port = (uint16_t)target,
                                                     .udp = text_is(port, "protocol", "udp")});
 }
 
-void ports_publish(struct service *service, json_t *value, const struct model_path *path)
+/* A node that forwards a connection must replace the client's address, so that replies return
+ * through it. A node with a pod of its own therefore keeps the connection. */
+static void publish_everywhere(struct service *service, json_t *ports,
+                               const struct model_path *path)
 {
     char name[NAME_BYTES_MAX];
+    convert_name(name, "%s-public", service->name);
+    emit_service(service, name,
+                 json_pack("{s:s, s:s, s:O}", "type", "LoadBalancer", "trafficDistribution",
+                           "PreferSameNode", "ports", ports),
+                 path);
+    source_note(service->source, path,
+                "the service sees a client's address only on the node that runs it, and a node's "
+                "address through the others; if it trusts private addresses, use `mode: host`");
+}
+
+void ports_publish(struct service *service, json_t *value, const struct model_path *path)
+{
     if (text_is(service->model, "network_mode", "host")) {
         source_detail(service->source, path,
                       "ignored: the service listens on its node's addresses");
@@ -93,7 +117,11 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
     size_t index = 0;
     json_array_foreach(value, index, port)
     {
-        if (ports_is_public(port))
+        if (is_on_loopback(port))
+            source_note(service->source, MODEL_PATH_INDEX(path, index),
+                        "the port is open only on the node that runs the service; to serve HTTP "
+                        "from every node, use `x-shoal.ingress`");
+        if (ports_is_public(port) || is_on_loopback(port))
             publish(service, port, ports);
         else
             source_note(service->source, MODEL_PATH_INDEX(path, index),
@@ -102,9 +130,8 @@ void ports_publish(struct service *service, json_t *value, const struct model_pa
                         has_key(port, "published") ? "for one address" : "without a fixed number",
                         service->name, (long long)field_number(port, "target", 0));
     }
-    convert_name(name, "%s-public", service->name);
     if (json_array_size(ports) > 0)
-        emit_service(service, name, "LoadBalancer", json_incref(ports), path);
+        publish_everywhere(service, ports, path);
     json_decref(ports);
 }
 
@@ -194,6 +221,7 @@ void ports_ingress(struct service *service, json_t *value, const struct model_pa
         emit_ingress(service, route, name, port, MODEL_PATH_INDEX(path, index));
     }
     if (json_array_size(ports) > 0)
-        emit_service(service, name, "ClusterIP", json_incref(ports), path);
+        emit_service(service, name, json_pack("{s:s, s:O}", "type", "ClusterIP", "ports", ports),
+                     path);
     json_decref(ports);
 }

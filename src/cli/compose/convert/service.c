@@ -169,6 +169,12 @@ static void finish_server(struct service *service, const struct model_path *path
     put(service->workload, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->name));
     if (text_is(service->model, "deploy.update_config.failure_action", "rollback"))
         put(service->annotations, MODEL_ANNOTATION_UNDO, json_string("true"));
+    /* A new pod could not start beside the old one, and would have to move to another node. */
+    if (service->kind == SERVICE_DEPLOYMENT &&
+        (service->is_exclusive || has_key(service->pod, "hostNetwork")))
+        (void)put_default(
+            service->workload, "strategy",
+            json_pack("{s:{s:i, s:i}}", "rollingUpdate", "maxSurge", 0, "maxUnavailable", 1));
     if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT) {
         /* Without a check, a container that exits at once is ready long enough to replace a pod. */
         if (!has_key(service->container, "readinessProbe"))

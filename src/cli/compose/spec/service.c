@@ -148,7 +148,7 @@ static const struct spec_field attachment[] = {
 
 static const struct spec_field port[] = {
     {IS("app_protocol", TEXT, 0)},
-    {IS("host_ip", TEXT, 0), HONORED(NULL, "a port for one address is not published, with a note")},
+    {IS("host_ip", TEXT, 0), HONORED(NULL, "`127.0.0.1` is a `hostPort`; others cause a note")},
     {IS("mode", TEXT, 0), HONORED(NULL, "`host` is a `hostPort`")},
     {IS("name", TEXT, 0), HONORED(NULL, "only describes the port")},
     {IS("protocol", TEXT, 0)},

@@ -289,7 +289,8 @@ static const struct model_schema_field service_spec[] = {
     {.name = "internalTrafficPolicy", MODEL_ONE_OF(policies)},
     {.name = "trafficDistribution",
      .type = MODEL_TYPE_STRING,
-     MODEL_IGNORE("traffic is spread evenly over all pods")},
+     .harmless = "\"PreferSameNode\"",
+     MODEL_IGNORE("only PreferSameNode has an effect")},
 };
 
 static const struct model_schema_object schema_spec = {"ServiceSpec", service_spec,

@@ -65,6 +65,7 @@ struct model_service {
     bool all_ports; /* See MODEL_ANNOTATION_ALL_PORTS. Implies a cluster IP and a selector. */
     /* externalTrafficPolicy or internalTrafficPolicy is Local. */
     bool external_local, internal_local;
+    bool prefers_local; /* trafficDistribution: PreferSameNode */
     /* The stored floating address of a LoadBalancer, in host byte order, or 0. A Service that has
      * one does not use its ports on the nodes' own addresses. */
     uint32_t floating_ip;
