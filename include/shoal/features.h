@@ -34,5 +34,8 @@
 #define CORE_FEATURE_SIGNING_KEYS 13
 /* The field dns01 of ACMEIssuers (docs/adr/0229). */
 #define CORE_FEATURE_DNS_CHALLENGES 13
+/* Pods of Deployments that complete, devices, Swarm's templates and unsafe sysctls
+ * (docs/adr/0225). */
+#define CORE_FEATURE_DOCKER_DEFAULTS 13
 
 #endif

@@ -16,6 +16,8 @@
 #define CHECKED "\"annotations\":{\"shoal.dev/image-health-check\":\"true\"},"
 #define COMPOSE "\"labels\":{\"shoal.dev/compose-project\":\"shop\"},"
 
+static struct compose_task task = {.can_complete = true};
+
 /* `settings` are the members of the image's "config". */
 static struct podspec *translate(const char *pod, const char *settings)
 {
@@ -37,7 +39,7 @@ static struct podspec *translate(const char *pod, const char *settings)
                           0 &&
                       podspec_translate(podspec, &place, &error) == 0,
                   "%s", error.message);
-    compose_settings_apply(podspec);
+    compose_settings_apply(podspec, &task);
     image_strings_fini(&layers);
     buf_fini(&text);
     return podspec;
@@ -93,6 +95,17 @@ START_TEST(only_unmounted_volumes_of_compose_services_cause_a_warning)
 }
 END_TEST
 
+START_TEST(a_pod_may_complete_once_all_nodes_support_it)
+{
+    task.can_complete = _i != 1;
+    struct podspec *podspec = translate(
+        _i < 2 ? POD("\"annotations\":{\"shoal.dev/may-complete\":\"true\"},") : POD(""), "");
+    ck_assert_int_eq(podspec->pod.restart_policy,
+                     _i == 0 ? RUNTIME_RESTART_ON_FAILURE : RUNTIME_RESTART_ALWAYS);
+    podspec_free(podspec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("agent/compose_settings");
@@ -100,6 +113,7 @@ int main(void)
     tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0,
                         sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
+    tcase_add_loop_test(tcase, a_pod_may_complete_once_all_nodes_support_it, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -70,17 +70,29 @@ static void request_copies(struct podspec *podspec, struct runtime_container *co
     container->mounts = mounts;
 }
 
-void compose_settings_apply(struct podspec *podspec)
+static const char *annotation_of(const struct podspec *podspec, const char *key)
 {
-    const char *checks =
-        model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
+    const char *value = model_pairs_get(&podspec->spec.annotations, key);
+    return value != NULL ? value : "";
+}
+
+static bool is_enabled(const struct podspec *podspec, const char *key)
+{
+    return strcmp(annotation_of(podspec, key), "true") == 0;
+}
+
+void compose_settings_apply(struct podspec *podspec, const struct compose_task *task)
+{
     size_t first = podspec->spec.init_containers_count;
     const struct image_health_check *check = &podspec->images[first]->config.health_check;
     struct runtime_container *container = &podspec->containers[first];
-    if (checks != NULL && strcmp(checks, "true") == 0 && check->command.count > 0 &&
+    if (is_enabled(podspec, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK) && check->command.count > 0 &&
         container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
         container->readiness_probe = probe_of(check);
     request_copies(podspec, container);
+    if (is_enabled(podspec, MODEL_ANNOTATION_MAY_COMPLETE) && task->can_complete &&
+        podspec->pod.restart_policy == RUNTIME_RESTART_ALWAYS)
+        podspec->pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
 }
 
 static size_t trimmed_length(const char *path)

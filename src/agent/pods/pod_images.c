@@ -24,6 +24,7 @@
 #include "podspec/pod_table.h"
 #include "service_account.h"
 #include "service_links.h"
+#include "shoal/features.h"
 #include "shoal/gangs.h"
 #include "shoal/priority.h"
 #include "volumes/pvc.h"
@@ -307,6 +308,12 @@ static int check_runtime_class(struct agent *agent, const char *name, struct err
     return class != NULL ? model_runtime_class_check_handler(class, error) : -1;
 }
 
+static struct compose_task task_of(const struct agent *agent)
+{
+    return (struct compose_task){.can_complete =
+                                     core_all_support(agent->core, CORE_FEATURE_DOCKER_DEFAULTS)};
+}
+
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
                   struct pulls_wait *wait, struct error *error)
 {
@@ -318,6 +325,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     struct podspec *podspec = podspec_new(body, error);
     if (podspec == NULL)
         return -1;
+    const struct compose_task task = task_of(agent);
     pod_object_read(agent, &place, podspec);
     service_links_add(agent, podspec);
     service_account_add(agent, podspec);
@@ -340,7 +348,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
         podspec->pod.priority = core_priority(agent->core, podspec->spec.priority_class);
-        compose_settings_apply(podspec);
+        compose_settings_apply(podspec, &task);
         compose_settings_warn(podspec, pod->warning, sizeof(pod->warning));
         if (configs_write(agent, pod, &podspec, error) == 0) {
             *ret_podspec = podspec;

@@ -232,6 +232,7 @@ static const struct {
     {"IngressStatus", "shoal"},
     {"PersistentVolumeClaimStatus", "shoal"},
     {"DaemonSetStatus", "pendingSlots"},
+    {"DeploymentStatus", "completedReplicas"},
     {"DeploymentStatus", "pendingSlots"},
     {"JobStatus", "attempt"},
     {"JobStatus", "pendingSlots"},

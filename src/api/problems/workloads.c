@@ -235,7 +235,8 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
     const bool per_node = finding.kind->runs_per_node;
     const int64_t ready_count = field_number(status, per_node ? "numberReady" : "readyReplicas", 0);
     const int64_t desired_count =
-        field_number(workload, per_node ? "status.desiredNumberScheduled" : "spec.replicas", 1);
+        field_number(workload, per_node ? "status.desiredNumberScheduled" : "spec.replicas", 1) -
+        field_number(status, "completedReplicas", 0);
     if (finding.down_node != 0)
         note_outage(scan, finding, ready_count == 0 && desired_count > 0);
     finding.progress =

@@ -120,6 +120,8 @@ int up_start(struct up *up, struct error *error);
  * may become UP_READY or UP_FAILED. */
 int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
             struct error *error);
+/* Returns true if a replica of the live Deployment has exited with 0. */
+bool up_has_completed(const struct up_service *service);
 /* Prints why the service is not ready, with the end of a crashed container's log. */
 void up_explain(const struct up *up, const struct up_service *service);
 

@@ -26,7 +26,8 @@ struct census {
     int64_t restarts_count;
     const json_t *troubled; /* A pod that has a problem, or NULL. */
     struct pod_state troubled_state;
-    const json_t *unready; /* A pod that is not healthy yet, or NULL. */
+    const json_t *unready;   /* A pod that is not healthy yet, or NULL. */
+    const json_t *completed; /* A replica that has exited with 0, or NULL. */
 };
 
 static const json_t *first_container(const json_t *pod)
@@ -34,13 +35,21 @@ static const json_t *first_container(const json_t *pod)
     return json_array_get(field_at(pod, "status.containerStatuses"), 0);
 }
 
+bool up_has_completed(const struct up_service *service)
+{
+    return field_number(service->live, "status.completedReplicas", 0) > 0;
+}
+
 static void count_pod(const struct up *up, const struct up_service *service, const json_t *pod,
                       struct census *census)
 {
     struct pod_state state;
     pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
-    if (state.done && !project_kind(service->compose->workload)->runs_to_completion)
+    if (state.done && !project_kind(service->compose->workload)->runs_to_completion) {
+        if (strcmp(field_text(pod, "status.phase"), "Succeeded") == 0 && up_has_completed(service))
+            census->completed = pod;
         return; /* An evicted pod stays listed after it was replaced. */
+    }
     census->count++;
     census->healthy_count += state.healthy;
     census->started_count +=
@@ -127,6 +136,21 @@ static void describe_activity(const struct up *up, struct up_service *service,
     }
 }
 
+/* Returns true, and sets the problem, if a service has exited although its URL or its health check
+ * shows that it is meant to keep running. */
+static bool has_stopped_serving(struct up_service *service, const struct census *census)
+{
+    const json_t *container = json_array_get(field_at(census->completed, "spec.containers"), 0);
+    if (census->completed == NULL || (service->compose->endpoints_count == 0 &&
+                                      json_object_get(container, "readinessProbe") == NULL))
+        return false;
+    buf_clear(&service->problem);
+    buf_append_text(&service->problem, "it has exited with code 0");
+    buf_clear(&service->crashed_pod);
+    output_plain(&service->crashed_pod, project_name(census->completed));
+    return true;
+}
+
 /* Returns true if the workload has given up, and sets the problem if the pods show none. */
 static bool has_failed(struct up_service *service)
 {
@@ -184,14 +208,14 @@ static void update_stage(const struct up *up, struct up_service *service, const 
         (field_number(service->live, "spec.minReadySeconds", 0) >= COMPOSE_SETTLE_S &&
          !census->has_terminating) ||
         now_ms - service->ready_since_ms >= SETTLE_MS;
-    if (has_failed(service)) {
+    if (has_stopped_serving(service, census) || has_failed(service)) {
         service->stage = UP_FAILED;
     } else if (is_complete ||
                (runs && (is_undisturbed || has_settled) && is_listening(up, service, pods))) {
         service->stage = UP_READY;
         if (service->is_replaced)
             project_print(&up->project, service->compose->workload,
-                          is_complete ? "completed" : "ready");
+                          is_complete || census->completed != NULL ? "completed" : "ready");
     }
 }
 

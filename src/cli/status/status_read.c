@@ -26,7 +26,8 @@ bool status_is_revision(const struct model_kind_info *kind, const json_t *worklo
 long long status_desired_count(const struct model_kind_info *kind, const json_t *workload)
 {
     const char *path = kind->runs_per_node ? "status.desiredNumberScheduled" : "spec.replicas";
-    return (long long)field_number(workload, path, 1);
+    return (long long)(field_number(workload, path, 1) -
+                       field_number(workload, "status.completedReplicas", 0));
 }
 
 long long status_ready_count(const struct model_kind_info *kind, const json_t *workload)

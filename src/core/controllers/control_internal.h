@@ -459,6 +459,9 @@ struct pod_info *slot_pods(const struct store *store, struct wire_slot slot);
  * template, a gang's latest attempt, Ready, earliest start, rank. */
 bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
 bool pod_info_is_finished(const struct pod_info *pod_info);
+/* Returns true for a replica that has exited with 0 (MODEL_ANNOTATION_MAY_COMPLETE). Unlike the pod
+ * of a Job, it is replaced when the template changes. */
+bool pod_has_completed(const struct control_workload *workload, const struct pod_info *pod_info);
 /* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
 bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment);
 /* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the

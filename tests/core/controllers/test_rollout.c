@@ -2,6 +2,7 @@
  * (proto/placement.md 5). */
 #include <stdlib.h>
 
+#include "model/encoding/json_field.h"
 #include "world.h"
 
 #define SURGE_1       "{\"rollingUpdate\":{\"maxSurge\":1,\"maxUnavailable\":0}}"
@@ -422,6 +423,62 @@ START_TEST(all_nodes_agree_on_writes_with_equal_timestamps)
 }
 END_TEST
 
+static const char *const strategies[] = {SURGE_1, UNAVAILABLE_1, "{\"type\":\"Recreate\"}"};
+
+static void complete_slot(uint32_t ordinal)
+{
+    size_t index = 0;
+    uint8_t uid[16];
+    memcpy(uid, world_assignment_of_slot(&world, 0, ordinal, &index)->pod_uid, sizeof(uid));
+    world_pod_exited(&world, index, uid, 0);
+}
+
+static void expect_completed(int64_t count)
+{
+    json_t *status = world_status(&world, 0);
+    const json_t *conditions = json_object_get(status, "conditions");
+    ck_assert_int_eq(field_number(status, "completedReplicas", 0), count);
+    ck_assert_int_eq(field_number(status, "readyReplicas", 0), 10 - count);
+    ck_assert_int_eq(field_number(status, "unavailableReplicas", 0), 0);
+    ck_assert_ptr_nonnull(field_find(conditions, "reason", "NewReplicaSetAvailable"));
+    ck_assert_ptr_nonnull(field_find(conditions, "reason", "MinimumReplicasAvailable"));
+    json_decref(status);
+}
+
+START_TEST(a_completed_replica_runs_again_only_with_a_new_template)
+{
+    given_ten_ready(strategies[_i]);
+    complete_slot(0);
+    complete_slot(7);
+    world_run(&world, 2000);
+    ck_assert_uint_eq(world.pods_started, 10);
+    expect_completed(2);
+    apply(2, strategies[_i]);
+    world_run(&world, 8000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 0);
+    expect_completed(0);
+}
+END_TEST
+
+START_TEST(a_completed_replica_of_a_lost_node_does_not_block_a_rollout)
+{
+    size_t index = 0;
+    uint32_t ordinal = 0;
+    given_ten_ready(strategies[_i]);
+    while (world_assignment_of_slot(&world, 0, ordinal, &index) != NULL && index == 0)
+        ordinal++;
+    complete_slot(ordinal);
+    world_run(&world, 100);
+    world_kill(&world, index);
+    world_run(&world, 8000);
+    expect_completed(1);
+    apply(4, strategies[_i]);
+    world_run(&world, 8000);
+    ck_assert_uint_eq(world_count(&world, 4, SIZE_MAX).ready, 10);
+    expect_completed(0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/rollout");
@@ -445,6 +502,8 @@ int main(void)
     tcase_add_test(tcase, a_paused_rollout_reschedules_with_the_old_template);
     tcase_add_test(tcase, recreate_never_mixes_templates);
     tcase_add_test(tcase, all_nodes_agree_on_writes_with_equal_timestamps);
+    tcase_add_loop_test(tcase, a_completed_replica_runs_again_only_with_a_new_template, 0, 3);
+    tcase_add_loop_test(tcase, a_completed_replica_of_a_lost_node_does_not_block_a_rollout, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

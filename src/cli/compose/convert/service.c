@@ -159,11 +159,24 @@ static void finish_job(struct service *service)
     }
 }
 
+/* Only Swarm has global services, and restarts them by default. */
+static void choose_restarts(struct service *service, const struct model_path *path)
+{
+    const struct model_path *at = MODEL_PATH_KEY(path, "restart");
+    const enum restart restart = restart_of(service->model);
+    if (service->kind == SERVICE_DEPLOYMENT && restart != RESTART_ALWAYS)
+        put(service->pod_annotations, MODEL_ANNOTATION_MAY_COMPLETE, json_string("true"));
+    if (service->kind == SERVICE_DAEMON_SET && may_exit(service->model))
+        source_note(service->source, at, "a global service is restarted whenever it exits");
+    else if (restart == RESTART_NEVER ||
+             strchr(field_text(service->model, "restart"), ':') != NULL ||
+             field_at(service->model, "deploy.restart_policy.max_attempts") != NULL)
+        source_note(service->source, at, "a server is restarted whenever it fails");
+}
+
 static void finish_server(struct service *service, const struct model_path *path)
 {
-    if (may_exit(service->model) || field_at(service->model, "deploy.restart_policy.max_attempts"))
-        source_note(service->source, MODEL_PATH_KEY(path, "restart"),
-                    "a server is restarted whenever it exits");
+    choose_restarts(service, path);
     if (service->kind == SERVICE_DEPLOYMENT)
         put(service->workload, "replicas", json_integer(replicas_of(service->model)));
     put(service->workload, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->name));

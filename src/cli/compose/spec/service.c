@@ -310,7 +310,7 @@ const struct spec_field spec_service[] = {
     {IS("pull_policy", TEXT, 0), HONORED(container_pull_policy, "a period means `always`")},
     {IS("pull_refresh_after", TEXT, 0), HARMLESS("images are not refreshed on a schedule")},
     {IS("read_only", BOOLEAN, 0), HONORED(container_read_only, NULL)},
-    {IS("restart", TEXT, 0), HONORED(NULL, "decides between a Deployment and a Job")},
+    {IS("restart", TEXT, 0), HONORED(NULL, "see [Workloads](#workloads)")},
     {IS("runtime", TEXT, 0), HONORED(deploy_runtime, "`nvidia` is one GPU; others cause a note")},
     {IS("scale", INTEGER, ZERO)},
     {MAP("secrets", file_reference, LIST), .short_key = "source", .identify = identify_secret,

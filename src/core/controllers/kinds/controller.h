@@ -87,7 +87,8 @@ struct pod_counts {
     uint32_t ready;     /* Active pods that are Ready. */
     uint32_t available; /* Active pods that are available. */
     uint32_t updated;   /* Active pods that run the current template. */
-    uint32_t succeeded;
+    /* Succeeded pods of the current template, unless the workload runs to completion. */
+    uint32_t completed;
     /* Container restarts in active pods; only for run-to-completion workloads. */
     uint32_t restarts;
 };
@@ -241,6 +242,8 @@ struct slot_action *controller_actions(const struct controller *controller,
 /* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused
  * (rolling_update.c). */
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions);
+/* Returns the number of replicas that should be running, which excludes the completed ones. */
+uint32_t replicas_to_run(const struct workload_view *workload);
 /* Returns true if all pods run the current template and are available, and none is surplus. */
 bool rollout_complete(const struct workload_view *workload);
 /* Returns true if the slot has a pod from a failed rollout: an outdated pod that never became

@@ -42,7 +42,7 @@ static wall_ms_t changed_wall_ms(const struct workload_view *workload, bool with
 
 static void add_available(const struct workload_view *workload, json_t *status)
 {
-    uint32_t replicas = workload->spec->replicas, surge, unavailable;
+    uint32_t replicas = replicas_to_run(workload), surge, unavailable;
     model_strategy_resolve(&workload->spec->strategy, replicas, &surge, &unavailable);
     uint32_t minimum = replicas > unavailable ? replicas - unavailable : 0;
     bool enough = workload->pods.available >= minimum;
@@ -70,7 +70,7 @@ static void add_progressing(const struct workload_view *workload, json_t *status
 static void status(const struct workload_view *workload, json_t *status)
 {
     const struct pod_counts *pods = &workload->pods;
-    uint32_t replicas = workload->spec->replicas;
+    uint32_t replicas = replicas_to_run(workload);
     json_auto_t *counts = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
         "replicas", (json_int_t)pods->active, "updatedReplicas", (json_int_t)pods->updated,
@@ -79,6 +79,9 @@ static void status(const struct workload_view *workload, json_t *status)
     if (replicas > pods->available)
         (void)json_object_set_new(status, "unavailableReplicas",
                                   json_integer((json_int_t)(replicas - pods->available)));
+    if (pods->completed > 0)
+        (void)json_object_set_new(status, "completedReplicas",
+                                  json_integer(workload->spec->replicas - replicas));
     if (workload->adopted.revision != 0) /* See `rollout_status`. */
         (void)json_object_set_new(status, "revision", json_integer(workload->adopted.revision));
     add_available(workload, status);

@@ -55,10 +55,16 @@ bool slot_has_failed(const struct slot_assignments *slot)
     return slot->idle_count > 0 && (slot->old_node != 0 || slot->idle_last > slot->idle_first);
 }
 
+uint32_t replicas_to_run(const struct workload_view *workload)
+{
+    const uint32_t replicas = workload->spec->replicas, completed = workload->pods.completed;
+    return replicas > completed ? replicas - completed : 0;
+}
+
 bool rollout_complete(const struct workload_view *workload)
 {
     const struct pod_counts *pods = &workload->pods;
-    uint32_t replicas = workload->spec->replicas;
+    uint32_t replicas = replicas_to_run(workload);
     return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 

@@ -24,7 +24,8 @@ static bool must_advance(const struct reconcile_context *ctx,
                          const struct control_workload *workload,
                          const struct slot_assignments *slot)
 {
-    return is_old(ctx, workload, &slot->own) && !slot->current && !pod_info_is_finished(&slot->own);
+    return is_old(ctx, workload, &slot->own) && !slot->current &&
+           (!pod_info_is_finished(&slot->own) || pod_has_completed(workload, &slot->own));
 }
 
 static void stop_old(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -45,6 +45,12 @@ bool pod_info_is_finished(const struct pod_info *pod_info)
            pod_info->state == WIRE_ASSIGNMENT_STATE_FAILED;
 }
 
+bool pod_has_completed(const struct control_workload *workload, const struct pod_info *pod_info)
+{
+    return pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED &&
+           !workload->controller->runs_to_completion && !workload->controller->standalone;
+}
+
 bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment)
 {
     const struct pod_info pod_info = pod_info_of(assignment);

@@ -115,13 +115,14 @@ static void note_assignment(const struct collection *collection, struct slot_ass
 static void count_pod(const struct collection *collection, const struct pod_info *pod_info)
 {
     struct pod_counts *pods = &collection->view->pods;
-    pods->succeeded += pod_info->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED;
+    const bool is_current = pod_info->template_hash == collection->view->spec->template_hash;
+    pods->completed += is_current && pod_has_completed(collection->workload, pod_info);
     if (pod_info_is_finished(pod_info) || pod_info->state == WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
     pods->active++;
     pods->ready += pod_info->ready;
     pods->available += pod_info->available;
-    pods->updated += pod_info->template_hash == collection->view->spec->template_hash;
+    pods->updated += is_current;
 }
 
 bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
@@ -155,11 +156,22 @@ static uint32_t slot_of(const struct collection *collection,
     return assignment->node == collection->self ? view->first : NO_SLOT;
 }
 
+/* The record of a completed pod outlives its node, so that the pod does not run again. Only that
+ * node could replace the pod, so it must not hold its slot against a new template. */
+static bool is_left_behind(const struct collection *collection, const struct pod_info *pod_info)
+{
+    return pod_has_completed(collection->workload, pod_info) &&
+           pod_info->template_hash != collection->view->spec->template_hash &&
+           member_of(collection->world, pod_info->node) == NULL;
+}
+
 static bool collect(void *context, const struct store_assignment_brief *assignment)
 {
     const struct collection *collection = context;
     struct workload_view *view = collection->view;
     struct pod_info pod_info = pod_info_of(assignment);
+    if (is_left_behind(collection, &pod_info))
+        return true;
     pod_info.moves =
         pod_info.moves || pod_must_leave_node(collection->world, collection->workload, view->spec,
                                               assignment->node, pod_info.pod_uid);

@@ -1,10 +1,14 @@
-/* Settings of a Compose service that a pod spec cannot express, because they depend on the image
- * (docs/adr/0091). They apply to the pod's first container. */
+/* Settings of a Compose service that a pod spec cannot express (docs/adr/0091 and 0225).
+ * They apply to the pod's first container. */
 #ifndef SHOAL_MODEL_POD_COMPOSE_SETTINGS_H
 #define SHOAL_MODEL_POD_COMPOSE_SETTINGS_H
 
 /* With "true", the image's HEALTHCHECK is the readiness probe, unless the container has one. */
 #define MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "shoal.dev/image-health-check"
+
+/* With "true", a Deployment's pod is not restarted after it exits with 0. It keeps its slot, and
+ * counts in `status.completedReplicas`. */
+#define MODEL_ANNOTATION_MAY_COMPLETE "shoal.dev/may-complete"
 
 /* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
  * reports that in the message of the ready container. */
